@@ -25,7 +25,7 @@ use crate::oci::pack::Parts;
 use crate::oci::{Digest, Reference, Repository, Tag, Target};
 use crate::ops::context::Context;
 use crate::ops::expected::expected;
-use crate::ops::gather::{assess, children, resolve, withheld};
+use crate::ops::gather::{assess, resolve, withheld};
 use crate::ops::log_check::log_proofs;
 use crate::policy::{Candidate, Evidence, Purpose, Verdict, decide};
 use crate::registry::Registry;
@@ -421,28 +421,15 @@ impl VoteCache {
         if let Some(error) = withheld(policy, repository, &skipped) {
             return Err(error);
         }
-        let listed: BTreeSet<Digest> = parts.bundles.keys().copied().collect();
-        let mut file = BTreeSet::new();
-        if let Some(kept) = self.folder.votes(&by_digest)? {
-            log_cache::proofs(&kept.parts).for_each(|part| parts.add_child(part.clone()));
-            file.extend(kept.parts.bundles.keys().copied());
-            parts.bundles.extend(kept.parts.bundles);
+        let mut kept = BTreeMap::new();
+        if let Some(Kept { parts: earlier, .. }) = self.folder.votes(&by_digest)? {
+            log_cache::proofs(&earlier).for_each(|part| parts.add_child(part.clone()));
+            kept = earlier.bundles;
         }
-        if !file.is_subset(&listed) {
-            // The kept votes may come from a repository in `names`, which then also gets new dissents.
-            let images: Vec<Digest> =
-                children(&parts, policy, repository).iter().map(|child| child.digest).collect();
-            let other = context.votes_under_other_names(repository.into(), &images).await?;
-            if let Some(error) = other.failure.filter(|_| listed.is_empty() && other.bundles.is_empty()) {
-                return Err(error);
-            }
-            for bundle in other.bundles {
-                parts.add_bundle(bundle);
-            }
-        }
+        let file: BTreeSet<Digest> = kept.keys().copied().collect();
         let expected = expected(policy, repository, None, None, Purpose::Verify)?;
         let (gathered, verdict) =
-            context.judge_parts(repository.into(), &mut parts, skipped, &expected).await?;
+            context.judge_with_kept(repository, &mut parts, &skipped, kept, &expected).await?;
         log_cache::add_proofs(&registry, policy, &verdict, &mut parts).await;
         let answered = clock::now();
         let tags = match &image.target {

@@ -1,6 +1,6 @@
 //! The settings by which a run judges images, and the steps from a registry to a verdict.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::oci::{Digest, Repository, Slot, Store};
 use crate::policy::{
     Expected, ImageRule, Outcome, Policy, Purpose, Status, Verdict, decide, decide_promotion,
 };
-use crate::registry::{RawManifest, Registry};
+use crate::registry::{RawManifest, Registry, Skipped};
 
 /// The time limit for reading votes in the other repositories that a rule names.
 const OTHER_NAMES_TIMEOUT: Duration = Duration::from_secs(5);
@@ -37,12 +37,28 @@ pub(crate) struct Location<'a> {
     pub(crate) judged_as: &'a Repository,
 }
 
+/// When the repositories that a rule lists in `names` are read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OtherNames {
+    Never,
+    IfVotesAreMissing,
+    Always,
+}
+
 /// The votes in the repositories that a rule lists in `names`.
 #[derive(Default)]
-pub(crate) struct OtherVotes {
-    pub(crate) bundles: Vec<Vec<u8>>,
+struct OtherVotes {
+    bundles: Vec<Vec<u8>>,
     /// The error of a repository that could not be read.
-    pub(crate) failure: Option<Error>,
+    failure: Option<Error>,
+}
+
+/// A verdict on the votes that could be read.
+struct Judged {
+    gathered: Gathered,
+    verdict: Verdict,
+    /// The error of a repository in `names` that could not be read.
+    failure: Option<Error>,
 }
 
 impl<'a> From<&'a Repository> for Location<'a> {
@@ -89,7 +105,11 @@ impl<'a> Context<'a> {
         image: RawManifest,
     ) -> Result<Gathered, Error> {
         let (mut parts, skipped) = self.fetch(repository.into(), image).await?;
-        Ok(self.complete(repository.into(), &mut parts, skipped, &Expected::default(), false).await?.0)
+        let expected = Expected::default();
+        Ok(self
+            .complete(repository.into(), &mut parts, &skipped, &expected, OtherNames::Never)
+            .await?
+            .gathered)
     }
 
     /// The first half of [`Self::judge`]: fetches manifests, configurations and bundles. It also returns the attached
@@ -120,13 +140,7 @@ impl<'a> Context<'a> {
                 for bundle in collected.bundles {
                     parts.add_bundle(bundle);
                 }
-                skipped.extend(collected.skipped.into_iter().map(|skipped| Rejection {
-                    bundle: skipped.digest,
-                    reason: skipped.reason,
-                    detail: skipped.detail,
-                    signer: None,
-                    manifest: Some(child.digest),
-                }));
+                skipped.extend(rejections(collected.skipped, Some(child.digest)));
             }
         }
         Ok((parts, skipped))
@@ -143,7 +157,39 @@ impl<'a> Context<'a> {
         skipped: Vec<Rejection>,
         expected: &Expected,
     ) -> Result<(Gathered, Verdict), Error> {
-        self.complete(location, parts, skipped, expected, expected.purpose == Purpose::Verify).await
+        let names = if expected.purpose == Purpose::Verify {
+            OtherNames::IfVotesAreMissing
+        } else {
+            OtherNames::Never
+        };
+        let judged = self.complete(location, parts, &skipped, expected, names).await?;
+        Ok((judged.gathered, judged.verdict))
+    }
+
+    /// Like [`Self::judge_parts`], for an image that is to run. The bundles in `kept` come from earlier reads. They
+    /// count too, and are added to `parts`.
+    ///
+    /// If an approval needs them while a repository in `names` cannot be read, this returns the error of that
+    /// repository: it may have a new dissent.
+    pub(crate) async fn judge_with_kept(
+        &self,
+        repository: &Repository,
+        parts: &mut Parts,
+        skipped: &[Rejection],
+        kept: BTreeMap<Digest, Arc<[u8]>>,
+        expected: &Expected,
+    ) -> Result<(Gathered, Verdict), Error> {
+        let has_all = |parts: &Parts| kept.keys().all(|bundle| parts.bundles.contains_key(bundle));
+        // The repository that had a kept vote also gets new dissents.
+        let names = if has_all(parts) { OtherNames::IfVotesAreMissing } else { OtherNames::Always };
+        let read = self.complete(repository.into(), parts, skipped, expected, names).await?;
+        if has_all(parts) {
+            return Ok((read.gathered, read.verdict));
+        }
+        parts.bundles.extend(kept);
+        let (gathered, verdict) = self.decide(repository, parts, skipped, expected);
+        let needs_kept = verdict.approval().is_some() && read.verdict.approval().is_none();
+        read.failure.filter(|_| needs_kept).map_or(Ok((gathered, verdict)), Err)
     }
 
     /// The repositories that may have votes on an image of `repository`.
@@ -151,29 +197,62 @@ impl<'a> Context<'a> {
         self.evidence_from.iter().chain([repository]).collect()
     }
 
+    /// Verifies the bundles of `parts`, and decides.
+    fn decide(
+        &self,
+        repository: &Repository,
+        parts: &Parts,
+        skipped: &[Rejection],
+        expected: &Expected,
+    ) -> (Gathered, Verdict) {
+        let gathered = assess(repository, parts, skipped.to_vec(), self.policy, self.trusts);
+        let decide = if matches!(expected.purpose, Purpose::Promote(_)) { decide_promotion } else { decide };
+        let verdict = decide(self.policy, &gathered.candidate, &gathered.evidence, clock::now(), expected);
+        (gathered, verdict)
+    }
+
+    /// Decides. If that needs more votes, it adds them to `parts`, and decides again.
     async fn complete(
         &self,
         location: Location<'_>,
         parts: &mut Parts,
-        skipped: Vec<Rejection>,
+        skipped: &[Rejection],
         expected: &Expected,
-        reads_other_names: bool,
-    ) -> Result<(Gathered, Verdict), Error> {
-        let Self { registry, policy, trusts, .. } = self;
-        let judged = |parts: &Parts, skipped| {
-            let gathered = assess(location.judged_as, parts, skipped, policy, trusts);
-            let decide =
-                if matches!(expected.purpose, Purpose::Promote(_)) { decide_promotion } else { decide };
-            let verdict = decide(policy, &gathered.candidate, &gathered.evidence, clock::now(), expected);
-            (gathered, verdict)
-        };
-        if let Some(error) = withheld(policy, location.judged_as, &skipped) {
+        names: OtherNames,
+    ) -> Result<Judged, Error> {
+        if let Some(error) = withheld(self.policy, location.judged_as, skipped) {
             return Err(error);
         }
-        let (gathered, verdict) = judged(parts, skipped.clone());
-        if !matches!(verdict.outcome, Outcome::Short) {
-            return Ok((gathered, verdict));
+        let (gathered, verdict) = self.decide(location.judged_as, parts, skipped, expected);
+        let is_short = matches!(verdict.outcome, Outcome::Short);
+        let unlisted =
+            async { if is_short { self.unlisted_votes(location, &verdict).await } else { Ok(Vec::new()) } };
+        let elsewhere = async {
+            if names == OtherNames::Always || names == OtherNames::IfVotesAreMissing && is_short {
+                let images = children(parts, self.policy, location.judged_as);
+                let images: Vec<Digest> = images.iter().map(|child| child.digest).collect();
+                self.votes_under_other_names(location, &images).await
+            } else {
+                Ok(OtherVotes::default())
+            }
+        };
+        let (unlisted, elsewhere) = join(unlisted, elsewhere).await;
+        let (unlisted, OtherVotes { bundles, failure }) = (unlisted?, elsewhere?);
+        let known = parts.bundles.len();
+        for bundle in unlisted.into_iter().chain(bundles) {
+            parts.add_bundle(bundle);
         }
+        let (gathered, verdict) = if parts.bundles.len() == known {
+            (gathered, verdict)
+        } else {
+            self.decide(location.judged_as, parts, skipped, expected)
+        };
+        Ok(Judged { gathered, verdict, failure })
+    }
+
+    /// The bundles that the registry has but does not list, of the builders whose votes are not counted.
+    async fn unlisted_votes(&self, location: Location<'_>, verdict: &Verdict) -> Result<Vec<Vec<u8>>, Error> {
+        let Self { registry, policy, .. } = self;
         let types = predicate_types(policy, location.judged_as);
         let places = self.places_of_votes(location.stored_in);
         let mut unlisted = Vec::new();
@@ -189,24 +268,11 @@ impl<'a> Context<'a> {
                 async move { registry.unlisted(place, image, &slots, types).await }
             }));
         }
-        let images: Vec<Digest> = verdict.platforms.iter().filter_map(|row| row.digest).collect();
-        let known = parts.bundles.len();
-        let elsewhere = async {
-            if reads_other_names {
-                self.votes_under_other_names(location, &images).await
-            } else {
-                Ok(OtherVotes::default())
-            }
-        };
-        let (unlisted, elsewhere) = join(try_join_all(unlisted), elsewhere).await;
-        for bundle in unlisted?.into_iter().flat_map(|found| found.bundles).chain(elsewhere?.bundles) {
-            parts.add_bundle(bundle);
-        }
-        Ok(if parts.bundles.len() == known { (gathered, verdict) } else { judged(parts, skipped) })
+        Ok(try_join_all(unlisted).await?.into_iter().flat_map(|found| found.bundles).collect())
     }
 
     /// The votes in the repositories that a rule lists in `names`. A repository that cannot be read adds no votes.
-    pub(crate) async fn votes_under_other_names(
+    async fn votes_under_other_names(
         &self,
         location: Location<'_>,
         images: &[Digest],
@@ -226,17 +292,22 @@ impl<'a> Context<'a> {
             match result {
                 Ok(collected) => {
                     votes.bundles.extend(collected.bundles);
-                    skipped.extend(collected.skipped.into_iter().map(|skipped| Rejection {
-                        bundle: skipped.digest,
-                        reason: skipped.reason,
-                        detail: skipped.detail,
-                        signer: None,
-                        manifest: None,
-                    }));
+                    skipped.extend(rejections(collected.skipped, None));
                 }
                 Err(error) => votes.failure = Some(error.into()),
             }
         }
         withheld(self.policy, location.judged_as, &skipped).map_or(Ok(votes), Err)
     }
+}
+
+/// Attached artifacts that cannot be votes, as a verdict lists them.
+fn rejections(skipped: Vec<Skipped>, manifest: Option<Digest>) -> impl Iterator<Item = Rejection> {
+    skipped.into_iter().map(move |Skipped { digest, reason, detail }| Rejection {
+        bundle: digest,
+        reason,
+        detail,
+        signer: None,
+        manifest,
+    })
 }

@@ -191,7 +191,17 @@ fn a_node_behind_a_cache_reads_new_dissents() {
     shop.bed.registry.fault(Fault::status(503));
     pull(true, "so cached votes decided");
     shop.bed.registry.clear_faults();
+    // The votes of one platform are not a complete read, so `stale` applies.
+    shop.bed.registry.fault(Fault::status(503).path(&good.images[1].manifest_digest));
+    pull(true, "so cached votes decided");
+    node.write("cluster.toml", &format!("stale = \"1s\"\n{ENFORCE}"));
+    std::thread::sleep(Duration::from_secs(2));
+    pull(false, "registry-server-error");
+    // A dissent counts, even if the votes of the other platform cannot be read.
+    node.write("cluster.toml", ENFORCE);
+    shop.bed.registry.clear_faults();
     let other = NAR_HASH.replace("pQpa", "aaaa");
     shop.attest(&good, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0);
+    shop.bed.registry.fault(Fault::status(503).path(&good.images[1].manifest_digest));
     pull(false, "a builder disagrees: basement");
 }
