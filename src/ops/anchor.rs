@@ -64,6 +64,21 @@ impl Anchoring {
         release: Option<&Release>,
         agree: Agreement,
     ) -> Result<Written, Error> {
+        let mut conflict = None;
+        let written = self.add_with_retries(registry, anchor, release, agree, &mut conflict).await;
+        // If the time ends during a retry, the cause is the conflict and not the registry.
+        written.map_err(|error| conflict.filter(|_| registry.time_left().is_zero()).unwrap_or(error))
+    }
+
+    /// Writes the log until the witnesses accept it. `conflict` gets the error of the last attempt that they refused.
+    async fn add_with_retries(
+        &self,
+        registry: &Registry,
+        anchor: &Anchor,
+        release: Option<&Release>,
+        agree: Agreement,
+        conflict: &mut Option<Error>,
+    ) -> Result<Written, Error> {
         let key = anchor.key();
         let mut pauses = ExponentialBuilder::default()
             .with_min_delay(Duration::from_millis(200))
@@ -108,16 +123,18 @@ impl Anchoring {
                 Err(WitnessConflict(ahead)) => ahead,
             };
             let pause = pauses.next().unwrap_or_default();
-            if pause >= registry.time_left() || since.elapsed() > GIVE_UP_WITHOUT_PROGRESS {
-                let seen = ahead.map(|seen| format!(" with {seen} releases")).unwrap_or_default();
-                return Err(Error::undecided(format!(
+            let seen = ahead.map(|seen| format!(" with {seen} releases")).unwrap_or_default();
+            let error = Error::undecided(format!(
                     "a witness has seen another history{seen} of the log `{key}`; the registry returned one with {known}"
                 ))
                 .hint(
                     "another run is writing the log, or the registry returned an old copy: run the same command again; if \
-                     the log is lost, create a key for a new one with `quorate anchor key`",
-                ));
+                 the log is lost, create a key for a new one with `quorate anchor key`",
+                );
+            if pause >= registry.time_left() || since.elapsed() > GIVE_UP_WITHOUT_PROGRESS {
+                return Err(error);
             }
+            *conflict = Some(error);
             tokio::time::sleep(pause).await;
         }
     }
