@@ -87,9 +87,7 @@ impl Certificates {
 
     /// The TLS configuration of a client.
     pub(super) fn config(&self) -> Result<ClientConfig, String> {
-        let provider = CryptoProvider::get_default()
-            .cloned()
-            .unwrap_or_else(|| Arc::new(rustls::crypto::ring::default_provider()));
+        let provider = provider();
         let verifier = Verifier {
             given: self.all.clone(),
             system: self.system_verifier(&provider)?,
@@ -137,6 +135,21 @@ impl Certificates {
         let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build();
         Ok(Some(verifier.map_err(|error| error.to_string())?))
     }
+}
+
+fn provider() -> Arc<CryptoProvider> {
+    CryptoProvider::get_default()
+        .cloned()
+        .unwrap_or_else(|| Arc::new(rustls::crypto::ring::default_provider()))
+}
+
+/// The TLS configuration of a client that never uses TLS. It accepts no certificate, and reads no file.
+pub(super) fn config_without_roots() -> Result<ClientConfig, String> {
+    let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+    Ok(config
+        .map_err(|error| error.to_string())?
+        .with_root_certificates(RootCertStore::empty())
+        .with_no_client_auth())
 }
 
 /// Whether a file is readable or missing.

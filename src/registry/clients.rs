@@ -9,11 +9,12 @@ use std::time::Duration;
 use reqwest::Client;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::redirect::Policy;
+use rustls::ClientConfig;
 use tokio::sync::OnceCell;
 use url::Url;
 
 use super::address::Reach;
-use super::certificates::Certificates;
+use super::certificates::{Certificates, config_without_roots};
 use super::error::Error;
 use crate::files;
 
@@ -33,6 +34,8 @@ pub(super) enum Route {
 pub(super) struct Clients {
     certificates: Certificates,
     connect_timeout: Duration,
+    /// For http on this machine. Reading the roots of the system would take as long as the rest of a short run.
+    plain_loopback: OnceCell<Client>,
     loopback: OnceCell<Client>,
     named_by_user: OnceCell<Client>,
     named_by_registry: OnceCell<Client>,
@@ -48,6 +51,7 @@ impl Clients {
         Ok(Self {
             certificates: certificates.transpose()?.unwrap_or_default(),
             connect_timeout,
+            plain_loopback: OnceCell::new(),
             loopback: OnceCell::new(),
             named_by_user: OnceCell::new(),
             named_by_registry: OnceCell::new(),
@@ -63,11 +67,15 @@ impl Clients {
             return Ok(client);
         }
         let cell = match route {
+            Route::Loopback if url.scheme() == "http" => {
+                let build = || async { self.build(route, config_without_roots()) };
+                return self.plain_loopback.get_or_try_init(build).await.cloned();
+            }
             Route::Loopback => &self.loopback,
             Route::NamedByUser => &self.named_by_user,
             Route::NamedByRegistry => &self.named_by_registry,
         };
-        cell.get_or_try_init(|| async { self.build(route, &self.certificates) }).await.cloned()
+        cell.get_or_try_init(|| async { self.build(route, self.certificates.config()) }).await.cloned()
     }
 
     /// The client for a host with its own certificates; `None` if the host has none.
@@ -82,16 +90,16 @@ impl Clients {
             folder_of(&key.1).or_else(|| folder_of(&format!("{host}:{}", url.port_or_known_default()?)));
         let client = folder.map(|folder| {
             let certificates = self.certificates.clone().with_folder(&folder).map_err(Error::Setup)?;
-            self.build(route, &certificates)
+            self.build(route, certificates.config())
         });
         let client = client.transpose()?;
         self.hosts.lock().unwrap_or_else(PoisonError::into_inner).insert(key, client.clone());
         Ok(client)
     }
 
-    fn build(&self, route: Route, certificates: &Certificates) -> Result<Client, Error> {
+    fn build(&self, route: Route, tls: Result<ClientConfig, String>) -> Result<Client, Error> {
         let builder = Client::builder()
-            .tls_backend_preconfigured(certificates.config().map_err(Error::Setup)?)
+            .tls_backend_preconfigured(tls.map_err(Error::Setup)?)
             .redirect(Policy::none())
             .referer(false)
             .connect_timeout(self.connect_timeout)
