@@ -6,7 +6,7 @@
 //! and GNU time for the memory.
 //!
 //! `-- NAME…` makes only the tables whose names begin so, `-- --once` makes one run of each, and
-//! `-- --write benches/README.md` writes the tables there, and the plots into the folder `plots`.
+//! `-- --write benches/README.md` writes the tables there.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the tables are its result")]
@@ -43,13 +43,9 @@ use sample::Sample;
 use shop::{Figures, Setting, Shop};
 use table::{Measured, Row, Table};
 
-/// The settings of each measurement: near and far, and then the same over TLS.
-pub(crate) const SETTINGS: [Setting; 4] = [
-    Setting { latency: 0, tls: false, runs: 5 },
-    Setting { latency: 100, tls: false, runs: 3 },
-    Setting { latency: 0, tls: true, runs: 5 },
-    Setting { latency: 100, tls: true, runs: 3 },
-];
+/// The settings of each measurement: on loopback, and as over a network.
+pub(crate) const SETTINGS: [Setting; 2] =
+    [Setting { latency: 0, tls: false, runs: 5 }, Setting { latency: 100, tls: true, runs: 3 }];
 /// Who votes on the release.
 pub(crate) const BUILDERS: [&str; 2] = ["github", "garnix"];
 
@@ -81,21 +77,38 @@ fn main() {
     bench.verify();
     bench.promote();
     bench.list();
-    bench.nothing();
-    let [one, five, fifteen] = load();
-    let after = format!("After the last run the load was {one}, {five} and {fifteen}.");
-    println!("{after}");
     if let Some(page) = page {
-        let _ = writeln!(text, "{after}");
         bench.write(&mut text, Path::new(&page));
     }
 }
 
-/// The load of the machine over the last 1, 5 and 15 minutes, where it says so.
-fn load() -> [String; 3] {
+/// The load of the machine in the last minute.
+fn load() -> String {
     let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    let mut words = load.split(' ').map(str::to_owned);
-    std::array::from_fn(|_| words.next().unwrap_or_else(|| "unknown".to_owned()))
+    load.split_whitespace().next().unwrap_or("unknown").to_owned()
+}
+
+/// The figures of three pushes by `quorate`, the same by skopeo, and two votes.
+fn two_releases(shop: &Shop, skopeo: &Path, [old, new]: &[Sample; 2]) -> Vec<Figures> {
+    let at = |client: &str, tag: &str| format!("{}-{client}:{tag}", shop.project.image());
+    let uncached = |mut command: Command| {
+        command.env("XDG_CACHE_HOME", "/dev/null");
+        shop.measure_once(command)
+    };
+    let push = |sample: &Sample, tag: &str| {
+        uncached(shop.without_policy(&["push", sample.archive.to_str().unwrap(), &at("next", tag)]))
+    };
+    let skopeo = shop.client(Peer::Skopeo, skopeo);
+    let mut figures = vec![push(old, "old"), push(old, "old")];
+    shop.run(&skopeo.tag(&at("next", "old"), &["latest"])[0]);
+    figures.push(push(new, "new"));
+    figures.extend(
+        [old, old, new].map(|sample| shop.measure_once(skopeo.push(&sample.archive, &at("skopeo", "1")))),
+    );
+    let attest =
+        |(sample, tag): (&Sample, &str)| uncached(shop.vote(&at("next", tag), &sample.config_digest));
+    figures.extend([(old, "old"), (new, "new")].map(attest));
+    figures
 }
 
 /// How a peer does a piece of work in a shop, in the run of a number.
@@ -123,16 +136,14 @@ impl Bench {
             }
         }
         let absent = if absent.is_empty() { "none".to_owned() } else { absent.join(", ") };
-        let [one, five, fifteen] = load();
-        let [near, far, ..] = self.shops.each_ref().map(Shop::runs);
+        let load = load();
+        let [near, far] = self.shops.each_ref().map(Shop::runs);
         format!(
-            "{}, {cores} cores, {}-{}. Runs: {near} at +{} ms, {far} at +{} ms. Load over 1, 5 and 15 minutes \
-             before the first run: {one}, {five}, {fifteen}. quorate {} beside {}. Absent: {absent}.",
+            "{}, {cores} cores, {}-{}. Runs: {near} on loopback, {far} with latency. Load before the first \
+             run: {load}. quorate {} beside {}. Absent: {absent}.",
             now.split('T').next().unwrap_or_default(),
             std::env::consts::OS,
             std::env::consts::ARCH,
-            SETTINGS[0].latency,
-            SETTINGS[1].latency,
             env!("CARGO_PKG_VERSION"),
             there.join(", "),
         )
@@ -151,7 +162,7 @@ impl Bench {
     fn rows(&self, peers: &[Peer], work: Work) -> Vec<Row> {
         let measured = |peer: &Peer| {
             let figures = self.peers.get(*peer).map(|program| {
-                self.each(|shop| shop.measure(None, &|run| work(shop, shop.client(*peer, program), run)))
+                self.each(|shop| shop.measure(&|run| work(shop, shop.client(*peer, program), run)))
             });
             (peer.name().to_owned(), figures)
         };
@@ -160,18 +171,17 @@ impl Bench {
 
     /// A row for a command of quorate.
     fn ours(&self, name: &str, command: impl Fn(&Shop, usize) -> Command) -> Row {
-        (name.to_owned(), Some(self.each(|shop| shop.measure(None, &|run| vec![command(shop, run)]))))
+        (name.to_owned(), Some(self.each(|shop| shop.measure(&|run| vec![command(shop, run)]))))
     }
 
-    fn table(&mut self, name: &str, title: &str, rows: Vec<Row>) {
-        let table = Table { name: name.to_owned(), title: title.to_owned(), rows };
+    fn table(&mut self, title: &str, rows: Vec<Row>) {
+        let table = Table { title: title.to_owned(), rows };
         println!("{}", table.markdown());
         self.done.push(table);
     }
 
     fn assemble(&mut self, count: usize) {
-        let name = format!("assemble-{count}");
-        if !self.wanted(&name) {
+        if !self.wanted(&format!("assemble-{count}")) {
             return;
         }
         let target = |shop: &Shop, run: usize| format!("{}:run-{run}", shop.project.image());
@@ -185,10 +195,10 @@ impl Bench {
             let sources: Vec<_> = sources.iter().map(|(platform, source)| (*platform, &**source)).collect();
             client.assemble(&target(shop, run), &sources)
         }));
-        self.table(&name, &format!("assemble, {count} platforms"), rows);
+        self.table(&format!("assemble, {count} platforms"), rows);
     }
 
-    /// An image on its way from the build to a node, and past a second builder; each once.
+    /// An image on its way from the build to a node, and past a second builder.
     fn push(&mut self) {
         const FORMS: [(&str, &str); 3] = [
             ("quorate push", "usual"),
@@ -203,9 +213,7 @@ impl Bench {
         let archive = sample.archive.to_str().unwrap();
         let plain = ["push", archive, "--compress", "none"];
         let ours = |arguments: &[&str]| {
-            self.each(|shop| {
-                shop.bring(Some(1), &|to| vec![shop.without_policy(&[arguments, &[to]].concat())])
-            })
+            self.each(|shop| shop.bring(&|to| vec![shop.without_policy(&[arguments, &[to]].concat())]))
         };
         let mut rows: Vec<Row> = vec![
             ("quorate".to_owned(), Some(ours(&plain[..2]))),
@@ -214,18 +222,16 @@ impl Bench {
         ];
         for peer in [Peer::Crane, Peer::Skopeo] {
             let figures = self.peers.get(peer).map(|program| {
-                self.each(|shop| {
-                    shop.bring(Some(1), &|to| vec![shop.client(peer, program).push(&sample.archive, to)])
-                })
+                self.each(|shop| shop.bring(&|to| vec![shop.client(peer, program).push(&sample.archive, to)]))
             });
             rows.push((peer.name().to_owned(), figures));
         }
         for (name, figures) in &mut rows {
-            if let Some([near, ..]) = figures {
+            if let Some([near, _]) = figures {
                 let _ = write!(name, ": {} MB sent", near.sent / 1_000_000);
             }
         }
-        self.table("push", "push an image of 300 MB in 10 layers", rows);
+        self.table("push an image of 300 MB in 10 layers", rows);
         let Some(skopeo) = self.peers.get(Peer::Skopeo) else { return };
         let there = |shop: &Shop, form: &str| format!("{}-{form}:1", shop.project.image());
         for shop in &self.shops {
@@ -238,8 +244,7 @@ impl Bench {
         }
         let rows = |forms: &[(&str, &str)], work: &dyn Fn(&Shop, &str) -> Command| {
             let row = |(name, form): &(&str, &str)| {
-                let figures =
-                    self.each(|shop| shop.measure(Some(1), &|_| vec![work(shop, &there(shop, form))]));
+                let figures = self.each(|shop| shop.measure(&|_| vec![work(shop, &there(shop, form))]));
                 ((*name).to_owned(), Some(figures))
             };
             forms.iter().map(row).collect::<Vec<Row>>()
@@ -250,65 +255,40 @@ impl Bench {
         });
         // With zstd, skopeo writes another configuration, and so another image.
         let attested = rows(&FORMS[..2], &|shop, image| shop.vote(image, &sample.config_digest));
-        self.table("push-unpack", "pull it and unpack its layers (skopeo), as it was pushed by", unpacked);
-        self.table("push-attest", "attest it as a second builder, as it was pushed by", attested);
+        self.table("pull it and unpack its layers (skopeo), as it was pushed by", unpacked);
+        self.table("attest it as a second builder, as it was pushed by", attested);
     }
 
     /// A first release, and the next one with one changed layer. `quorate` has no local cache, skopeo has its own.
     fn next_release(&mut self) {
-        if !self.wanted("next") {
-            return;
-        }
+        const PUSHES: [&str; 3] = ["first push", "unchanged", "one layer changed"];
+        let Some(skopeo) = self.peers.get(Peer::Skopeo).filter(|_| self.wanted("next")) else { return };
         let folder = tempfile::tempdir().unwrap();
-        let [old, new] = &Sample::write(folder.path());
-        // Registries and caches that have not seen these layers.
-        let shops = SETTINGS.map(Shop::open);
-        let at = |shop: &Shop, client: &str, tag: &str| format!("{}-{client}:{tag}", shop.project.image());
-        let row = |name: &str, command: &dyn Fn(&Shop) -> Command| -> Row {
-            (
-                name.to_owned(),
-                Some(shops.each_ref().map(|shop| shop.measure(Some(1), &|_| vec![command(shop)]))),
-            )
+        let samples = Sample::write(folder.path());
+        // Each run has a registry and caches that have not seen these layers.
+        let runs = self.shops.each_ref().map(|shop| {
+            (0..shop.runs()).map(|_| two_releases(&shop.another(), skopeo, &samples)).collect::<Vec<_>>()
+        });
+        let pushes = ["quorate", "skopeo"]
+            .into_iter()
+            .flat_map(|client| PUSHES.map(|push| format!("{client}, {push}")));
+        let votes = ["quorate, first release", "quorate, one layer changed"].map(str::to_owned);
+        let row = |(step, name): (usize, String)| {
+            let typical =
+                |runs: &Vec<Vec<Figures>>| Figures::typical(runs.iter().map(|run| run[step]).collect());
+            (name, Some(runs.each_ref().map(typical)))
         };
-        let uncached = |mut command: Command| {
-            command.env("XDG_CACHE_HOME", "/dev/null");
-            command
-        };
-        let push = |shop: &Shop, sample: &Sample, tag: &str| {
-            uncached(shop.without_policy(&["push", sample.archive.to_str().unwrap(), &at(shop, "next", tag)]))
-        };
-        let attest = |shop: &Shop, sample: &Sample, tag: &str| {
-            uncached(shop.vote(&at(shop, "next", tag), &sample.config_digest))
-        };
-        let Some(skopeo) = self.peers.get(Peer::Skopeo) else { return };
-        let mut pushes = vec![
-            row("quorate, first push", &|shop| push(shop, old, "old")),
-            row("quorate, unchanged", &|shop| push(shop, old, "old")),
-        ];
-        for shop in &shops {
-            shop.run(&shop.client(Peer::Skopeo, skopeo).tag(&at(shop, "next", "old"), &["latest"])[0]);
-        }
-        pushes.push(row("quorate, one layer changed", &|shop| push(shop, new, "new")));
-        for (name, sample) in [("first push", old), ("unchanged", old), ("one layer changed", new)] {
-            let copy = |shop: &Shop| {
-                shop.client(Peer::Skopeo, skopeo).push(&sample.archive, &at(shop, "skopeo", "1"))
-            };
-            pushes.push(row(&format!("skopeo, {name}"), &copy));
-        }
-        let votes = vec![
-            row("quorate, first release", &|shop| attest(shop, old, "old")),
-            row("quorate, one layer changed", &|shop| attest(shop, new, "new")),
-        ];
-        self.table("next-push", "push the next release of an image of 300 MB in 10 layers", pushes);
-        self.table("next-attest", "attest the next release as a second builder", votes);
+        let mut pushes: Vec<Row> = pushes.chain(votes).enumerate().map(row).collect();
+        let votes = pushes.split_off(2 * PUSHES.len());
+        self.table("push the next release of that image", pushes);
+        self.table("attest the next release as a second builder", votes);
     }
 
     fn bring(&mut self) {
         if !self.wanted("copy") {
             return;
         }
-        let ours =
-            |shop: &Shop| shop.bring(None, &|to| vec![shop.without_policy(&["assemble", to, &shop.large])]);
+        let ours = |shop: &Shop| shop.bring(&|to| vec![shop.without_policy(&["assemble", to, &shop.large])]);
         let mut rows: Vec<Row> = vec![("quorate".to_owned(), Some(self.each(ours)))];
         // Not buildah, which makes an index of its own.
         for peer in [Peer::Crane, Peer::Regctl, Peer::Oras, Peer::Skopeo] {
@@ -316,12 +296,12 @@ impl Bench {
                 let from = |shop: &Shop, to: &str| {
                     shop.client(peer, program).copy(Place::Registry(&shop.large), Place::Registry(to))
                 };
-                self.each(|shop| shop.bring(None, &|to| from(shop, to)))
+                self.each(|shop| shop.bring(&|to| from(shop, to)))
             });
             rows.push((peer.name().to_owned(), figures));
         }
         let title = "bring a release of 2 platforms, one with a layer of 64 MiB, from another registry";
-        self.table("copy", title, rows);
+        self.table(title, rows);
     }
 
     fn verify(&mut self) {
@@ -337,9 +317,9 @@ impl Bench {
         let cosign = self
             .peers
             .get(Peer::Cosign)
-            .map(|program| self.each(|shop| shop.measure(None, &|_| shop.cosign(program))));
+            .map(|program| self.each(|shop| shop.measure(&|_| shop.cosign(program))));
         rows.push(("cosign, once a vote".to_owned(), cosign));
-        self.table("verify", "verify, 2 platforms × 2 votes, by digest", rows);
+        self.table("verify, 2 platforms × 2 votes, by digest", rows);
     }
 
     fn promote(&mut self) {
@@ -354,7 +334,7 @@ impl Bench {
         rows.extend(self.rows(&peers, &|shop, client, run| {
             client.tag(&shop.release, &tags(run).each_ref().map(String::as_str))
         }));
-        self.table("promote", "3 absent tags on a release, 2 platforms × 2 votes", rows);
+        self.table("3 absent tags on a release, 2 platforms × 2 votes", rows);
     }
 
     fn list(&mut self) {
@@ -370,28 +350,14 @@ impl Bench {
         rows.extend(self.rows(&[Peer::Regctl, Peer::Oras], &|shop, client, _| {
             client.discover(&shop.images[0]).into_iter().collect()
         }));
-        self.table("list", "list what is attached to one image: 2 votes", rows);
+        self.table("list what is attached to one image: 2 votes", rows);
     }
 
-    fn nothing(&mut self) {
-        if !self.wanted("nothing") {
-            return;
-        }
-        let rows = vec![self.ours("true", |_, _| Command::new("true"))];
-        self.table("nothing", "what measuring costs", rows);
-    }
-
-    /// Writes the tables into their section of a page, and the plots into the folder `plots`.
+    /// Writes the tables into their section of a page.
     fn write(&self, text: &mut String, page: &Path) {
         const BEGIN: &str = "## As measured\n";
-        let folder = page.with_file_name("plots");
-        fs::create_dir_all(&folder).unwrap();
         for table in &self.done {
             let _ = write!(text, "\n{}", table.markdown());
-            if table.rows.len() > 1 {
-                fs::write(folder.join(&table.name).with_extension("svg"), table.plot()).unwrap();
-                let _ = writeln!(text, "\n![{}: times](plots/{}.svg)", table.title, table.name);
-            }
         }
         let whole = fs::read_to_string(page).unwrap();
         let (before, rest) = whole.split_once(BEGIN).unwrap();

@@ -103,6 +103,11 @@ impl Shop {
         shop
     }
 
+    /// A new shop with the same setting.
+    pub(crate) fn another(&self) -> Self {
+        Self::open(self.setting)
+    }
+
     /// How many runs the figures are taken from.
     pub(crate) fn runs(&self) -> usize {
         self.setting.runs
@@ -206,18 +211,21 @@ impl Shop {
         PLATFORMS.iter().take(count).map(move |(platform, end)| (*platform, format!("{image}:git-1-{end}")))
     }
 
-    /// Runs the commands for the number of a run that was never made before, this often or as the setting
-    /// says.
-    pub(crate) fn measure(&self, runs: Option<usize>, commands: &dyn Fn(usize) -> Vec<Command>) -> Figures {
+    /// Runs the commands as often as the setting says. They get a number that no run had before.
+    pub(crate) fn measure(&self, commands: &dyn Fn(usize) -> Vec<Command>) -> Figures {
         let one = |_| {
             static COUNT: AtomicUsize = AtomicUsize::new(0);
             self.once(&[&self.registry], &commands(COUNT.fetch_add(1, Ordering::Relaxed)))
         };
-        Figures::typical((0..runs.unwrap_or(self.setting.runs)).map(one).collect())
+        Figures::typical((0..self.setting.runs).map(one).collect())
+    }
+
+    pub(crate) fn measure_once(&self, command: Command) -> Figures {
+        self.once(&[&self.registry], &[command])
     }
 
     /// Runs the commands for a reference in a registry that is empty, as often.
-    pub(crate) fn bring(&self, runs: Option<usize>, commands: &dyn Fn(&str) -> Vec<Command>) -> Figures {
+    pub(crate) fn bring(&self, commands: &dyn Fn(&str) -> Vec<Command>) -> Figures {
         let ours = fs::read_to_string(self.project.path("ca.pem")).unwrap();
         let one = |_| {
             let there = Registry::start(self.options.clone());
@@ -231,7 +239,7 @@ impl Shop {
             assert!(there.writes().iter().any(|r| r.path.ends_with("/manifests/large")));
             figures
         };
-        let figures = Figures::typical((0..runs.unwrap_or(self.setting.runs)).map(one).collect());
+        let figures = Figures::typical((0..self.setting.runs).map(one).collect());
         fs::write(self.project.path("ca.pem"), ours).unwrap();
         figures
     }
@@ -316,7 +324,7 @@ pub(crate) struct Figures {
 
 impl Figures {
     /// The median of times, the most of everything else.
-    fn typical(mut all: Vec<Self>) -> Self {
+    pub(crate) fn typical(mut all: Vec<Self>) -> Self {
         let mut median = |key: fn(&Self) -> u64| {
             all.sort_by_key(key);
             key(&all[all.len() / 2])
