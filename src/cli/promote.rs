@@ -2,6 +2,7 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
@@ -195,7 +196,10 @@ impl Arguments {
             interrupt,
         };
         let tell = |text: &str| printer.talk(text);
-        let mut report = run(&registry, &policy, &trusts, &request, &tell).await?;
+        let mut report = tokio::select! {
+            report = run(&registry, &policy, &trusts, &request, &tell) => report?,
+            never = acknowledge(interrupt, printer) => match never {},
+        };
         if let Some(text) = warning.filter(|_| report.record.is_some()) {
             printer.talk(&format!("warning: {text}"));
         }
@@ -349,4 +353,12 @@ fn without_build_metadata(report: &Report) -> Option<String> {
     Some(format!(
         "build metadata does not count: without what follows the `+`, `{git_tag}` is the version of another release; {next}"
     ))
+}
+
+/// Tells the user that the run goes on after an interrupt.
+async fn acknowledge(interrupt: &Interrupt, printer: Printer) -> Infallible {
+    interrupt.coming().await;
+    // Stderr may block, and restoring the tags must not wait for it.
+    tokio::task::spawn_blocking(move || printer.talk("restoring the tags; interrupt again to exit at once"));
+    std::future::pending().await
 }

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::process::Stdio;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use crate::shop::waiting::with_rising_timeout;
 use crate::shop::{AMD64, ARM64, Release, Run, Shop};
 use quorate_bed::{Fault, FaultAction, Witness, client, image};
 use serde_json::Value;
@@ -352,7 +353,10 @@ fn an_old_log_and_a_wrong_log_are_refused() {
     harbour.move_tag(&next, "old-log");
     assert_eq!(harbour.verify("1.1.0")["verdict"], "met", "the attached proof is valid");
     let third = harbour.release("1.2.0", "30");
-    harbour.promote(&third, &["--timeout", "8"]).exits(3).says("another history with 2 releases");
+    with_rising_timeout(|seconds| {
+        let run = harbour.promote(&third, &["--timeout", &seconds.to_string()]).exits(3);
+        run.stderr.contains("another history with 2 releases")
+    });
     assert!(harbour.witnesses.iter().all(|witness| witness.seen(&harbour.name) == 2));
     assert_eq!(harbour.refused("git-30"), "anchor-missing");
     // The stored content restores the log, as after an interrupted run.
@@ -490,9 +494,7 @@ fn the_webhook_checks_the_log_and_works_while_it_is_down() {
     let stranger = harbour.release("1.2.0", "30");
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     let by_digest = |release: &Release| format!("{}@{}", harbour.shop.repository(), release.digest);
-    let asked = |hook: &Hook, path: &str, image: &str| {
-        runtime.block_on(hook.ask(&format!("{path}?timeout=9s"), "shop", &pod(image)))
-    };
+    let asked = |hook: &Hook, path: &str, image: &str| runtime.block_on(hook.ask(path, "shop", &pod(image)));
 
     let hook = Hook::start(&harbour.shop);
     let latest = harbour.shop.at("latest");

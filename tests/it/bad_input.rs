@@ -427,14 +427,9 @@ fn a_registry_that_is_down() {
     let nobody = socket.local_addr().unwrap().to_string();
     let image = format!("{nobody}/acme/app:1");
     shop.write("quorate.toml", shop.policy(2).replace(&shop.host(), &nobody));
-    let run = shop
-        .quorate(&["verify", &image, "--timeout", "5", "-o", "json"])
-        .exits(3)
-        .says("registry-unreachable");
+    let run = shop.quorate(&["verify", &image, "-o", "json"]).exits(3).says("registry-unreachable");
     assert_eq!(run.json()["verdict"], serde_json::Value::Null);
-    shop.quorate(&["promote", &image, "--tag", "latest", "--timeout", "5"])
-        .exits(3)
-        .says("registry-unreachable");
+    shop.quorate(&["promote", &image, "--tag", "latest"]).exits(3).says("registry-unreachable");
 }
 
 #[test]

@@ -2,8 +2,9 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use crate::shop::waiting::{wait_until, with_rising_timeout};
 use crate::shop::{Run, Shop};
 use quorate_bed::{Answer, Auth, Fault, FaultAction, RegistryOptions};
 
@@ -270,18 +271,17 @@ fn a_program_that_hangs_is_ended_with_the_run() {
     // The helper writes its process ID, and then does nothing.
     program(&shop, "docker-credential-hangs", "echo $$ >pid; exec sleep 600");
     config(&shop, &serde_json::json!({"credHelpers": { shop.host(): "hangs" }}));
-    let started = Instant::now();
-    let run = assemble(&shop, &["--timeout", "2"], &[("PATH", &path(&shop))]);
-    run.exits(3);
-    let pid = fs::read_to_string(shop.path("pid")).unwrap();
+    let mut pid = String::new();
+    with_rising_timeout(|seconds| {
+        assemble(&shop, &["--timeout", &seconds.to_string()], &[("PATH", &path(&shop))]).exits(3);
+        pid = fs::read_to_string(shop.path("pid")).unwrap_or_default();
+        !pid.is_empty()
+    });
     let gone = || {
         // The process has ended, or is a zombie.
         fs::read_to_string(format!("/proc/{}/stat", pid.trim())).map_or(true, |stat| stat.contains(") Z "))
     };
-    while !gone() {
-        assert!(started.elapsed() < Duration::from_secs(300), "the helper lives on");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait_until("the end of the helper", gone);
     assert!(shop.bed.registry.writes().is_empty());
 }
 

@@ -5,11 +5,13 @@
 use std::fs;
 use std::io::Write as _;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
+use crate::shop::waiting::{wait_for_message, wait_until};
 use crate::shop::{Release, Run, Shop};
-use quorate_bed::{Fault, FaultAction};
+use quorate_bed::{Fault, FaultAction, Gate};
 use serde_json::Value;
+
+const RESTORING: &str = "restoring the tags; interrupt again to exit at once\n";
 
 /// A shop with two releases, and with the report of the first promotion.
 fn open() -> (Shop, Release, Release) {
@@ -78,8 +80,13 @@ fn hang() -> Fault {
     Fault::new(FaultAction::Hang).method("PUT").path("manifests/f2")
 }
 
-fn slow(millis: u64) -> Fault {
-    Fault::new(FaultAction::Delay(Duration::from_millis(millis)))
+/// Interrupts a promotion while a request waits at the gate, and then opens the gate.
+fn interrupt_at(gate: &Gate, child: &mut Child) {
+    let signal = Signal::ready(child, "INT");
+    wait_until("a request at the gate", || gate.is_reached());
+    signal.send();
+    wait_for_message(child, RESTORING);
+    gate.open();
 }
 
 /// Asserts that the next promotion succeeds.
@@ -98,11 +105,12 @@ fn an_interrupted_promotion_restores_tags() {
     for signal in ["INT", "TERM"] {
         let (shop, first, second) = open();
         shop.bed.registry.fault(hang());
-        let child = start_promote(&shop, &second);
+        let mut child = start_promote(&shop, &second);
         let ready = Signal::ready(&child, signal);
         wait_for_request(&shop, "PUT", "manifests/f2", 1);
         wait_for_tag(&shop, "f1", &second);
         ready.send();
+        wait_for_message(&mut child, RESTORING);
         let run = Run::finished(child).exits(130).says("interrupted while tags were written");
         let report = run.json();
         assert_eq!(report["outcome"], "undecided");
@@ -123,14 +131,13 @@ fn an_interrupted_promotion_restores_tags() {
 
 #[test]
 fn tags_in_progress_are_restored_too() {
-    // A write that ends a moment later, and a read-back that would take five seconds.
-    for (method, skip, millis, times) in [("PUT", 0, 1500, 1), ("GET", 2, 5000, 3)] {
+    // A write, and a read-back.
+    for (method, skip) in [("PUT", 0), ("GET", 2)] {
         let (shop, first, second) = open();
-        shop.bed.registry.fault(slow(millis).method(method).path("manifests/f2").skip(skip).times(1));
-        let child = start_promote(&shop, &second);
-        let signal = Signal::ready(&child, "INT");
-        wait_for_request(&shop, method, "manifests/f2", times);
-        signal.send();
+        let gate = Gate::default();
+        shop.bed.registry.fault(gate.fault().method(method).path("manifests/f2").skip(skip).times(1));
+        let mut child = start_promote(&shop, &second);
+        interrupt_at(&gate, &mut child);
         let report = Run::finished(child).exits(130).json();
         for tag in ["f1", "f2"] {
             assert_eq!(action(&report, tag), "restored", "{method}");
@@ -143,11 +150,10 @@ fn tags_in_progress_are_restored_too() {
 #[test]
 fn no_write_begins_after_an_interrupt() {
     let (shop, first, second) = open();
-    shop.bed.registry.fault(slow(1500).method("PUT").path("manifests/v2"));
-    let child = start_promote(&shop, &second);
-    let signal = Signal::ready(&child, "INT");
-    wait_for_request(&shop, "PUT", "manifests/v2", 1);
-    signal.send();
+    let gate = Gate::default();
+    shop.bed.registry.fault(gate.fault().method("PUT").path("manifests/v2"));
+    let mut child = start_promote(&shop, &second);
+    interrupt_at(&gate, &mut child);
     let report = Run::finished(child).exits(130).json();
     let actions = ["f1", "f2", "v2"].map(|tag| action(&report, tag));
     assert_eq!(actions, ["skipped", "skipped", "created"]);
@@ -165,18 +171,17 @@ fn a_version_is_not_written_after_an_interrupt() {
     for interrupted in [true, false] {
         shop.bed.registry.clear_log();
         // The tag is read before the record is attached, and again right before the write.
-        let read_again = slow(1000).method("GET").path("manifests/v2").skip(1).times(1);
-        shop.bed.registry.fault(read_again);
-        let child = start(&shop, &record);
-        let signal = interrupted.then(|| Signal::ready(&child, "INT"));
-        wait_for_request(&shop, "GET", "manifests/v2", 2);
-        if let Some(signal) = signal {
-            signal.send();
+        let gate = Gate::default();
+        shop.bed.registry.fault(gate.fault().method("GET").path("manifests/v2").skip(1).times(1));
+        let mut child = start(&shop, &record);
+        if interrupted {
+            interrupt_at(&gate, &mut child);
             let run = Run::finished(child).exits(130).says("interrupted while tags were written");
             assert_eq!(action(&run.json(), "v2"), "skipped");
             assert!(shop.bed.registry.writes().iter().all(|r| !r.path.ends_with("manifests/v2")));
             assert_eq!(shop.named("v2"), None);
         } else {
+            gate.open();
             assert_eq!(action(&Run::finished(child).exits(0).json(), "v2"), "created");
             assert_eq!(shop.named("v2").as_ref(), Some(&second.digest));
         }
@@ -189,14 +194,14 @@ fn a_failed_write_is_not_repeated_after_an_interrupt() {
     for interrupted in [true, false] {
         shop.bed.registry.fault(Fault::status(503).method("PUT").path("manifests/f2").times(1));
         // The tag is read when it is planned, right before the write, and after the write failed.
-        shop.bed.registry.fault(slow(1000).method("GET").path("manifests/f2").skip(2).times(1));
-        let child = start_promote(&shop, &second);
-        let signal = interrupted.then(|| Signal::ready(&child, "INT"));
-        wait_for_request(&shop, "GET", "manifests/f2", 3);
+        let gate = Gate::default();
+        shop.bed.registry.fault(gate.fault().method("GET").path("manifests/f2").skip(2).times(1));
+        let mut child = start_promote(&shop, &second);
         let writes =
             || shop.bed.registry.writes().iter().filter(|r| r.path.ends_with("manifests/f2")).count();
-        if let Some(signal) = signal {
-            signal.send();
+        if interrupted {
+            wait_for_tag(&shop, "f1", &second);
+            interrupt_at(&gate, &mut child);
             let run = Run::finished(child).exits(130).says("interrupted while tags were written");
             let report = run.json();
             assert_eq!(
@@ -206,6 +211,7 @@ fn a_failed_write_is_not_repeated_after_an_interrupt() {
             assert_eq!(writes(), 1);
             assert_eq!(shop.named("f2").as_ref(), Some(&first.digest));
         } else {
+            gate.open();
             Run::finished(child).exits(0);
             assert_eq!(writes(), 2);
             assert_eq!(shop.named("f2").as_ref(), Some(&second.digest));
@@ -217,13 +223,13 @@ fn a_failed_write_is_not_repeated_after_an_interrupt() {
 fn a_second_interrupt_ends_the_run_at_once() {
     let (shop, first, second) = open();
     shop.bed.registry.fault(hang());
-    let child = start_promote(&shop, &second);
+    let mut child = start_promote(&shop, &second);
     let [first_signal, second_signal] = ["INT", "TERM"].map(|signal| Signal::ready(&child, signal));
     wait_for_request(&shop, "PUT", "manifests/f2", 1);
     wait_for_tag(&shop, "f1", &second);
     first_signal.send();
     // Signals that arrive together may be handled as one.
-    std::thread::sleep(Duration::from_millis(300));
+    wait_for_message(&mut child, RESTORING);
     second_signal.send();
     let run = Run::finished(child).exits(130).says("a tag may have moved");
     assert_eq!(run.json()["verdict"], Value::Null);
@@ -286,16 +292,6 @@ fn an_interrupt_ends_a_command_that_waits_for_a_file() {
     let child = start(&shop, &["policy", "check", "pipe.toml"]);
     fs::write(shop.path("pipe.toml"), policy).unwrap();
     Run::finished(child).exits(0);
-}
-
-/// Waits until a condition holds.
-#[track_caller]
-fn wait_until(what: &str, holds: impl Fn() -> bool) {
-    let patience = Instant::now() + Duration::from_secs(300);
-    while !holds() {
-        assert!(Instant::now() < patience, "{what}");
-        std::thread::sleep(Duration::from_millis(2));
-    }
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use std::fs;
 use std::process::Stdio;
-use std::time::{Duration, Instant};
 
+use crate::shop::waiting::wait_until;
 use crate::shop::{AMD64, Release, Run, Shop};
 use quorate_bed::{Fault, FaultAction};
 use serde_json::Value;
@@ -12,21 +12,20 @@ const TAGS: [&str; 4] = ["--tag", "f1,f2,v2", "--journal", "journal.jsonl"];
 
 fn promote(shop: &Shop, release: &Release, more: &[&str]) -> Run {
     shop.bed.registry.clear_log();
-    shop.quorate(&[&["promote", &release.reference, "-o", "json", "--timeout", "5"], more].concat())
+    shop.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
 }
 
 /// Promotes, and kills the process when `f1` is written and the write of `f2` hangs.
 fn cut_short(shop: &Shop, release: &Release, more: &[&str]) {
     shop.bed.registry.clear_log();
     shop.bed.registry.fault(Fault::new(FaultAction::Hang).method("PUT").path("manifests/f2"));
-    let arguments = [&["promote", &release.reference, "--timeout", "60"], more].concat();
+    let arguments = [&["promote", &release.reference], more].concat();
     let mut child = shop.command(&arguments).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-    let patience = Instant::now() + Duration::from_secs(300);
     let arrived = |tag: &str| shop.bed.registry.writes().iter().any(|r| r.path.ends_with(tag));
-    while shop.named("f1").as_ref() != Some(&release.digest) || !arrived("manifests/f2") {
-        assert!(Instant::now() < patience && child.try_wait().unwrap().is_none());
-        std::thread::sleep(Duration::from_millis(5));
-    }
+    wait_until("the write of `f2`", || {
+        assert!(child.try_wait().unwrap().is_none());
+        shop.named("f1").as_ref() == Some(&release.digest) && arrived("manifests/f2")
+    });
     child.kill().unwrap();
     child.wait().unwrap();
     shop.bed.registry.clear_faults();

@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Stdio};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
+use crate::shop::waiting::{wait_until, with_rising_timeout};
 use crate::shop::{
     AMD64, ARM64, COMMIT, GITHUB, GITLAB, MAIN, NAR_HASH, OTHER_COMMIT, Release, Run, SOURCE, Shop, cell,
 };
@@ -532,12 +533,21 @@ fn a_certificate_that_expires_during_the_run_is_replaced() {
     works.policy(1);
     let release = works.shop.release("git-1", "hello");
     works.fulcio.set_lifetime(Duration::from_secs(3));
-    works.rekor.fault(Fault::new(FaultAction::Delay(Duration::from_secs(5))).times(1));
-    works.attest(Log::V1, &release, "own", &works.own(), &[]).exits(0);
-    assert_eq!(works.rekor.size(), 3);
+    let gate = quorate_bed::Gate::default();
+    works.rekor.fault(gate.fault().times(1));
+    std::thread::scope(|scope| {
+        scope.spawn(|| works.attest(Log::V1, &release, "own", &works.own(), &[]).exits(0));
+        wait_until("the first entry", || gate.is_reached());
+        // The first certificate expires, and the next one does not.
+        works.fulcio.set_lifetime(Duration::from_secs(600));
+        std::thread::sleep(Duration::from_secs(5));
+        gate.open();
+    });
+    assert!(works.rekor.size() > 2, "a vote was signed twice");
     works.shop.quorate(&["verify", &release.reference]).exits(0);
     // A certificate that expires every time is an error.
     let other = works.shop.release("git-2", "other");
+    works.fulcio.set_lifetime(Duration::from_secs(3));
     works.rekor.fault(Fault::new(FaultAction::Delay(Duration::from_secs(5))));
     works.attest(Log::V1, &other, "own", &works.own(), &[]).exits(3).says("(certificate-time)");
 }
@@ -737,17 +747,11 @@ impl Works {
         let before = server.requests(self, log);
         server.fault(self, log, Fault::new(FaultAction::Hang).skip(position).times(1));
         let mut child = self.spawn(log, arguments);
-        let patience = Instant::now() + Duration::from_secs(60);
-        let ended = loop {
-            if let Some(status) = child.try_wait().unwrap() {
-                break Some(status);
-            }
-            if server.requests(self, log) - before > position {
-                break None;
-            }
-            assert!(Instant::now() < patience, "request {position} never came");
-            std::thread::sleep(Duration::from_millis(2));
-        };
+        let mut ended = None;
+        wait_until(&format!("request {position}"), || {
+            ended = child.try_wait().unwrap();
+            ended.is_some() || server.requests(self, log) - before > position
+        });
         let _ = child.kill();
         child.wait().unwrap();
         server.behave(self, log);
@@ -803,11 +807,7 @@ fn the_next_run_completes_a_run_that_was_killed_after_its_log_entry() {
         let server = Server::Log;
         server.fault(&works, log, Fault::new(FaultAction::AfterWriteHang));
         let mut child = works.spawn(log, &arguments);
-        let patience = Instant::now() + Duration::from_secs(60);
-        while size() == 0 {
-            assert!(Instant::now() < patience, "the entry never came");
-            std::thread::sleep(Duration::from_millis(2));
-        }
+        wait_until("the entry", || size() > 0);
         child.kill().unwrap();
         assert!(!child.wait().unwrap().success());
         server.behave(&works, log);
@@ -830,20 +830,29 @@ fn slow_an_outage_of_any_server_is_reported() {
             let (reference, arguments) = works.single(&format!("git-{server:?}").to_lowercase());
             let attached = || works.attached(&reference, referrers);
             let registry = matches!(server, Server::Registry);
-            for (action, seconds, says, of_registry) in [
-                (FaultAction::Status(Answer::status(503)), "60", "answered 503", "registry-server-error"),
-                (FaultAction::Reset, "60", "error sending request", "registry-unreachable"),
-                (FaultAction::Hang, "2", "the time of the run is over", "registry-timeout"),
+            for (action, says, of_registry) in [
+                (FaultAction::Status(Answer::status(503)), "answered 503", "registry-server-error"),
+                (FaultAction::Reset, "error sending request", "registry-unreachable"),
+                (FaultAction::Hang, "the time of the run is over", "registry-timeout"),
             ] {
                 let what = format!("{server:?} {action:?}");
+                let hangs = matches!(action, FaultAction::Hang);
                 server.fault(&works, log, Fault::new(action));
-                works.shop.bed.registry.clear_log();
-                let run = works.single_attest(log, &arguments, &["--timeout", seconds]);
-                let written = works.shop.bed.registry.writes();
+                with_rising_timeout(|seconds| {
+                    works.shop.bed.registry.clear_log();
+                    let before = server.requests(&works, log);
+                    let seconds = if hangs { seconds } else { 60 }.to_string();
+                    let run = works.single_attest(log, &arguments, &["--timeout", &seconds]);
+                    let written = works.shop.bed.registry.writes();
+                    assert!(run.code == 3, "{what}: exit code {}\n{}", run.code, run.stderr);
+                    assert!(written.is_empty(), "{what}: {written:?}");
+                    let is_reached = server.requests(&works, log) > before;
+                    if is_reached {
+                        run.says(if registry { of_registry } else { says });
+                    }
+                    is_reached
+                });
                 server.behave(&works, log);
-                assert!(run.code == 3, "{what}: exit code {}\n{}", run.code, run.stderr);
-                run.says(if registry { of_registry } else { says });
-                assert!(written.is_empty(), "{what}: {written:?}");
                 assert_eq!(attached(), 0, "{what}");
             }
             // A single error is retried.

@@ -211,13 +211,7 @@ fn a_layer_that_cannot_be_read_decides_nothing() {
         FaultAction::Replace(b"other bytes".to_vec()),
     ] {
         shop.bed.registry.fault(Fault::new(action).method("GET").path(&blob));
-        let run = shop.attest_as(
-            &shop.at("gzip"),
-            "github",
-            AMD64.1,
-            &image.config_digest,
-            &["-o", "json", "--timeout", "5"],
-        );
+        let run = shop.attest_as(&shop.at("gzip"), "github", AMD64.1, &image.config_digest, &["-o", "json"]);
         assert!(run.code == 3 || run.json()["reason"] == "layer-malformed", "{}", run.stderr);
         assert!(shop.bed.registry.writes().iter().all(|write| write.path.contains("gzip")) || run.code != 0);
         shop.bed.registry.clear_faults();

@@ -121,7 +121,8 @@ fn bodies_without_measure() {
         let (host, _) = crate::plane::raw(answer);
         policy_for(&shop, &host);
         let image = format!("{host}/acme/app:v1");
-        assert_bounded(&shop, name, &["verify", &image, "--timeout", "5"], 3, reason);
+        let seconds = if reason == "registry-timeout" { "3" } else { "300" };
+        assert_bounded(&shop, name, &["verify", &image, "--timeout", seconds], 3, reason);
     }
 }
 

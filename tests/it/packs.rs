@@ -329,8 +329,7 @@ fn malformed_offline_bundles_are_refused() {
     client::put_manifest(&shop.host(), "acme/app", &tag, manifest, bad.as_bytes()).unwrap();
     assert!(shop.quorate(&pack).exits(3).says("pack-type").json()["verdict"].is_null());
     shop.bed.registry.fault(Fault::status(500).method("GET").path("q-pack"));
-    let failing = [&pack[..], &["--timeout", "2"]].concat();
-    shop.quorate(&failing).exits(3).says("registry-server-error");
+    shop.quorate(&pack).exits(3).says("registry-server-error");
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! Policy rules with real votes: waivers, revocation, time limits and tags.
 
 use std::fs;
+use std::process::Stdio;
 
+use crate::shop::waiting::wait_for_message;
 use crate::shop::{AMD64, ARM64, NAR_HASH, Shop, cell};
 use quorate_bed::{Fault, image};
 use serde_json::{Value, json};
@@ -330,16 +332,22 @@ fn missing_builders_that_must_vote_are_named() {
     let says = "the policy requires a vote from every builder on each platform: basement";
     shop.quorate(&["verify", &release.reference]).exits(1).says(says);
     let writes = shop.bed.registry.writes().len();
-    let promote = ["promote", &release.reference, "--tag", "latest", "--wait", "2s"];
-    let run = shop.quorate(&promote).exits(1);
-    assert!(run.stderr.contains(&format!("waiting: {says}")), "{}", run.stderr);
+    let promote = ["promote", &release.reference, "--tag", "latest", "--wait", "10m"];
+    let waits_with = |message: &str| {
+        let mut waiting = shop.command(&promote).stderr(Stdio::piped()).spawn().unwrap();
+        wait_for_message(&mut waiting, &format!("waiting: {message}"));
+        waiting.kill().unwrap();
+        waiting.wait().unwrap();
+    };
+    waits_with(says);
+    shop.quorate(&promote[..4]).exits(1).says(says);
     assert_eq!(shop.bed.registry.writes().len(), writes, "nothing is written");
     // A vote on another build does not count here.
     for (_, system) in [AMD64, crate::shop::ARM64] {
         shop.attest(&release, "basement", system, &["--commit", crate::shop::OTHER_COMMIT]).exits(0);
     }
-    let run = shop.quorate(&promote).exits(1);
-    assert!(run.stderr.contains("waiting: the policy requires a vote from every builder"), "{}", run.stderr);
+    waits_with("the policy requires a vote from every builder");
+    shop.quorate(&promote[..4]).exits(1);
     shop.attest_all(&release, &["basement"]);
     let run = shop.quorate(&promote).exits(0);
     assert!(!run.stderr.contains("waiting"), "{}", run.stdout);

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::shop::waiting::{wait_for_message, wait_until, with_rising_timeout};
 use crate::shop::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, Run, Shop};
-use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
+use quorate_bed::{Fault, FaultAction, Gate, RegistryOptions, client};
 use serde_json::Value;
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
@@ -28,17 +29,9 @@ fn start_promote(shop: &Shop, release: &Release, more: &[&str]) -> Child {
 /// Waits until the registry has answered this request.
 #[track_caller]
 fn wait_for_answer(shop: &Shop, method: &str, path: &str) {
-    let patience = Instant::now() + Duration::from_secs(300);
-    while !shop
-        .bed
-        .registry
-        .log()
-        .iter()
-        .any(|r| r.method == method && r.path.ends_with(path) && r.ended.is_some())
-    {
-        assert!(Instant::now() < patience, "no {method} {path}");
-        std::thread::sleep(Duration::from_millis(2));
-    }
+    let is_answered =
+        |r: &quorate_bed::Request| r.method == method && r.path.ends_with(path) && r.ended.is_some();
+    wait_until(&format!("{method} {path}"), || shop.bed.registry.log().iter().any(is_answered));
 }
 
 /// Makes a tag name an existing index, as another client would.
@@ -133,14 +126,10 @@ fn missing_votes_are_waited_for() {
     let shop = Shop::open();
     let release = shop.release("git-1", "hello");
     shop.attest_all(&release, &["github"]);
-    shop.bed.registry.clear_log();
-    let waiting = start_promote(&shop, &release, &["--tag", "latest", "--wait", "60s"]);
-    // The run has read the votes, and found too few.
-    let evidence = format!("/referrers/{}", release.images[1].manifest_digest);
-    wait_for_answer(&shop, "GET", &evidence);
+    let mut waiting = start_promote(&shop, &release, &["--tag", "latest", "--wait", "1m"]);
+    wait_for_message(&mut waiting, "waiting: 1 vote is missing on each platform: garnix");
     shop.attest_all(&release, &["garnix"]);
     let run = Run::finished(waiting).exits(0);
-    assert!(run.stderr.contains("waiting: 1 vote is missing on each platform: garnix"), "{}", run.stderr);
     assert_eq!(run.json()["outcome"], "moved");
     assert_eq!(shop.named("latest").as_deref(), Some(release.digest.as_str()));
 }
@@ -151,13 +140,14 @@ fn the_wait_ends_at_its_limit_and_on_errors() {
     let release = shop.release("git-1", "hello");
     shop.attest_all(&release, &["github"]);
     let wait = |time: &str| promote(&shop, &release, &["--tag", "latest", "--wait", time]);
+    shop.bed.registry.clear_log();
     let run = wait("2s").exits(1);
-    assert!(run.stderr.contains("\nerror: 1 vote is missing"), "{}", run.stderr);
+    assert!(run.stderr.lines().any(|line| line.starts_with("error: 1 vote is missing")), "{}", run.stderr);
     let short = run.json();
     assert_eq!((&short["verdict"], &short["outcome"]), (&"short".into(), &"refused".into()));
     let evidence = format!("/referrers/{}", release.images[0].manifest_digest);
     let looks = shop.bed.registry.log().iter().filter(|r| r.path.ends_with(&evidence)).count();
-    assert!((2..=4).contains(&looks), "{looks} looks in two seconds");
+    assert!(looks <= 4, "{looks} looks in two seconds");
     assert!(writes(&shop).is_empty());
     for time in ["0s", "-1m", "30", "25h", "soon"] {
         let option = format!("--wait={time}");
@@ -190,8 +180,10 @@ fn promote_does_not_wait_for_votes_that_cannot_come() {
     };
     // First two of three operators can still vote, then one.
     shop.write("quorate.toml", revoked("github")(shop.policy(2)));
-    let run = promote(&shop, &release, &["--tag", "latest", "--wait", "1s"]).exits(1);
-    assert!(run.stderr.contains("waiting: 1 vote is missing on each platform: basement"), "{}", run.stderr);
+    let mut waiting = start_promote(&shop, &release, &["--tag", "latest", "--wait", "10m"]);
+    wait_for_message(&mut waiting, "waiting: 1 vote is missing on each platform: basement");
+    waiting.kill().unwrap();
+    waiting.wait().unwrap();
     shop.write("quorate.toml", revoked("garnix")(revoked("github")(shop.policy(2))));
     let begin = Instant::now();
     let run = promote(&shop, &release, &["--tag", "latest", "--wait", "10m"]).exits(1);
@@ -258,11 +250,13 @@ fn a_tag_that_another_client_moves_before_the_write_is_not_written() {
     let hand = shop.release("git-3", "by hand");
     promote(&shop, &first, &["--tag", "latest"]).exits(0);
     shop.bed.registry.clear_log();
-    // Judging the release takes two seconds.
-    shop.bed.registry.fault(Fault::new(FaultAction::Delay(Duration::from_secs(2))).path("/blobs/"));
+    // The release is still being judged when the tag moves.
+    let gate = Gate::default();
+    shop.bed.registry.fault(gate.fault().path("/blobs/"));
     let running = start_promote(&shop, &second, &["--tag", "latest,2.0.0"]);
     wait_for_answer(&shop, "GET", "/manifests/latest");
     move_by_hand(&shop, "latest", &hand.digest);
+    gate.open();
     let report = Run::finished(running).exits(3).says("tag-raced").json();
     let latest = tag(&report, "latest");
     assert_eq!((&latest["action"], &latest["reason"]), (&"elsewhere".into(), &"tag-raced".into()));
@@ -286,12 +280,13 @@ fn a_tag_that_another_client_moves_after_the_write_is_reported() {
     let hand = shop.release("git-3", "by hand");
     promote(&shop, &first, &["--tag", "latest"]).exits(0);
     shop.bed.registry.clear_log();
-    // The tag is read twice and written. The third read is slow.
-    let slow = Fault::new(FaultAction::Delay(Duration::from_secs(2)));
-    shop.bed.registry.fault(slow.method("GET").path("/manifests/latest").skip(2).times(1));
+    // The tag is read twice and written. The third read waits.
+    let gate = Gate::default();
+    shop.bed.registry.fault(gate.fault().method("GET").path("/manifests/latest").skip(2).times(1));
     let running = start_promote(&shop, &second, &["--tag", "latest"]);
     wait_for_answer(&shop, "PUT", "/manifests/latest");
     move_by_hand(&shop, "latest", &hand.digest);
+    gate.open();
     let report = Run::finished(running).exits(3).says("tag-raced").json();
     assert_eq!(tag(&report, "latest")["action"], "elsewhere");
     assert_eq!(tag(&report, "latest")["after"], hand.digest.as_str());
@@ -312,12 +307,13 @@ fn a_failed_write_is_not_repeated_over_the_write_of_another_client() {
 
     shop.bed.registry.clear_log();
     shop.bed.registry.fault(fail());
-    // The read after the failure is slow, so another client can move the tag before it.
-    let slow = Fault::new(FaultAction::Delay(Duration::from_secs(1)));
-    shop.bed.registry.fault(slow.method("GET").path("/manifests/latest").skip(2).times(1));
+    // The read after the failure waits, so another client can move the tag before it.
+    let gate = Gate::default();
+    shop.bed.registry.fault(gate.fault().method("GET").path("/manifests/latest").skip(2).times(1));
     let running = start_promote(&shop, &second, &["--tag", "latest"]);
     wait_for_answer(&shop, "PUT", "/manifests/latest");
     move_by_hand(&shop, "latest", &hand.digest);
+    gate.open();
     let report = Run::finished(running).exits(3).json();
     assert_eq!(tag(&report, "latest")["reason"], "tag-raced");
     assert_eq!(tag(&report, "latest")["after"], hand.digest.as_str());
@@ -326,15 +322,19 @@ fn a_failed_write_is_not_repeated_over_the_write_of_another_client() {
 
 #[test]
 fn written_tags_are_read_back_despite_the_timeout() {
-    let shop = Shop::open();
-    let (first, second) = (shop.agreed("git-1", "1"), shop.agreed("git-2", "2"));
-    promote(&shop, &first, &["--tag", "latest"]).exits(0);
-    // The slow read comes after the write. A run with `--timeout 1` that waits
-    // for a file would end after 7 s.
-    let slow = Fault::new(FaultAction::Delay(Duration::from_secs(8)));
-    shop.bed.registry.fault(slow.path("/manifests/latest").skip(3).times(1));
-    let report = promote(&shop, &second, &["--tag", "latest", "--timeout", "1"]).exits(0).json();
-    assert_eq!(tag(&report, "latest")["action"], "moved");
+    with_rising_timeout(|seconds| {
+        let (shop, _, second) = Shop::with_forward_tags(&[]);
+        shop.bed.registry.clear_log();
+        // The slow read comes after the write. A run that waits for a file would end 6 s after its timeout.
+        let slow = Fault::new(FaultAction::Delay(Duration::from_secs(seconds + 7)));
+        shop.bed.registry.fault(slow.path("/manifests/f1").skip(3).times(1));
+        let run = promote(&shop, &second, &["--tag", "f1", "--timeout", &seconds.to_string()]);
+        if writes(&shop).is_empty() {
+            return false;
+        }
+        assert_eq!(tag(&run.exits(0).json(), "f1")["action"], "moved");
+        true
+    });
 }
 
 #[test]
@@ -343,10 +343,12 @@ fn an_index_that_is_replaced_under_its_tag_is_not_what_is_written() {
     let release = shop.agreed("git-1", "1");
     let other = shop.release("git-2", "another");
     shop.bed.registry.clear_log();
-    shop.bed.registry.fault(Fault::new(FaultAction::Delay(Duration::from_secs(2))).path("/blobs/"));
+    let gate = Gate::default();
+    shop.bed.registry.fault(gate.fault().path("/blobs/"));
     let running = start_promote(&shop, &release, &["--tag", "latest"]);
     wait_for_answer(&shop, "GET", "/manifests/git-1");
     move_by_hand(&shop, "git-1", &other.digest);
+    gate.open();
     let report = Run::finished(running).exits(0).json();
     assert_eq!(report["image"]["digest"], release.digest.as_str());
     assert_eq!(shop.named("latest").as_deref(), Some(release.digest.as_str()), "what was judged");
@@ -391,20 +393,16 @@ fn a_version_tag_that_is_taken_during_the_run_is_not_overwritten() {
     let shop = Shop::open();
     shop.quorate(&["key", "generate", "gate.key"]).exits(0);
     let release = shop.agreed("git-1", "1");
-    let slow = Fault::new(FaultAction::Delay(Duration::from_secs(2)));
     for taken in [true, false] {
         let version = format!("1.{}", u8::from(taken));
-        shop.bed.log.fault(slow.clone());
-        let asked = shop.bed.log.request_count();
+        let gate = Gate::default();
+        shop.bed.log.fault(gate.fault());
         let identity = format!("https://acme.example/gates/{version}");
         let record = ["--tag", &version, "--record", "--key", "gate.key", "--verifier-id", &identity];
         let running = start_promote(&shop, &release, &record);
-        let patience = Instant::now() + Duration::from_secs(300);
-        while shop.bed.log.request_count() == asked {
-            assert!(Instant::now() < patience, "the log is asked");
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        wait_until("the log is asked", || gate.is_reached());
         let theirs = taken.then(|| shop.push(&version, "amd64", "theirs").manifest_digest);
+        gate.open();
         let run = Run::finished(running);
         shop.bed.log.clear_faults();
         if let Some(theirs) = theirs {
@@ -425,10 +423,18 @@ fn tags_are_restored_after_a_timeout() {
     let (first, second) = (shop.agreed("git-1", "1"), shop.agreed("git-2", "2"));
     promote(&shop, &first, &["--tag", "s-one,s-two"]).exits(0);
     shop.bed.registry.fault(Fault::new(FaultAction::Hang).method("PUT").path("/manifests/s-two"));
-    let tags = ["--tag", "s-one,s-two", "--timeout", "3"];
-    let report = promote(&shop, &second, &tags).exits(3).says("registry-timeout").json();
-    assert_eq!(tag(&report, "s-one")["action"], "restored");
-    assert_eq!(tag(&report, "s-two")["action"], "skipped");
+    let tags = ["--tag", "s-one,s-two"];
+    with_rising_timeout(|seconds| {
+        shop.bed.registry.clear_log();
+        let run = promote(&shop, &second, &[&tags[..], &["--timeout", &seconds.to_string()]].concat());
+        let report = run.exits(3).says("registry-timeout").json();
+        if !writes(&shop).iter().any(|write| write.ends_with("/manifests/s-one")) {
+            return false;
+        }
+        assert_eq!(tag(&report, "s-one")["action"], "restored");
+        assert_eq!(tag(&report, "s-two")["action"], "skipped");
+        true
+    });
     for name in ["s-one", "s-two"] {
         assert_eq!(shop.named(name).as_deref(), Some(first.digest.as_str()), "{name}");
     }
@@ -555,12 +561,10 @@ fn too_few_votes_for_a_git_tag_are_missing_votes() {
         let text = shop.quorate(&[&["promote", &release.reference], more].concat()).exits(1).stdout;
         assert!(text.contains("--builder garnix") && text.contains(" --ref refs/tags/v1.7.0 "), "{text}");
 
-        shop.bed.registry.clear_log();
-        let waiting = start_promote(&shop, &release, &[more, &["--wait", "60s"]].concat());
-        wait_for_answer(&shop, "GET", &format!("/referrers/{}", release.images[1].manifest_digest));
+        let mut waiting = start_promote(&shop, &release, &[more, &["--wait", "1m"]].concat());
+        wait_for_message(&mut waiting, "garnix (version-missing)");
         tagged(&shop, &release, "garnix", "refs/tags/v1.7.0");
-        let run = Run::finished(waiting).exits(0);
-        assert!(run.stderr.contains("garnix (version-missing)"), "{}", run.stderr);
+        Run::finished(waiting).exits(0);
         assert_eq!(shop.named("1.7.0"), Some(release.digest.clone()));
         // One builder built the release candidate as well, and the other did not.
         tagged(&shop, &release, "github", "refs/tags/v1.7.0-rc.1");

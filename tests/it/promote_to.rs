@@ -4,7 +4,8 @@
 use std::fs;
 use std::time::{Duration, SystemTime};
 
-use crate::shop::{AMD64, Release, Run, Shop, with_rising_latency};
+use crate::shop::waiting::with_rising_latency;
+use crate::shop::{AMD64, Release, Run, Shop};
 use quorate::attestation::{Bundle, envelope};
 use quorate::edge::registry::Options;
 use quorate::edge::sigstore::service::Service;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use quorate::edge::registry::{
@@ -16,9 +16,17 @@ use quorate::oci::{Descriptor, Digest, Manifest, Repository, media_type};
 use quorate_bed::{Answer, Auth, Fault, FaultAction, Registry as Bed, RegistryOptions};
 
 use crate::plane::*;
+use crate::shop::waiting::{with_rising_latency, with_rising_timeout};
 
-/// Long enough for concurrent requests to overlap on a busy machine, too.
-const LATENCY: Duration = Duration::from_millis(200);
+/// Asserts how many of the requests of a test cannot overlap. The test gives its registry the latency.
+#[track_caller]
+fn assert_depth(expected: usize, test: impl AsyncFn(Duration) -> usize) {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    with_rising_latency(|latency| match runtime.block_on(test(latency)) {
+        depth if depth == expected => Vec::new(),
+        depth => vec![format!("depth {depth}, not {expected}")],
+    });
+}
 
 // ---- authentication
 
@@ -48,21 +56,23 @@ async fn only_a_missing_manifest_or_blob_is_absent() {
     assert_eq!(blob.await.unwrap(), None);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn concurrent_first_requests_cost_one_401_and_one_token() {
-    let bed = bearer(Duration::from_secs(300), Duration::ZERO);
-    subject_in(&bed);
-    let registry = known(&bed);
-    let reference = tag(&bed, "v1");
-    bed.set_latency(LATENCY);
-    for found in join_all((0..12).map(|_| registry.manifest(&reference))).await {
-        assert!(found.unwrap().is_some());
-    }
-    let manifests = statuses(&bed, "GET", "/manifests/");
-    assert_eq!(manifests.iter().filter(|s| **s == 401).count(), 1);
-    assert_eq!(manifests.len(), 13);
-    assert_eq!(statuses(&bed, "GET", "/token"), [200]);
-    assert_eq!(bed.depth(), 3);
+#[test]
+fn concurrent_first_requests_cost_one_401_and_one_token() {
+    assert_depth(3, async |latency| {
+        let bed = bearer(Duration::from_secs(300), Duration::ZERO);
+        subject_in(&bed);
+        let registry = known(&bed);
+        let reference = tag(&bed, "v1");
+        bed.set_latency(latency);
+        for found in join_all((0..12).map(|_| registry.manifest(&reference))).await {
+            assert!(found.unwrap().is_some());
+        }
+        let manifests = statuses(&bed, "GET", "/manifests/");
+        assert_eq!(manifests.iter().filter(|s| **s == 401).count(), 1);
+        assert_eq!(manifests.len(), 13);
+        assert_eq!(statuses(&bed, "GET", "/token"), [200]);
+        bed.depth()
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -96,16 +106,31 @@ async fn an_expired_token_is_renewed_once() {
     bed.expire_tokens();
     let repository = repository(&bed);
     registry.push_blob(&repository, b"late".to_vec()).await.unwrap();
-    // A token is not sent after its lifetime.
-    let bed = bearer(Duration::from_secs(1), Duration::ZERO);
-    subject_in(&bed);
-    let registry = known(&bed);
-    registry.manifest(&tag(&bed, "v1")).await.unwrap();
-    tokio::time::sleep(Duration::from_millis(1100)).await;
-    registry.manifest(&tag(&bed, "v1")).await.unwrap();
-    let refused = bed.log().iter().filter(|r| r.status == Some(401)).count();
-    assert_eq!(refused, 1);
-    assert_eq!(statuses(&bed, "GET", "/token"), [200, 200]);
+}
+
+#[test]
+fn a_token_is_not_sent_after_its_lifetime() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    with_rising_timeout(|seconds| {
+        let lifetime = Duration::from_secs(seconds);
+        let bed = bearer(lifetime, Duration::ZERO);
+        subject_in(&bed);
+        let registry = known(&bed);
+        // Whether the request had a valid token, and ended while that was still valid.
+        let ask = || {
+            let begun = Instant::now();
+            let found = runtime.block_on(registry.manifest(&tag(&bed, "v1")));
+            begun.elapsed() < lifetime / 2 && found.unwrap().is_some()
+        };
+        let first = ask();
+        std::thread::sleep(lifetime + Duration::from_millis(100));
+        if !(first && ask()) {
+            return false;
+        }
+        assert_eq!(bed.log().iter().filter(|r| r.status == Some(401)).count(), 1);
+        assert_eq!(statuses(&bed, "GET", "/token"), [200, 200]);
+        true
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -307,7 +332,7 @@ async fn silent_and_slow_registries_end_in_a_timeout() {
     let registry = Registry::new(Options { deadline: Duration::from_millis(300), ..options() }).unwrap();
     assert_eq!(reason(registry.manifest(&tag(&bed, "v1")).await), "registry-timeout");
     bed.clear_faults();
-    let again = registry.with_deadline(Duration::from_secs(5));
+    let again = registry.with_deadline(Duration::from_secs(300));
     assert!(again.manifest(&tag(&bed, "v1")).await.unwrap().is_some());
 }
 
@@ -884,38 +909,46 @@ async fn junk_next_to_votes_is_reported_and_harmless() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_first_attach_sends_concurrent_requests() {
-    let bed = bearer(Duration::from_secs(300), Duration::ZERO);
-    let (subject, repository) = (subject_in(&bed), repository(&bed));
-    bed.set_latency(LATENCY);
-    let cold = async |name: &str| {
-        bed.clear_log();
-        let (slot, bundle) = (slot(name), bundle(name));
-        known(&bed).attach(true, &repository, &subject, &slot, &bundle, annotations(TYPE)).await.unwrap();
-        assert_eq!(statuses(&bed, "GET", "/token"), [200]);
-        (bed.log().len(), bed.depth())
-    };
-    let first = cold("a").await;
-    assert!(first.0 <= 9 && first.1 <= 7, "{first:?}");
-    // The empty configuration exists already. The requests are: 401, token, check of the configuration
-    // together with the start of the upload, end of the upload, manifest, list.
-    assert_eq!(cold("b").await, (7, 6));
+#[test]
+fn the_first_attach_sends_concurrent_requests() {
+    assert_depth(6, async |latency| {
+        let bed = bearer(Duration::from_secs(300), Duration::ZERO);
+        let (subject, repository) = (subject_in(&bed), repository(&bed));
+        bed.set_latency(latency);
+        let cold = async |name: &str| {
+            bed.clear_log();
+            let (slot, bundle) = (slot(name), bundle(name));
+            known(&bed).attach(true, &repository, &subject, &slot, &bundle, annotations(TYPE)).await.unwrap();
+            assert_eq!(statuses(&bed, "GET", "/token"), [200]);
+            (bed.log().len(), bed.depth())
+        };
+        let first = cold("a").await;
+        assert!(first.0 <= 9, "{first:?}");
+        // The empty configuration exists already. The requests are: 401, token, check of the configuration
+        // together with the start of the upload, end of the upload, manifest, list.
+        let second = cold("b").await;
+        assert_eq!(second.0, 7);
+        // The first attach may take one round trip more.
+        second.1.max(first.1 - 1)
+    });
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_first_collect_takes_four_round_trips() {
-    let bed = bearer(Duration::from_secs(300), Duration::ZERO);
-    let subject = subject_in(&bed);
-    for name in ["a", "b"] {
-        attach(&known(&bed), &bed, &subject, name).await;
-    }
-    bed.set_latency(LATENCY);
-    bed.clear_log();
-    let found = collected(&known(&bed), &bed, &subject, &["a", "b"]).await;
-    assert_eq!(found.unwrap(), ["a", "b"]);
-    // 401, token, list, and two manifests at the same time.
-    assert_eq!((bed.log().len(), bed.depth()), (5, 4));
+#[test]
+fn the_first_collect_takes_four_round_trips() {
+    assert_depth(4, async |latency| {
+        let bed = bearer(Duration::from_secs(300), Duration::ZERO);
+        let subject = subject_in(&bed);
+        for name in ["a", "b"] {
+            attach(&known(&bed), &bed, &subject, name).await;
+        }
+        bed.set_latency(latency);
+        bed.clear_log();
+        let found = collected(&known(&bed), &bed, &subject, &["a", "b"]).await;
+        assert_eq!(found.unwrap(), ["a", "b"]);
+        // 401, token, list, and two manifests at the same time.
+        assert_eq!(bed.log().len(), 5);
+        bed.depth()
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]

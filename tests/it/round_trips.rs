@@ -6,7 +6,8 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use crate::shop::{Shop, with_rising_latency};
+use crate::shop::Shop;
+use crate::shop::waiting::with_rising_latency;
 use quorate_bed::{Auth, RegistryOptions};
 
 /// Measures commands on a registry with this latency.

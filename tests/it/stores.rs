@@ -1,11 +1,11 @@
 //! `assemble` with images in other repositories, registries and layouts, and with `--check-content`.
 
 use std::fs;
-use std::time::Duration;
 
+use crate::shop::waiting::wait_until;
 use crate::shop::{AMD64, ARM64, Run, Shop};
 use quorate_bed::image::{self, Image};
-use quorate_bed::{Answer, Fault, FaultAction, Registry, RegistryOptions, client};
+use quorate_bed::{Answer, Fault, FaultAction, Gate, Registry, RegistryOptions, client};
 
 const ARCHITECTURES: [&str; 2] = [AMD64.0, ARM64.0];
 
@@ -171,25 +171,25 @@ fn a_blob_is_uploaded_while_it_is_downloaded() {
     let image = Image::build("linux", "amd64", None, &files);
     image.push(&other.host(), "builds/app", "git-1-amd64").unwrap();
     let there = [format!("{}/builds/app:git-1-amd64", other.host())];
-    for registry in [&shop.bed.registry, &other] {
-        registry.clear_log();
-        registry.set_latency(Duration::from_secs(1));
-    }
+    other.clear_log();
+    let gate = Gate::default();
+    other.fault(gate.fault().method("GET").path(&image.layer_digest));
     // The blob is not stored in a temporary file.
     let run = |target: &str| {
         let arguments = ["assemble", target, &there[0], "--platforms", "linux/amd64", "-o", "json"];
         shop.quorate_with(&arguments, &[("TMPDIR", "absent")])
     };
-    complete(&shop, run(&shop.at("c")), std::slice::from_ref(&image));
+    let uploads = || shop.bed.registry.log().iter().filter(|r| r.method == "POST").count();
+    let assembled = std::thread::scope(|scope| {
+        let running = scope.spawn(|| run(&shop.at("c")));
+        // The uploads of configuration and layer begin before the answer with the layer arrives.
+        wait_until("both uploads", || gate.is_reached() && uploads() == 2);
+        gate.open();
+        running.join().unwrap()
+    });
+    complete(&shop, assembled, std::slice::from_ref(&image));
+    assert_eq!(uploads(), 2);
     assert_eq!(passed(&other, &shop.bed.registry, &image.layer_digest), (1, 1));
-    // The upload begins before the answer with the blob arrives.
-    let (read, sent) = (other.log(), shop.bed.registry.log());
-    let read = read.iter().find(|r| r.path.ends_with(&image.layer_digest)).unwrap();
-    let begun: Vec<_> = sent.iter().filter(|r| r.method == "POST").collect();
-    assert_eq!(begun.len(), 2);
-    assert!(
-        begun.iter().any(|post| post.started < read.ended.unwrap() && read.started < post.ended.unwrap())
-    );
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn a_failed_copy_of_a_blob_is_repeated() {
         let fault = Fault::new(action.clone()).method(method).path(&layer[7..]);
         let faulty = if at_source { &other } else { &shop.bed.registry };
         faulty.fault(fault.clone());
-        assemble(&shop, &shop.at("c"), &there, &["--timeout", "20"]).exits(3).says(says);
+        assemble(&shop, &shop.at("c"), &there, &[]).exits(3).says(says);
         assert_eq!(shop.named("c"), None, "{method} {action:?}");
         assert_eq!(passed(&other, &shop.bed.registry, layer).1, 0, "{method} {action:?}");
         faulty.clear_faults();

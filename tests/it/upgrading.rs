@@ -166,8 +166,8 @@ fn a_local_registry_is_asked_without_tls_again() {
     let folder = format!(".docker/certs.d/{}", shop.host());
     fs::create_dir_all(shop.path(&folder)).unwrap();
     shop.write(&format!("{folder}/ca.crt"), Authority::generate("localhost").root());
-    let resolve = ["resolve", &release.reference, "--timeout", "2"];
-    shop.quorate(&resolve).exits(3);
+    let resolve = ["resolve", &release.reference];
+    shop.quorate(&[&resolve[..], &["--timeout", "2"]].concat()).exits(3);
     let option = line("--plain-http").replace("localhost:5000", &shop.host());
     shop.quorate(&[&resolve[..], &option.split(' ').collect::<Vec<_>>()].concat()).exits(0);
     shop.quorate_with(&resolve, &[(&line("QUORATE_PLAIN_HTTP"), &shop.host())]).exits(0);

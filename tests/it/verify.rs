@@ -42,7 +42,7 @@ fn the_most_severe_result_of_several_images_counts() {
     let (good, short) = (good.reference, short.reference);
     let (absent, elsewhere) = (shop.at("absent"), "localhost:1/acme/app:1".to_owned());
     let run = |images: &[&str], code: i32| {
-        let arguments = [&["verify", "--timeout", "5", "-o", "json"], images].concat();
+        let arguments = [&["verify", "-o", "json"], images].concat();
         shop.quorate(&arguments).exits(code).json()
     };
     let met = run(&[&good, &good], 0);

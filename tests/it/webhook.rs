@@ -36,7 +36,7 @@ fn a_pod_runs_only_with_the_judged_digest() {
     let hook = Hook::start(&shop);
     run(async {
         let whole = format!("{}@{}", good.reference, good.digest);
-        let patched = hook.ask("/mutate?timeout=10s", "shop", &pod(&good.reference)).await;
+        let patched = hook.ask("/mutate", "shop", &pod(&good.reference)).await;
         let patch = STANDARD.decode(patched["patch"].as_str().unwrap()).unwrap();
         let expected = json!([{ "op": "replace", "path": "/spec/containers/0/image", "value": whole }]);
         assert_eq!(serde_json::from_slice::<Value>(&patch).unwrap(), expected);
@@ -48,7 +48,7 @@ fn a_pod_runs_only_with_the_judged_digest() {
             ("shop", &"quay.io/acme/app".to_owned(), false, "neither the policy nor an exemption"),
             ("other", &short.reference, true, "2 votes are missing"),
         ] {
-            let said = hook.ask("/validate?timeout=10s", namespace, &pod(image)).await;
+            let said = hook.ask("/validate", namespace, &pod(image)).await;
             assert_eq!(said["allowed"], allowed, "{image}: {said}");
             let heard =
                 if allowed { said["warnings"].to_string() } else { said["status"]["message"].to_string() };
@@ -137,16 +137,22 @@ fn slow_images_are_answered_in_time_and_delay_no_others() {
         // Requests of one namespace wait for images that never arrive.
         shop.bed.registry.fault(Fault::new(FaultAction::Hang).path("/manifests/slow-"));
         let slow: Vec<Value> = (0..50).map(|number| pod(&shop.at(&format!("slow-{number}")))).collect();
-        let flood = join_all(slow.iter().map(|slow| hook.ask("/validate?timeout=30s", "shop", slow)));
+        let flood = join_all(slow.iter().map(|slow| hook.ask("/validate", "shop", slow)));
+        let being_read = || {
+            let log = shop.bed.registry.log();
+            log.iter().find_map(|request| request.path.split_once("/slow-")?.1.parse::<usize>().ok())
+        };
         let other = async {
-            tokio::time::sleep(Duration::from_millis(300)).await;
-            hook.ask("/validate?timeout=30s", "other", &pod(&good.reference)).await
+            while being_read().is_none() {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            hook.ask("/validate", "other", &pod(&good.reference)).await
         };
         tokio::select! {
             _ = flood => panic!("an image that never arrives was answered first"),
             said = other => assert!(!said["warnings"].to_string().contains("in time"), "{said}"),
         }
-        let said = hook.ask("/validate?timeout=2s", "shop", &slow[0]).await;
+        let said = hook.ask("/validate?timeout=2s", "shop", &slow[being_read().unwrap()]).await;
         assert!(said["status"]["message"].as_str().unwrap().contains("has not answered in time"), "{said}");
     });
 }
@@ -165,13 +171,13 @@ fn approved_images_still_run_while_their_registry_is_down() {
         shop.bed.registry.fault(Fault::status(503));
         // After this, the tag must be read again.
         tokio::time::sleep(Duration::from_secs(6)).await;
-        let patched = hook.ask("/mutate?timeout=3s", "shop", &pod(&good.reference)).await;
+        let patched = hook.ask("/mutate", "shop", &pod(&good.reference)).await;
         assert!(!patched["patch"].is_null(), "{patched}");
-        let said = hook.ask("/validate?timeout=3s", "shop", &pod(&whole)).await;
+        let said = hook.ask("/validate", "shop", &pod(&whole)).await;
         assert_eq!((&said["allowed"], &said["warnings"]), (&true.into(), &Value::Null), "{said}");
-        let said = hook.ask("/validate?timeout=3s", "other", &pod(&good.reference)).await;
+        let said = hook.ask("/validate", "other", &pod(&good.reference)).await;
         assert!(said["warnings"].to_string().contains("cached votes were used"), "{said}");
-        let unknown = hook.ask("/validate?timeout=3s", "shop", &pod(&other.reference)).await;
+        let unknown = hook.ask("/validate", "shop", &pod(&other.reference)).await;
         assert_eq!(unknown["allowed"], false);
     });
 }
@@ -200,9 +206,9 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
     drop(first);
     for hook in [second, Hook::start(&shop)] {
         run(async {
-            let patched = hook.ask("/mutate?timeout=3s", "shop", &pod(&good.reference)).await;
+            let patched = hook.ask("/mutate", "shop", &pod(&good.reference)).await;
             assert!(!patched["patch"].is_null(), "{patched}");
-            let said = hook.ask("/validate?timeout=3s", "shop", &pod(&whole)).await;
+            let said = hook.ask("/validate", "shop", &pod(&whole)).await;
             assert_eq!(said["allowed"], true, "{said}");
             assert!(said["warnings"].to_string().contains("cached votes were used"), "{said}");
         });
@@ -219,7 +225,7 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
     std::thread::sleep(Duration::from_secs(2));
     let late = Hook::start(&shop);
     run(async {
-        let said = late.ask("/validate?timeout=3s", "shop", &pod(&whole)).await;
+        let said = late.ask("/validate", "shop", &pod(&whole)).await;
         assert!(said["allowed"] == false && said["auditAnnotations"]["answer"] == "undecided", "{said}");
     });
 }

@@ -8,11 +8,11 @@
 
 use std::process::Stdio;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
 
 use quorate_bed::{Answer, Bed, Fault, FaultAction, Log, Registry, RegistryOptions, Tsa, client};
 use serde_json::Value;
 
+use crate::shop::waiting::wait_until;
 use crate::shop::{self, AMD64, ARM64, Shop};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
@@ -174,11 +174,9 @@ impl Setup {
         let joined = tags.join(",");
         let mut command = self.shop.command(&self.arguments(&joined, TIMEOUT));
         let mut child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        let patience = Instant::now() + Duration::from_secs(20);
-        while self.shop.bed.registry.log().len() <= position && child.try_wait().unwrap().is_none() {
-            assert!(Instant::now() < patience, "{what}: the request never came");
-            std::thread::sleep(Duration::from_millis(2));
-        }
+        wait_until(&what, || {
+            self.shop.bed.registry.log().len() > position || child.try_wait().unwrap().is_some()
+        });
         // Equal concurrent requests are merged, so a run may send fewer than the counted requests.
         let ended = self.shop.bed.registry.log().len() <= position;
         child.kill().unwrap();

@@ -66,7 +66,9 @@ impl Hook {
                 "kind": { "group": "", "version": "v1", "kind": object["kind"] },
             },
         });
-        let (status, text) = self.post(path, review.to_string()).await;
+        // The longest time that an API server gives.
+        let path = if path.contains('?') { path.to_owned() } else { format!("{path}?timeout=30s") };
+        let (status, text) = self.post(&path, review.to_string()).await;
         assert_eq!(status, 200, "{text}");
         let document: Value = serde_json::from_str(&text).unwrap();
         assert_eq!(

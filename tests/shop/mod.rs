@@ -5,11 +5,11 @@
 pub mod schema;
 #[cfg(unix)]
 pub mod serving;
+pub mod waiting;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::time::Duration;
 
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Bed, RegistryOptions, client};
@@ -28,21 +28,6 @@ pub const AMD64: (&str, &str) = ("amd64", "x86_64-linux");
 pub const ARM64: (&str, &str) = ("arm64", "aarch64-linux");
 pub const LAYER_ZSTD: &str = "application/vnd.oci.image.layer.v1.tar+zstd";
 pub const NAR_HASH: &str = "sha256-pQpattmS9VmO3ZIQUFn66az8GSmB4IvYhTTCFn6SUmo=";
-
-/// Repeats a test with higher latency of the servers until it returns no errors. On a busy machine,
-/// concurrent requests overlap only if the responses take long enough. Requests that depend on each other
-/// never overlap.
-#[track_caller]
-pub fn with_rising_latency(test: impl Fn(Duration) -> Vec<String>) {
-    let mut errors = Vec::new();
-    for milliseconds in [100, 1000, 5000] {
-        errors = test(Duration::from_millis(milliseconds));
-        if errors.is_empty() {
-            return;
-        }
-    }
-    panic!("{}", errors.join("\n\n"));
-}
 
 /// The result of a program run.
 pub struct Run {

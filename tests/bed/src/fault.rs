@@ -1,7 +1,10 @@
 //! Faults that tests add to a server.
 
-use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
+
+use tokio::sync::watch;
 
 /// A rule that makes matching requests to a server fail.
 ///
@@ -38,12 +41,44 @@ pub enum FaultAction {
     Reset,
     /// Delay the correct response.
     Delay(Duration),
+    /// Process the request when the gate is open.
+    Hold(Gate),
     /// Process the request, but return this response: a write that succeeded and looks failed.
     AfterWriteStatus(Answer),
     /// Process the request, but never respond.
     AfterWriteHang,
     /// Return an HTML page with status 200, like a captive portal or a misconfigured proxy.
     Html,
+}
+
+/// Holds requests until a test opens it, so that the test can act between two requests of a client.
+#[derive(Clone, Debug, Default)]
+pub struct Gate {
+    is_open: watch::Sender<bool>,
+    is_reached: Arc<AtomicBool>,
+}
+
+impl Gate {
+    /// A rule that holds all requests at this gate.
+    pub fn fault(&self) -> Fault {
+        Fault::new(FaultAction::Hold(self.clone()))
+    }
+
+    /// Whether a request has arrived.
+    pub fn is_reached(&self) -> bool {
+        self.is_reached.load(Ordering::SeqCst)
+    }
+
+    /// Lets the waiting requests pass, and all later ones.
+    pub fn open(&self) {
+        self.is_open.send_replace(true);
+    }
+
+    pub(crate) async fn pass(&self) {
+        self.is_reached.store(true, Ordering::SeqCst);
+        // This cannot fail, because `self` holds the sender.
+        let _ = self.is_open.subscribe().wait_for(|is_open| *is_open).await;
+    }
 }
 
 /// A response that a [`Fault`] returns.

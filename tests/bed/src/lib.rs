@@ -42,7 +42,7 @@ mod witness;
 
 pub use authority::Authority;
 pub use bed::Bed;
-pub use fault::{Answer, Fault, FaultAction};
+pub use fault::{Answer, Fault, FaultAction, Gate};
 pub use fulcio::{Fulcio, Misissue, fulcio_authority};
 pub use issuer::Issuer;
 pub use log::Log;

@@ -249,6 +249,10 @@ impl Shared {
                 sleep(duration).await;
                 real.await
             }
+            Some(FaultAction::Hold(gate)) => {
+                gate.pass().await;
+                real.await
+            }
             Some(FaultAction::AfterWriteStatus(answer)) => {
                 real.await;
                 fault_response(&answer)
