@@ -357,7 +357,7 @@ fn without_build_metadata(report: &Report) -> Option<String> {
 
 /// Tells the user that the run goes on after an interrupt.
 async fn acknowledge(interrupt: &Interrupt, printer: Printer) -> Infallible {
-    interrupt.coming().await;
+    interrupt.coming_while_held().await;
     // Stderr may block, and restoring the tags must not wait for it.
     tokio::task::spawn_blocking(move || printer.talk("restoring the tags; interrupt again to exit at once"));
     std::future::pending().await

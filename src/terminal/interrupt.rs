@@ -181,6 +181,12 @@ impl Interrupt {
         let _ = self.0.subscribe().wait_for(|state| state.came()).await;
     }
 
+    /// Waits for an interrupt that the run handles itself.
+    pub(crate) async fn coming_while_held(&self) {
+        // This cannot fail, because `self` holds the sender.
+        let _ = self.0.subscribe().wait_for(|state| *state == State::Came).await;
+    }
+
     /// The result of `work`; `None` if it takes longer than `grace` after an interrupt.
     pub async fn within<T>(&self, grace: Duration, work: impl Future<Output = T>) -> Option<T> {
         let over = async {
