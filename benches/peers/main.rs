@@ -45,7 +45,7 @@ use table::{Measured, Row, Table};
 
 /// The settings of each measurement: on loopback, and as over a network.
 pub(crate) const SETTINGS: [Setting; 2] =
-    [Setting { latency: 0, tls: false, runs: 5 }, Setting { latency: 100, tls: true, runs: 3 }];
+    [Setting { latency: 0, tls: false, runs: 3 }, Setting { latency: 100, tls: true, runs: 3 }];
 /// Who votes on the release.
 pub(crate) const BUILDERS: [&str; 2] = ["github", "garnix"];
 
@@ -89,24 +89,28 @@ fn load() -> String {
 }
 
 /// The figures of three pushes by `quorate`, the same by skopeo, and two votes.
-fn two_releases(shop: &Shop, skopeo: &Path, [old, new]: &[Sample; 2]) -> Vec<Figures> {
-    let at = |client: &str, tag: &str| format!("{}-{client}:{tag}", shop.project.image());
+fn two_releases(shop: &Shop, program: &Path, [old, new]: &[Sample; 2]) -> Vec<Figures> {
+    let at = |tag: &str| format!("{}-next:{tag}", shop.project.image());
     let uncached = |mut command: Command| {
         command.env("XDG_CACHE_HOME", "/dev/null");
         shop.measure_once(command)
     };
     let push = |sample: &Sample, tag: &str| {
-        uncached(shop.without_policy(&["push", sample.archive.to_str().unwrap(), &at("next", tag)]))
+        uncached(shop.without_policy(&["push", sample.archive.to_str().unwrap(), &at(tag)]))
     };
-    let skopeo = shop.client(Peer::Skopeo, skopeo);
     let mut figures = vec![push(old, "old"), push(old, "old")];
-    shop.run(&skopeo.tag(&at("next", "old"), &["latest"])[0]);
+    let [candidate, latest] = ["old", "latest"].map(at);
+    for command in
+        shop.client(Peer::Skopeo, program).copy(Place::Registry(&candidate), Place::Registry(&latest))
+    {
+        shop.run(&command);
+    }
     figures.push(push(new, "new"));
-    figures.extend(
-        [old, old, new].map(|sample| shop.measure_once(skopeo.push(&sample.archive, &at("skopeo", "1")))),
-    );
-    let attest =
-        |(sample, tag): (&Sample, &str)| uncached(shop.vote(&at("next", tag), &sample.config_digest));
+    // In a registry of its own, because skopeo would mount the layers that `quorate` has pushed.
+    let other = shop.another();
+    let (skopeo, target) = (other.client(Peer::Skopeo, program), format!("{}:next", other.project.image()));
+    figures.extend([old, old, new].map(|sample| other.measure_once(skopeo.push(&sample.archive, &target))));
+    let attest = |(sample, tag): (&Sample, &str)| uncached(shop.vote(&at(tag), &sample.config_digest));
     figures.extend([(old, "old"), (new, "new")].map(attest));
     figures
 }
