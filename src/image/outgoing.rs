@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use tempfile::{NamedTempFile, TempPath};
 use tokio::process::{Child, Command};
+use tokio::sync::Semaphore;
 
 use super::archive;
 use super::blob_source::{BlobSource, unreadable};
@@ -32,6 +33,8 @@ use crate::registry::Registry;
 
 /// The most layers that are compressed at a time. Each uses all cores, while one thread reads and hashes.
 const MAX_CONCURRENT_COMPRESSIONS: usize = 2;
+/// The most blobs that are in progress. Most of them only need a request that asks whether they exist.
+const MAX_CONCURRENT_BLOBS: usize = 16;
 /// The only variables that are passed to a program that prints an image.
 const PASSED_VARIABLES: [&str; 3] = ["HOME", "PATH", "TMPDIR"];
 
@@ -193,6 +196,8 @@ impl Outgoing {
             return Ok(self);
         }
         let reached = &AtomicBool::new(true);
+        let compressions = &Semaphore::new(MAX_CONCURRENT_COMPRESSIONS);
+        let transfers = &Semaphore::new(MAX_CONCURRENT_TRANSFERS);
         self.plain = std::mem::take(&mut self.blobs);
         let blobs = self.plain.clone().into_iter().map(|(blob, content)| async move {
             if blob.media_type != media_type::LAYER {
@@ -201,17 +206,19 @@ impl Outgoing {
             if let Some(compressed) = reused.get(&blob.digest) {
                 return Ok((compressed.clone(), BlobSource::Reused(compressor, Arc::new((blob, content)))));
             }
+            let turn = compressions.acquire().await;
             let (blob, content) = compressor.compress(blob, content).await?;
+            drop(turn);
             if let Some((registry, to)) = towards
                 && reached.load(Ordering::Relaxed)
-                && send(registry, &blob, &content, to, &[]).await.is_err()
+                && send(registry, &blob, &content, to, &[], transfers).await.is_err()
             {
                 // After the first failure, no other upload is tried.
                 reached.store(false, Ordering::Relaxed);
             }
             Ok::<_, Error>((blob, content))
         });
-        let blobs = stream::iter(blobs).buffered(MAX_CONCURRENT_COMPRESSIONS).try_collect().await?;
+        let blobs = stream::iter(blobs).buffered(MAX_CONCURRENT_BLOBS).try_collect().await?;
         self.with_blobs(blobs)
     }
 
@@ -297,19 +304,24 @@ impl Outgoing {
     ) -> Result<(), Error> {
         // Equal layers are one blob.
         let blobs: BTreeMap<Digest, _> = self.blobs.iter().map(|part| (part.0.digest, part)).collect();
-        stream::iter(blobs.into_values().map(|(blob, content)| send(registry, blob, content, to, held)))
-            .buffer_unordered(MAX_CONCURRENT_TRANSFERS)
-            .try_collect()
-            .await
+        let transfers = &Semaphore::new(MAX_CONCURRENT_TRANSFERS);
+        stream::iter(
+            blobs.into_values().map(|(blob, content)| send(registry, blob, content, to, held, transfers)),
+        )
+        .buffer_unordered(MAX_CONCURRENT_BLOBS)
+        .try_collect()
+        .await
     }
 }
 
+/// Sends a blob that the repository lacks, when one of the `transfers` is free.
 async fn send(
     registry: &Registry,
     blob: &Descriptor,
     content: &BlobSource,
     to: &Repository,
     held: &[Repository],
+    transfers: &Semaphore,
 ) -> Result<(), Error> {
     for from in held.iter().filter(|from| from.host() == to.host()) {
         if registry.mount_blob(to, from, blob.digest).await? {
@@ -319,6 +331,7 @@ async fn send(
     if registry.has_blob(to, blob.digest).await? {
         return Ok(());
     }
+    let _turn = transfers.acquire().await;
     let (named, content) = (blob.clone(), content.clone());
     let file = tokio::task::spawn_blocking(move || {
         let failed = |error| unreadable(named.digest, error);
