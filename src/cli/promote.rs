@@ -359,6 +359,6 @@ fn without_build_metadata(report: &Report) -> Option<String> {
 async fn acknowledge(interrupt: &Interrupt, printer: Printer) -> Infallible {
     interrupt.coming_while_held().await;
     // Stderr may block, and restoring the tags must not wait for it.
-    tokio::task::spawn_blocking(move || printer.talk("restoring the tags; interrupt again to exit at once"));
+    tokio::task::spawn_blocking(move || printer.talk("stopping safely; interrupt again to exit at once"));
     std::future::pending().await
 }

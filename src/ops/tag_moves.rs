@@ -147,7 +147,7 @@ pub(super) async fn write_tags(
         let work = read_back(registry.with_deadline(SETTLE_TIMEOUT), approval, steps, false);
         read = interrupt.within(Duration::ZERO, work).await;
     }
-    if let Some(Ok(())) = read {
+    if matches!(read, Some(Ok(()))) && !interrupt.came() {
         return Ok(());
     }
     let settle = || {

@@ -11,7 +11,7 @@ use crate::shop::{Release, Run, Shop};
 use quorate_bed::{Fault, FaultAction, Gate};
 use serde_json::Value;
 
-const RESTORING: &str = "restoring the tags; interrupt again to exit at once\n";
+const STOPPING: &str = "stopping safely; interrupt again to exit at once\n";
 
 /// A shop with two releases, and with the report of the first promotion.
 fn open() -> (Shop, Release, Release) {
@@ -85,7 +85,7 @@ fn interrupt_at(gate: &Gate, child: &mut Child) {
     let signal = Signal::ready(child, "INT");
     wait_until("a request at the gate", || gate.is_reached());
     signal.send();
-    wait_for_message(child, RESTORING);
+    wait_for_message(child, STOPPING);
     gate.open();
 }
 
@@ -110,7 +110,7 @@ fn an_interrupted_promotion_restores_tags() {
         wait_for_request(&shop, "PUT", "manifests/f2", 1);
         wait_for_tag(&shop, "f1", &second);
         ready.send();
-        wait_for_message(&mut child, RESTORING);
+        wait_for_message(&mut child, STOPPING);
         let run = Run::finished(child).exits(130).says("interrupted while tags were written");
         let report = run.json();
         assert_eq!(report["outcome"], "undecided");
@@ -137,6 +137,7 @@ fn tags_in_progress_are_restored_too() {
         let gate = Gate::default();
         shop.bed.registry.fault(gate.fault().method(method).path("manifests/f2").skip(skip).times(1));
         let mut child = start_promote(&shop, &second);
+        wait_for_tag(&shop, "f1", &second);
         interrupt_at(&gate, &mut child);
         let report = Run::finished(child).exits(130).json();
         for tag in ["f1", "f2"] {
@@ -229,7 +230,7 @@ fn a_second_interrupt_ends_the_run_at_once() {
     wait_for_tag(&shop, "f1", &second);
     first_signal.send();
     // Signals that arrive together may be handled as one.
-    wait_for_message(&mut child, RESTORING);
+    wait_for_message(&mut child, STOPPING);
     second_signal.send();
     let run = Run::finished(child).exits(130).says("a tag may have moved");
     assert_eq!(run.json()["verdict"], Value::Null);
