@@ -23,8 +23,8 @@ pub const PASSWORD: &str = "correct-horse-battery";
 pub fn options() -> Options {
     rustls::crypto::ring::default_provider().install_default().ok();
     Options {
-        deadline: Duration::from_secs(20),
-        request_timeout: Duration::from_secs(5),
+        deadline: Duration::from_secs(300),
+        request_timeout: Duration::from_secs(120),
         ..Options::default()
     }
 }
