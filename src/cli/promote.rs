@@ -355,7 +355,7 @@ fn without_build_metadata(report: &Report) -> Option<String> {
     ))
 }
 
-/// Tells the user that the run goes on after an interrupt.
+/// Tells the user why the run does not end at once after an interrupt.
 async fn acknowledge(interrupt: &Interrupt, printer: Printer) -> Infallible {
     interrupt.coming_while_held().await;
     // Stderr may block, and restoring the tags must not wait for it.

@@ -213,7 +213,7 @@ impl Outgoing {
                 && reached.load(Ordering::Relaxed)
                 && send(registry, &blob, &content, to, &[], transfers).await.is_err()
             {
-                // After the first failure, no other upload is tried.
+                // Layers that are compressed after the first failure are not uploaded here.
                 reached.store(false, Ordering::Relaxed);
             }
             Ok::<_, Error>((blob, content))

@@ -34,7 +34,7 @@ pub(super) enum Route {
 pub(super) struct Clients {
     certificates: Certificates,
     connect_timeout: Duration,
-    /// For http on this machine. Reading the roots of the system would take as long as the rest of a short run.
+    /// For http on this machine. It does not read the root certificates of the system.
     plain_loopback: OnceCell<Client>,
     loopback: OnceCell<Client>,
     named_by_user: OnceCell<Client>,
