@@ -23,9 +23,9 @@ use crate::cluster::kept::{About, Kept};
 use crate::error::Error;
 use crate::oci::pack::Parts;
 use crate::oci::{Digest, Reference, Repository, Tag, Target};
-use crate::ops::context::Context;
+use crate::ops::context::{Context, Judged};
 use crate::ops::expected::expected;
-use crate::ops::gather::{assess, resolve, withheld};
+use crate::ops::gather::{assess, resolve};
 use crate::ops::log_check::log_proofs;
 use crate::policy::{Candidate, Evidence, Purpose, Verdict, decide};
 use crate::registry::Registry;
@@ -66,6 +66,8 @@ pub(super) struct CachedImage {
     bytes: usize,
     /// When it was read from the registry. `None` if it comes from disk.
     read_at: Option<Instant>,
+    /// Whether a repository with votes could not be read. Such a read can refuse the image, but not approve it.
+    is_partial: bool,
     /// When the registry last returned all votes.
     answered: Timestamp,
 }
@@ -101,7 +103,15 @@ impl CachedImage {
         let children = parts.children.values().map(|part| part.bytes.len());
         let bundles = parts.bundles.values().map(|bundle| bundle.len());
         let bytes = CACHED_IMAGE_OVERHEAD + parts.root.bytes.len() + children.chain(bundles).sum::<usize>();
-        Self { candidate, evidence, proofs: log_proofs(parts), bytes, read_at: None, answered }
+        Self {
+            candidate,
+            evidence,
+            proofs: log_proofs(parts),
+            bytes,
+            read_at: None,
+            is_partial: false,
+            answered,
+        }
     }
 
     /// The verdict on the image for a request that named it as `image`, by the current time.
@@ -121,7 +131,8 @@ impl CachedImage {
 
     fn freshness(&self, rules: &Rules, image: &Reference) -> Freshness {
         let is_approved = self.verdict(rules, image).is_ok_and(|verdict| verdict.approval().is_some());
-        self.read_at.map_or(Freshness::Expired, |at| Freshness::of(is_approved, at.elapsed()))
+        let read_at = self.read_at.filter(|_| !(is_approved && self.is_partial));
+        read_at.map_or(Freshness::Expired, |at| Freshness::of(is_approved, at.elapsed()))
     }
 }
 
@@ -418,23 +429,21 @@ impl VoteCache {
             }
         }
         let (mut parts, skipped) = context.fetch(repository.into(), raw).await?;
-        if let Some(error) = withheld(policy, repository, &skipped) {
-            return Err(error);
-        }
-        let mut kept = BTreeMap::new();
-        if let Some(Kept { parts: earlier, .. }) = self.folder.votes(&by_digest)? {
+        let (mut kept, mut answered_before) = (BTreeMap::new(), None);
+        if let Some(Kept { about, parts: earlier }) = self.folder.votes(&by_digest)? {
             log_cache::proofs(&earlier).for_each(|part| parts.add_child(part.clone()));
-            kept = earlier.bundles;
+            (kept, answered_before) = (earlier.bundles, Some(about.answered));
         }
         let file: BTreeSet<Digest> = kept.keys().copied().collect();
         let expected = expected(policy, repository, None, None, Purpose::Verify)?;
-        let (gathered, verdict) =
+        let Judged { gathered, verdict, failure } =
             context.judge_with_kept(repository, &mut parts, &skipped, kept, &expected).await?;
         log_cache::add_proofs(&registry, policy, &verdict, &mut parts).await;
-        let answered = clock::now();
+        let (now, is_partial) = (clock::now(), failure.is_some());
+        let answered = answered_before.filter(|_| is_partial).unwrap_or(now);
         let tags = match &image.target {
             // With a release log, the tag is kept once the log allows it: `remember_tag`.
-            Target::Tag(tag) if !policy.is_anchored(repository) => [(tag.clone(), answered)].into(),
+            Target::Tag(tag) if !policy.is_anchored(repository) => [(tag.clone(), now)].into(),
             _ => BTreeMap::new(),
         };
         let about = About { repository: repository.clone(), digest: parts.digest(), answered, tags };
@@ -445,7 +454,7 @@ impl VoteCache {
             self.write(Kept { about, parts }, needless).await;
         }
         let read = CachedImage::new(gathered.candidate, gathered.evidence, &parts, answered);
-        Ok(Arc::new(CachedImage { read_at: Some(Instant::now()), ..read }))
+        Ok(Arc::new(CachedImage { read_at: Some(Instant::now()), is_partial, ..read }))
     }
 
     /// Keeps the digest of a tag on disk, once the release logs allow it.

@@ -54,11 +54,11 @@ struct OtherVotes {
 }
 
 /// A verdict on the votes that could be read.
-struct Judged {
-    gathered: Gathered,
-    verdict: Verdict,
+pub(crate) struct Judged {
+    pub(crate) gathered: Gathered,
+    pub(crate) verdict: Verdict,
     /// The error of a repository in `names` that could not be read.
-    failure: Option<Error>,
+    pub(crate) failure: Option<Error>,
 }
 
 impl<'a> From<&'a Repository> for Location<'a> {
@@ -169,8 +169,8 @@ impl<'a> Context<'a> {
     /// Like [`Self::judge_parts`], for an image that is to run. The bundles in `kept` come from earlier reads. They
     /// count too, and are added to `parts`.
     ///
-    /// If an approval needs them while a repository in `names` cannot be read, this returns the error of that
-    /// repository: it may have a new dissent.
+    /// A repository in `names` that cannot be read may have a new dissent. If an approval needs the kept bundles, the
+    /// error of that repository is returned. A refusal with kept bundles has it in [`Judged::failure`].
     pub(crate) async fn judge_with_kept(
         &self,
         repository: &Repository,
@@ -178,18 +178,21 @@ impl<'a> Context<'a> {
         skipped: &[Rejection],
         kept: BTreeMap<Digest, Arc<[u8]>>,
         expected: &Expected,
-    ) -> Result<(Gathered, Verdict), Error> {
+    ) -> Result<Judged, Error> {
         let has_all = |parts: &Parts| kept.keys().all(|bundle| parts.bundles.contains_key(bundle));
         // The repository that had a kept vote also gets new dissents.
         let names = if has_all(parts) { OtherNames::IfVotesAreMissing } else { OtherNames::Always };
         let read = self.complete(repository.into(), parts, skipped, expected, names).await?;
         if has_all(parts) {
-            return Ok((read.gathered, read.verdict));
+            return Ok(Judged { failure: None, ..read });
         }
         parts.bundles.extend(kept);
         let (gathered, verdict) = self.decide(repository, parts, skipped, expected);
-        let needs_kept = verdict.approval().is_some() && read.verdict.approval().is_none();
-        read.failure.filter(|_| needs_kept).map_or(Ok((gathered, verdict)), Err)
+        match read.failure {
+            failure if verdict.approval().is_none() => Ok(Judged { gathered, verdict, failure }),
+            Some(error) if read.verdict.approval().is_none() => Err(error),
+            _ => Ok(Judged { gathered, verdict, failure: None }),
+        }
     }
 
     /// The repositories that may have votes on an image of `repository`.
