@@ -10,7 +10,7 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{env, fs, thread};
 
 use alloy_primitives::{B256, keccak256};
@@ -20,6 +20,7 @@ use quorate::anchor::contract::{self, Proven};
 use quorate::oci::Digest;
 use quorate_bed::client;
 use serde_json::{Value, json};
+use shop::waiting::{wait_for_message, wait_until};
 use shop::{AMD64, ARM64, Release, Shop};
 
 fn main() -> ExitCode {
@@ -59,11 +60,7 @@ impl Chain {
         command.args(["--host", "127.0.0.1", "--port", &port.to_string(), "--silent"]).args(more);
         let process = command.stdin(Stdio::null()).spawn().unwrap();
         let chain = Self { process, host: format!("127.0.0.1:{port}") };
-        let begun = Instant::now();
-        while client::get(&chain.host, "/", None).is_err() {
-            assert!(begun.elapsed() < Duration::from_secs(30), "anvil does not start");
-            thread::sleep(Duration::from_millis(20));
-        }
+        wait_until("anvil starts", || client::get(&chain.host, "/", None).is_ok());
         chain
     }
 
@@ -177,16 +174,15 @@ fn released(tools: &Path) {
     // Whoever waits for the contract judges again after it: somebody may disagree by then.
     let late = shop.release("git-3", "3");
     shop.attest_all(&late, &["github", "garnix"]);
-    let mut waiting = shop.command(&["promote", &late.reference, "--wait", "60s"]);
-    let waiting = waiting.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    thread::sleep(Duration::from_secs(2));
+    let mut waiting = shop.command(&["promote", &late.reference, "--wait", "10m"]);
+    let mut waiting = waiting.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    wait_for_message(&mut waiting, "waiting: ");
     let data = call(&shop, &late);
     let differs = "sha256-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
     shop.attest(&late, "basement", AMD64.1, &["--nar-hash", differs]).exits(0);
     chain.send(Some(&address), &data).unwrap();
     chain.settle();
-    let waited = shop::Run::finished(waiting).exits(1);
-    assert!(waited.stderr.contains("waiting: "), "{}", waited.stderr);
+    shop::Run::finished(waiting).exits(1);
 
     // Attested for a later commit as well, it is still what was counted.
     for builder in ["github", "garnix"] {

@@ -13,6 +13,7 @@ use quorate_bed::{Registry, RegistryOptions, client, image};
 
 use crate::peers::{Peer, Peers};
 use crate::project::{ARCHITECTURES, Build, Project, said, succeed};
+use crate::shop::waiting::with_rising_timeout;
 use crate::witnesses::Witness;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -111,9 +112,11 @@ fn seen_by_others(program: &Path, tlog: &Path) {
     copy("log-4", &log);
     copy("log-4", &next);
     let other = harbour.candidate("git-6", 6);
-    let refused = harbour.promote(&other, &["--timeout", "6"]);
-    assert_eq!(refused.status.code(), Some(3), "{}", said(&refused));
-    assert!(said(&refused).contains("a witness has seen another history"), "{}", said(&refused));
+    with_rising_timeout(|seconds| {
+        let refused = harbour.promote(&other, &["--timeout", &seconds.to_string()]);
+        assert_eq!(refused.status.code(), Some(3), "{}", said(&refused));
+        said(&refused).contains("a witness has seen another history")
+    });
     assert!(!harbour.witnesses[0].evidence().is_empty());
 
     // With the log as it is, one that is down is not missed.

@@ -3,18 +3,18 @@
 //! finished says so, nothing is allowed that should not be, and the same command, run again,
 //! finishes.
 
-use std::fs;
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread::sleep;
+use std::thread::{scope, sleep};
 use std::time::{Duration, SystemTime};
+use std::{fs, mem};
 
 use libtest_mimic::Trial;
 use quorate_bed::image::{self, Image};
-use quorate_bed::{Fault, FaultAction, Registry as Front, client};
+use quorate_bed::{Fault, FaultAction, Gate, Registry as Front, client};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -24,9 +24,12 @@ use crate::process::{Process, free_address};
 use crate::project::{ARCHITECTURES, Build, Project, REPOSITORY, said};
 use crate::proxy;
 use crate::registries::Registry;
+use crate::shop::waiting::{wait_until, with_rising_timeout};
 
-/// Seconds of a run that something is wrong with.
-const HURRIED: &str = "3";
+const REKOR_URL: &str = "QUORATE_REKOR_URL";
+const FULCIO_URL: &str = "QUORATE_FULCIO_URL";
+/// `attest` does not send a token that expires sooner.
+const MIN_TOKEN_SECONDS: u64 = 5;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let [fulcio, ct_log, rekor, tsa, cosign] = SERVICES;
@@ -61,16 +64,58 @@ fn outcome(command: &mut Command) -> (i32, Value) {
     (output.status.code().unwrap(), document.unwrap_or_else(|_| panic!("{command:?}\n{}", said(&output))))
 }
 
-/// Asserts that a run ended without a decision, for this reason, with a hint and without a write.
+/// The reason code of an error.
 #[track_caller]
-fn undecided(front: &Front, command: &mut Command, reason: &str) {
+fn reason(document: &Value) -> String {
+    let message = document["error"]["message"].as_str().unwrap_or_else(|| panic!("{document:#}"));
+    message.rsplit_once('(').map_or(message, |(_, code)| code.trim_end_matches(')')).to_owned()
+}
+
+/// Asserts that a run fails with a hint and without a write. Returns its exit code and its reason code.
+#[track_caller]
+fn failure(front: &Front, command: &mut Command) -> (i32, String) {
     front.clear_log();
     let (code, document) = outcome(command);
-    let error = &document["error"];
-    assert_eq!(code, 3, "{document:#}");
-    assert!(error["message"].as_str().unwrap().ends_with(&format!("({reason})")), "{error:#}");
-    assert!(error["hint"].is_string(), "{error:#}");
+    assert!(document["error"]["hint"].is_string(), "{document:#}");
     assert!(front.writes().is_empty(), "{:#?}", front.writes());
+    (code, reason(&document))
+}
+
+/// A proxy that holds the requests to a service until its gate opens.
+struct Gated {
+    /// The variable with the URL of the service.
+    variable: &'static str,
+    proxy: Front,
+    gate: Gate,
+}
+
+impl Gated {
+    fn closed(variable: &'static str, service: SocketAddr) -> Self {
+        let (proxy, gate) = (Front::proxy_to(&service.to_string()), Gate::default());
+        proxy.fault(gate.fault());
+        Self { variable, proxy, gate }
+    }
+
+    fn open(variable: &'static str, service: SocketAddr) -> Self {
+        let gated = Self::closed(variable, service);
+        gated.gate.open();
+        gated
+    }
+
+    /// Makes a command use this proxy.
+    fn used_by(&self, mut command: Command) -> Command {
+        command.env(self.variable, format!("http://{}", self.proxy.host()));
+        command
+    }
+
+    /// Asserts that a command reaches the service, and waits for it until the time is over.
+    #[track_caller]
+    fn times_out(&self, front: &Front, command: impl Fn() -> Command) {
+        with_rising_timeout(|seconds| {
+            let failure = failure(front, self.used_by(command()).args(["--timeout", &seconds.to_string()]));
+            self.gate.is_reached() && failure == (3, "service-timeout".to_owned())
+        });
+    }
 }
 
 /// Fulcio, Rekor and the authority are needed to sign, and for nothing else.
@@ -93,43 +138,45 @@ fn signing_services(registry: &Registry, mut keyless: Keyless) {
         let (code, document) = outcome(&mut command);
         assert_eq!((code, &document["outcome"]), (0, &json!("attested")), "{document:#}");
     };
-    let hurried = |mut command: Command| {
-        command.args(["--timeout", HURRIED]);
-        command
-    };
 
     keyless.services.log().signal("STOP");
-    undecided(&front, &mut hurried(attest(&keyless, "github", amd64)), "service-timeout");
+    Gated::open(REKOR_URL, keyless.services.rekor()).times_out(&front, || attest(&keyless, "github", amd64));
     keyless.services.log().signal("CONT");
     attested(attest(&keyless, "github", amd64));
 
-    // Too slow for one run, and not for another. What was logged for nothing does no harm.
-    let slow = Front::proxy_to(&keyless.services.rekor().to_string());
-    let slowly = |mut command: Command| {
-        command.env("QUORATE_REKOR_URL", format!("http://{}", slow.host()));
-        command
-    };
-    slow.fault(Fault::new(FaultAction::Delay(Duration::from_secs(6))).times(1));
-    undecided(&front, &mut hurried(slowly(attest(&keyless, "github", arm64))), "service-timeout");
-    slow.clear_faults();
-    slow.fault(Fault::new(FaultAction::Delay(Duration::from_secs(6))).times(1));
-    attested(slowly(attest(&keyless, "github", arm64)));
+    // The log is too slow for one run, but not for the next. An entry without a vote does no harm.
+    let slow = Gated::closed(REKOR_URL, keyless.services.rekor());
+    slow.times_out(&front, || attest(&keyless, "github", arm64));
+    slow.gate.open();
+    slow.proxy.clear_faults();
+    slow.proxy.fault(Fault::new(FaultAction::Delay(Duration::from_secs(6))).times(1));
+    attested(slow.used_by(attest(&keyless, "github", arm64)));
 
-    // The token is good when it is sent, and not when it arrives.
-    let far = Front::proxy_to(&keyless.fulcio().to_string());
-    far.fault(Fault::new(FaultAction::Delay(Duration::from_secs(9))).times(1));
-    let mut command = attest(&keyless, "garnix", amd64);
-    command.env("QUORATE_FULCIO_URL", format!("http://{}", far.host()));
-    let ends = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs() + 8;
-    let mut claims = job("garnix");
-    claims["exp"] = ends.into();
-    fs::write(project.path("garnix.token"), keyless.issuer.token(&claims)).unwrap();
-    undecided(&front, &mut command, "service-refused");
+    // The token is valid when it is sent, and expired when it arrives.
+    with_rising_timeout(|seconds| {
+        let far = Gated::closed(FULCIO_URL, keyless.fulcio());
+        let mut command = far.used_by(attest(&keyless, "garnix", amd64));
+        let now = || SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
+        let expiry = now() + MIN_TOKEN_SECONDS + 1 + seconds;
+        let mut claims = job("garnix");
+        claims["exp"] = expiry.into();
+        fs::write(project.path("garnix.token"), keyless.issuer.token(&claims)).unwrap();
+        let failure = scope(|threads| {
+            let run = threads.spawn(|| failure(&front, &mut command));
+            wait_until("the token expires", || now() > expiry);
+            far.gate.open();
+            run.join().unwrap()
+        });
+        far.gate.is_reached() && failure == (3, "service-refused".to_owned())
+    });
     attested(attest(&keyless, "garnix", amd64));
 
     // Without a log nothing is signed; what was signed is judged all the same.
     keyless.services.stop_log();
-    undecided(&front, &mut attest(&keyless, "garnix", arm64), "service-unreachable");
+    assert_eq!(
+        failure(&front, &mut attest(&keyless, "garnix", arm64)),
+        (3, "service-unreachable".to_owned())
+    );
     let promote = ["promote", &image, "--tag", "1.0.0"];
     let short = project.json(1, &promote);
     assert_eq!((&short["verdict"], &short["outcome"]), (&json!("short"), &json!("refused")));
@@ -138,7 +185,7 @@ fn signing_services(registry: &Registry, mut keyless: Keyless) {
     attested(attest(&keyless, "garnix", arm64));
     // Fulcio waits for the log of its certificates, and gives none without.
     keyless.stop_certificate_log();
-    undecided(&front, &mut hurried(attest(&keyless, "basement", arm64)), "service-timeout");
+    Gated::open(FULCIO_URL, keyless.fulcio()).times_out(&front, || attest(&keyless, "basement", arm64));
     keyless.services.stop_log();
     let met = project.json(0, &promote);
     assert_eq!((&met["verdict"], &met["outcome"]), (&json!("met"), &json!("moved")));
@@ -292,73 +339,108 @@ fn project(host: &str) -> Project {
     project
 }
 
-/// In the middle of each step the registry is killed, early and late, or freezes; the run says that
-/// it did not finish, or has; and run again, it does.
+/// How a registry fails.
+#[derive(Clone, Copy, Debug)]
+enum Outage {
+    Killed,
+    Frozen,
+}
+
+impl Outage {
+    fn begin(self, mortal: &Mortal) {
+        match self {
+            Self::Killed => mortal.die(),
+            Self::Frozen => mortal.signal("STOP"),
+        }
+    }
+
+    fn end(self, mortal: &Mortal) {
+        match self {
+            Self::Killed => mortal.rise(),
+            Self::Frozen => mortal.signal("CONT"),
+        }
+    }
+
+    /// Runs a command. It waits this many seconds for a frozen registry.
+    fn outcome(self, mut command: Command, seconds: u64) -> (i32, Value) {
+        if let Self::Frozen = self {
+            command.args(["--timeout", &seconds.to_string()]);
+        }
+        outcome(&mut command)
+    }
+
+    fn reason(self) -> &'static str {
+        match self {
+            Self::Killed => "registry-unreachable",
+            Self::Frozen => "registry-timeout",
+        }
+    }
+}
+
+/// The pieces of data that went to and from a registry, and the piece at which an outage begins.
+#[derive(Default)]
+struct Traffic {
+    pieces: usize,
+    outage: Option<(usize, Outage)>,
+}
+
+/// The registry is killed or frozen in the middle of each step. The run then reports whether it has finished, and
+/// the same command completes the step.
 fn fails_in_mid_push(mortal: &Arc<Mortal>) {
-    let (pieces, fatal) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(usize::MAX)));
-    let freezes = Arc::new(AtomicBool::new(false));
-    let host = {
-        let (pieces, fatal, freezes) = (pieces.clone(), fatal.clone(), freezes.clone());
-        // The wire lasts longer than the trial; the registry must not.
-        let registry = Arc::downgrade(mortal);
-        proxy::wire(mortal.address, move || {
-            if pieces.fetch_add(1, Ordering::SeqCst) != fatal.load(Ordering::SeqCst) {
-                return true;
-            }
-            let frozen = freezes.load(Ordering::SeqCst);
-            match registry.upgrade() {
-                Some(mortal) if frozen => mortal.signal("STOP"),
-                Some(mortal) => mortal.die(),
-                None => {}
-            }
-            frozen
-        })
-    };
+    let traffic = Arc::new(Mutex::new(Traffic::default()));
+    // The wire lasts longer than the trial; the registry must not.
+    let (counted, registry) = (traffic.clone(), Arc::downgrade(mortal));
+    let host = proxy::wire(mortal.address, move || {
+        let Traffic { pieces, outage } = &mut *counted.lock().unwrap();
+        let due = outage.take_if(|(piece, _)| piece == pieces);
+        *pieces += 1;
+        let Some(((_, outage), mortal)) = due.zip(registry.upgrade()) else { return true };
+        outage.begin(&mortal);
+        matches!(outage, Outage::Frozen)
+    });
+    let restart = |outage| mem::replace(&mut *traffic.lock().unwrap(), Traffic { pieces: 0, outage });
     let project = project(&host.to_string());
     let first = Release::new(&project, "first", "0.0.1", 512);
     let mut undone = 0;
     for (number, step) in STEPS.iter().enumerate() {
-        pieces.store(0, Ordering::SeqCst);
+        restart(None);
         assert_eq!(outcome(&mut first.command(step)).0, 0, "{step}");
-        let whole = pieces.load(Ordering::SeqCst);
+        let whole = restart(None).pieces;
         first.done(mortal, step);
-        for (case, (part, frozen)) in [(1, false), (4, true), (8, false)].into_iter().enumerate() {
-            let release =
-                Release::new(&project, &format!("{step}-{case}"), &format!("1.{number}.{case}"), 512);
-            for before in &STEPS[..number] {
-                release.done(mortal, before);
-            }
-            pieces.store(0, Ordering::SeqCst);
-            freezes.store(frozen, Ordering::SeqCst);
-            fatal.store(whole * part / 10, Ordering::SeqCst);
-            let (code, document) = outcome(release.command(step).args(["--timeout", HURRIED]));
-            let hit = pieces.load(Ordering::SeqCst) > fatal.swap(usize::MAX, Ordering::SeqCst);
-            let what = format!("{step} at {part} of 10 of {whole}: {code}: {document:#}");
-            assert!(hit, "the registry should have failed: {what}");
-            let (unknown, dead) = outcome(release.command("verify").args(["--timeout", HURRIED]));
-            assert_eq!(unknown, 3, "{dead:#}");
-            let message = dead["error"]["message"].as_str().unwrap();
-            let reason = if frozen { "(registry-timeout)" } else { "(registry-unreachable)" };
-            assert!(message.ends_with(reason), "{dead:#}");
-            if frozen {
-                mortal.signal("CONT");
-            } else {
-                mortal.rise();
-            }
-            match code {
-                0 => {}
-                3 => {
+        for (tenths, outage) in [(1, Outage::Killed), (4, Outage::Frozen), (8, Outage::Killed)] {
+            with_rising_timeout(|seconds| {
+                let (name, tag) =
+                    (format!("{step}-{tenths}-{seconds}"), format!("{tenths}.{number}.{seconds}"));
+                let release = Release::new(&project, &name, &tag, 512);
+                for before in &STEPS[..number] {
+                    release.done(mortal, before);
+                }
+                restart(Some((whole * tenths / 10, outage)));
+                let (code, document) = outage.outcome(release.command(step), seconds);
+                if restart(None).outage.is_some() {
+                    return false;
+                }
+                let what = format!("{step}, {outage:?} at {tenths} of 10 of {whole}: {code}: {document:#}");
+                let (unknown, dead) = outage.outcome(release.command("verify"), 1);
+                assert_eq!((unknown, &*reason(&dead)), (3, outage.reason()), "{dead:#}");
+                outage.end(mortal);
+                if code != 0 {
+                    assert_eq!(code, 3, "{what}");
                     undone += 1;
                     let named = mortal.named(&release.tag);
                     assert!(named.is_none() || named == mortal.named(&release.name), "{what}");
                 }
-                _ => panic!("{what}"),
-            }
-            for step in &STEPS[number..] {
-                release.done(mortal, step);
-            }
-            let met = project.json(0, &["verify", &release.at("")]);
-            assert_eq!((&met["verdict"], &met["platforms"][0]["have"]), (&json!("met"), &json!(2)), "{what}");
+                for step in &STEPS[number..] {
+                    release.done(mortal, step);
+                }
+                let met = project.json(0, &["verify", &release.at("")]);
+                assert_eq!(
+                    (&met["verdict"], &met["platforms"][0]["have"]),
+                    (&json!("met"), &json!(2)),
+                    "{what}"
+                );
+                true
+            });
         }
     }
     assert!(undone > STEPS.len(), "{undone} runs were left undone");
@@ -381,10 +463,8 @@ fn far_and_lossy(mortal: &Arc<Mortal>) {
         let server = url.split('/').nth(2).unwrap();
         url.replace(server, &far(server.parse().unwrap()).to_string()).into()
     };
-    project.environment = vec![
-        ("QUORATE_REKOR_URL", by_wire(project.log.url())),
-        ("QUORATE_TSA_URL", by_wire(project.tsa.url())),
-    ];
+    project.environment =
+        vec![(REKOR_URL, by_wire(project.log.url())), ("QUORATE_TSA_URL", by_wire(project.tsa.url()))];
     let release = Release::new(&project, "one", "1.0.0", 64);
     // A job that is run again until it has an answer.
     let decided = |step: &str| {
