@@ -92,12 +92,13 @@ fn a_folder_that_cannot_be_created_is_refused() {
 
 #[test]
 fn every_command_and_option_is_completed() {
+    let commands: Vec<_> = commands().into_iter().map(|command| (options(&command), command)).collect();
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
         let script = printed(&["completions", shell]);
-        for command in commands() {
+        for (options, command) in &commands {
             let last = command.last().map_or("quorate", String::as_str);
             assert!(script.contains(last), "{shell}: {last}");
-            for option in options(&command) {
+            for option in options {
                 // fish writes `-l option`.
                 assert!(script.contains(option.trim_start_matches('-')), "{shell}: {command:?} {option}");
             }

@@ -93,7 +93,8 @@ fn releases_are_accounted_for_and_a_theft_is_found() {
 
 /// Regular releases must not cause findings, or operators stop reading them.
 #[test]
-fn a_hundred_releases_are_no_finding() {
+#[ignore = "slow: `cargo test --test it -- --ignored slow_`"]
+fn slow_a_hundred_releases_are_no_finding() {
     let shop = watched();
     let (mut accounted, mut entries) = (0, 0);
     for ten in 0..10 {

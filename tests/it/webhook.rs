@@ -356,7 +356,8 @@ fn malformed_requests_get_an_error() {
 }
 
 #[test]
-fn changed_files_apply_without_a_restart_and_shutdown_is_orderly() {
+#[ignore = "slow: `cargo test --test it -- --ignored slow_`"]
+fn slow_changed_files_apply_without_a_restart_and_shutdown_is_orderly() {
     let shop = Shop::open();
     shop.write("cluster.toml", CLUSTER);
     let mut hook = Hook::start(&shop);
@@ -671,7 +672,8 @@ fn only_pods_are_changed_and_every_container_of_theirs_is_checked() {
 }
 
 #[test]
-fn what_is_wrong_with_the_files_is_logged_once() {
+#[ignore = "slow: `cargo test --test it -- --ignored slow_`"]
+fn slow_what_is_wrong_with_the_files_is_logged_once() {
     let shop = Shop::open();
     shop.write("cluster.toml", CLUSTER);
     for folder in ["hook", "other"] {
