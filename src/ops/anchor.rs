@@ -125,12 +125,12 @@ impl Anchoring {
             let pause = pauses.next().unwrap_or_default();
             let seen = ahead.map(|seen| format!(" with {seen} releases")).unwrap_or_default();
             let error = Error::undecided(format!(
-                    "a witness has seen another history{seen} of the log `{key}`; the registry returned one with {known}"
-                ))
-                .hint(
-                    "another run is writing the log, or the registry returned an old copy: run the same command again; if \
+                "a witness has seen another history{seen} of the log `{key}`; the registry returned one with {known}"
+            ))
+            .hint(
+                "another run is writing the log, or the registry returned an old copy: run the same command again; if \
                  the log is lost, create a key for a new one with `quorate anchor key`",
-                );
+            );
             if pause >= registry.time_left() || since.elapsed() > GIVE_UP_WITHOUT_PROGRESS {
                 return Err(error);
             }
