@@ -72,6 +72,7 @@ fn main() {
     bench.assemble(2);
     bench.assemble(8);
     bench.push();
+    bench.pull();
     bench.next_release();
     bench.bring();
     bench.verify();
@@ -202,13 +203,8 @@ impl Bench {
         self.table(&format!("assemble, {count} platforms"), rows);
     }
 
-    /// An image on its way from the build to a node, and past a second builder.
+    /// The first push of an image.
     fn push(&mut self) {
-        const FORMS: [(&str, &str); 3] = [
-            ("quorate push", "usual"),
-            ("quorate push --compress none", "plain"),
-            ("skopeo copy, zstd", "zstd"),
-        ];
         if !self.wanted("push") {
             return;
         }
@@ -236,7 +232,19 @@ impl Bench {
             }
         }
         self.table("push an image of 300 MB in 10 layers", rows);
-        let Some(skopeo) = self.peers.get(Peer::Skopeo) else { return };
+    }
+
+    /// A node and a second builder read the image, with each kind of compression.
+    fn pull(&mut self) {
+        const FORMS: [(&str, &str); 3] = [
+            ("quorate push", "usual"),
+            ("quorate push --compress none", "plain"),
+            ("skopeo copy, zstd", "zstd"),
+        ];
+        let Some(skopeo) = self.peers.get(Peer::Skopeo).filter(|_| self.wanted("pull")) else { return };
+        let folder = tempfile::tempdir().unwrap();
+        let [sample, _] = Sample::write(folder.path());
+        let plain = ["push", sample.archive.to_str().unwrap(), "--compress", "none"];
         let there = |shop: &Shop, form: &str| format!("{}-{form}:1", shop.project.image());
         for shop in &self.shops {
             // First, and in a repository of its own: skopeo would take a layer that is there already, however it
@@ -258,7 +266,12 @@ impl Bench {
             shop.client(Peer::Skopeo, skopeo).unpack(image, &folder)
         });
         // With zstd, skopeo writes another configuration, and so another image.
-        let attested = rows(&FORMS[..2], &|shop, image| shop.vote(image, &sample.config_digest));
+        let attested = rows(&FORMS[..2], &|shop, image| {
+            // Later runs would trust the vote of the first run, and download nothing.
+            let mut vote = shop.vote(image, &sample.config_digest);
+            vote.arg("--no-reuse");
+            vote
+        });
         self.table("pull it and unpack its layers (skopeo), as it was pushed by", unpacked);
         self.table("attest it as a second builder, as it was pushed by", attested);
     }
