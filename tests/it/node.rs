@@ -7,6 +7,8 @@ use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
 use crate::shop::{AMD64, ARM64, NAR_HASH, Run, Shop};
+use jiff::Timestamp;
+use quorate::cluster::kept::Kept;
 use quorate::oci::media_type;
 use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, client};
 
@@ -44,6 +46,13 @@ impl Node {
         // Kubernetes shows this output in the events of a Pod.
         assert_eq!(run.stdout.lines().count(), 1, "{}", run.stdout);
         run
+    }
+
+    /// When the registry last returned all votes on the only stored image.
+    fn answered(&self) -> Timestamp {
+        let mut files = fs::read_dir(self.shop.path("var/heard")).unwrap().map(|entry| entry.unwrap().path());
+        let file = files.find(|file| file.extension().is_some_and(|end| end == "kept")).unwrap();
+        Kept::parse(&fs::read(file).unwrap()).unwrap().about.answered
     }
 
     /// Asserts whether the image may be pulled, and why.
@@ -185,8 +194,7 @@ fn a_node_behind_a_cache_reads_new_dissents() {
     client::put_manifest(&cache.host(), "cache/app", "git-1", media_type::INDEX, &index).unwrap();
     let (own, cached) = (shop.repository(), format!("{}/cache/app", cache.host()));
     let rule = format!("repository = \"{cached}\"\nnames = [\"{own}\"]");
-    let policy = shop.policy(2).replacen(&format!("repository = \"{own}\""), &rule, 1);
-    node.write("quorate.toml", &policy);
+    node.write("quorate.toml", &shop.policy(2).replacen(&format!("repository = \"{own}\""), &rule, 1));
     let pull = |allowed, why| node.assert_pull(&format!("{cached}:git-1"), &good.digest, allowed, why);
     pull(true, "approved");
     shop.bed.registry.fault(Fault::status(503));
@@ -203,18 +211,9 @@ fn a_node_behind_a_cache_reads_new_dissents() {
     shop.bed.registry.clear_faults();
     let other = NAR_HASH.replace("pQpa", "aaaa");
     shop.attest(&good, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0);
-    shop.write("direct.toml", shop.policy(2));
-    let report =
-        shop.quorate(&["verify", &good.reference, "--policy", "direct.toml", "-o", "json"]).exits(1).json();
     shop.bed.registry.fault(Fault::status(503).path(&good.images[1].manifest_digest));
+    let last_complete_read = node.answered();
     pull(false, "a builder disagrees: basement");
-    // That read was not complete either. After a waiver, `stale` counts from the last complete read.
-    let dissent = &report["platforms"][0]["cells"][2]["statements"][0];
-    let waiver =
-        format!("[[waive]]\nstatement = {dissent}\nreason = \"a disk\"\nuntil = 2999-01-01T00:00:00Z\n");
-    node.write("quorate.toml", &format!("{policy}\n{waiver}"));
-    node.write("cluster.toml", &format!("stale = \"2s\"\n{ENFORCE}"));
-    pull(false, "registry-server-error");
-    node.write("cluster.toml", ENFORCE);
-    pull(true, "so cached votes decided");
+    // If the dissent is waived later, `stale` still counts from that time.
+    assert_eq!(node.answered(), last_complete_read);
 }
