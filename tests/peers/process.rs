@@ -14,6 +14,9 @@ const START: Duration = Duration::from_secs(60);
 /// Linux gives away ports from 32768 on.
 const FIRST_PORT: u32 = 12_000;
 const PORTS: u32 = 20_000;
+/// The distance between the ports of test programs with consecutive process IDs. Without it, one program takes the port
+/// of a server that another program has stopped.
+const PORTS_PER_PROCESS: u32 = 1009;
 
 /// A program that runs until this is dropped.
 pub(crate) struct Process(Child);
@@ -62,8 +65,8 @@ impl Drop for Process {
 /// away by itself, and is given once: whatever else starts meanwhile takes another.
 pub(crate) fn free_address() -> SocketAddr {
     static GIVEN: AtomicU32 = AtomicU32::new(0);
-    let ports =
-        (0..PORTS).map(|_| GIVEN.fetch_add(1, Ordering::Relaxed).wrapping_add(std::process::id()) % PORTS);
+    let first = std::process::id() % PORTS * PORTS_PER_PROCESS;
+    let ports = (0..PORTS).map(|_| (first + GIVEN.fetch_add(1, Ordering::Relaxed)) % PORTS);
     let mut ports = ports.map(|port| u16::try_from(FIRST_PORT + port).unwrap());
     let free = ports.find_map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok());
     free.expect("a port is free").local_addr().unwrap()
