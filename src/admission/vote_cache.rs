@@ -66,7 +66,7 @@ pub(super) struct CachedImage {
     bytes: usize,
     /// When it was read from the registry. `None` if it comes from disk.
     read_at: Option<Instant>,
-    /// Whether a repository with votes could not be read. Such a read can refuse the image, but not approve it.
+    /// Whether a repository with votes could not be read. An approval from such a read is never fresh.
     is_partial: bool,
     /// When the registry last returned all votes.
     answered: Timestamp,

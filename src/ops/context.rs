@@ -169,8 +169,8 @@ impl<'a> Context<'a> {
     /// Like [`Self::judge_parts`], for an image that is to run. The bundles in `kept` come from earlier reads. They
     /// count too, and are added to `parts`.
     ///
-    /// A repository in `names` that cannot be read may have a new dissent. If an approval needs the kept bundles, the
-    /// error of that repository is returned. A refusal with kept bundles has it in [`Judged::failure`].
+    /// A repository in `names` that cannot be read may have a new dissent. If an approval needs the kept bundles,
+    /// this returns the error of that repository. After a refusal, [`Judged::failure`] contains that error.
     pub(crate) async fn judge_with_kept(
         &self,
         repository: &Repository,
