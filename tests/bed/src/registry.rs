@@ -1,6 +1,7 @@
 //! An OCI 1.1 registry, with options for the behaviour of other registries.
 
 mod access;
+mod copies;
 mod extras;
 mod proxy;
 mod quirks;
@@ -52,6 +53,9 @@ pub struct RegistryOptions {
     pub tag_deletion: bool,
     /// Whether deleting a tag also deletes its manifest and that manifest's referrers.
     pub tag_deletion_removes_manifest: bool,
+    /// Whether a manifest is deleted when its last tag moves or is deleted, as in Gitea. A manifest that was
+    /// also pushed by digest stays. An index does not keep the manifests that it names.
+    pub drops_untagged_manifests: bool,
     /// Whether existing tags cannot be pushed again, not even with the same manifest, as in ECR.
     pub immutable_tags: bool,
     /// The limit for a blob upload in one request, announced as Cloudflare's registry does.
@@ -70,9 +74,18 @@ impl Default for RegistryOptions {
             tag_parameters: false,
             tag_deletion: false,
             tag_deletion_removes_manifest: false,
+            drops_untagged_manifests: false,
             immutable_tags: false,
             upload_limit: None,
         }
+    }
+}
+
+impl RegistryOptions {
+    /// The behaviour of Gitea 1.25: no referrers API, tags can be deleted, and a manifest goes with its last
+    /// tag.
+    pub fn gitea() -> Self {
+        Self { referrers: false, tag_deletion: true, drops_untagged_manifests: true, ..Self::default() }
     }
 }
 
@@ -208,5 +221,8 @@ async fn serve(
     }
     let head = request.clone().map(|_| ());
     let response = extras.answer(router, options, request).await;
+    if options.drops_untagged_manifests {
+        extras.copies.update(router, &head, &response).await;
+    }
     quirks::after(&head, response, options)
 }

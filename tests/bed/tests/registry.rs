@@ -357,6 +357,34 @@ fn a_token_expires() {
 }
 
 #[test]
+fn gitea_drops_a_manifest_with_its_last_name() {
+    let registry = Registry::start(RegistryOptions::gitea());
+    let host = registry.host();
+    let (first, second) = (image(), image().gzip(1));
+    let push = |image: &Image, name: &str| image.push(&host, "app", name).expect("pushed");
+    let exists =
+        |image: &Image| manifest(&host, "app", &image.manifest_digest).expect("an answer").status == 200;
+    let delete = |tag: &str| {
+        let response = send(&host, "DELETE", &format!("/v2/app/manifests/{tag}"), &[], &[]);
+        assert_eq!(response.expect("an answer").status, 202);
+    };
+    for tag in ["a", "a", "b"] {
+        push(&first, tag);
+    }
+    delete("a");
+    assert!(exists(&first), "`b` has a copy");
+    push(&second, "b");
+    assert!(!exists(&first), "its last tag moved");
+    delete("b");
+    assert!(!exists(&second), "its last tag was deleted");
+
+    push(&first, "a");
+    push(&first, &first.manifest_digest);
+    delete("a");
+    assert!(exists(&first), "a copy by digest stays");
+}
+
+#[test]
 fn requests_are_remembered_in_order() {
     let registry = Registry::start(RegistryOptions::default());
     let host = registry.host();

@@ -11,11 +11,16 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
 use serde_json::{Value, json};
 
 use super::RegistryOptions;
+use super::copies::Copies;
 use crate::server::{answer, call};
 
-/// The paths `/v2/<name>/manifests/<tag>` of deleted tags.
+/// The state that these features need.
 #[derive(Default)]
-pub(super) struct Extras(Mutex<HashSet<String>>);
+pub(super) struct Extras {
+    /// The paths `/v2/<name>/manifests/<tag>` of deleted tags.
+    removed: Mutex<HashSet<String>>,
+    pub(super) copies: Copies,
+}
 
 impl Extras {
     pub(super) async fn answer(
@@ -106,7 +111,7 @@ impl Extras {
     }
 
     fn removed(&self) -> std::sync::MutexGuard<'_, HashSet<String>> {
-        self.0.lock().expect("no path panics")
+        self.removed.lock().expect("no path panics")
     }
 }
 
@@ -132,7 +137,7 @@ fn with_path(request: &Request<Bytes>, path: &str) -> Request<Bytes> {
     request
 }
 
-fn without_body(method: Method, path: &str) -> Request<Bytes> {
+pub(super) fn without_body(method: Method, path: &str) -> Request<Bytes> {
     let mut request = Request::new(Bytes::new());
     *request.method_mut() = method;
     *request.uri_mut() = path.parse().expect("a path is a URI");
