@@ -16,6 +16,9 @@
 //! makes it fail. [`trusted_root`] and [`keyless_root`] make the trusted root for these servers. [`image`]
 //! makes images, and [`Tree`] makes log proofs.
 //!
+//! Tests that choose the order of requests, or go back to an earlier state, use a [`ManualServer`] with a
+//! [`Store`] as their registry.
+//!
 //! This crate shares no code with quorate, and uses other cryptographic libraries. Otherwise both sides could
 //! have the same fault, and no test would fail.
 
@@ -27,11 +30,13 @@ mod fulcio;
 pub mod image;
 pub mod issuer;
 mod log;
+mod manual;
 mod registry;
 mod rekor_v1;
 mod runtime;
 mod server;
 mod service;
+mod store;
 mod tls;
 mod token_service;
 mod traffic;
@@ -47,15 +52,17 @@ pub use fulcio::{Fulcio, Misissue, fulcio_authority};
 pub use issuer::Issuer;
 pub use log::Log;
 pub use log::merkle::{Hash, Tree, leaf_hash};
+pub use manual::{Exchange, ManualServer};
 pub use registry::{Auth, Registry, RegistryOptions};
 pub use rekor_v1::RekorV1;
 pub use service::{Serve, Service};
+pub use store::{Resource, Store, StoreKind, StoredManifest, StoredRepository};
 pub use token_service::{TokenOptions, TokenService};
 pub use traffic::{Request, depth};
 pub use trusted_root::{keyless_root, trusted_root};
 pub use tsa::Tsa;
 pub use tuf::{Files, Tuf};
-pub use witness::Witness;
+pub use witness::{Witness, WitnessMemory};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

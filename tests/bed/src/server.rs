@@ -43,6 +43,10 @@ pub(crate) struct Server {
 #[derive(Clone, Copy)]
 pub(crate) struct OverTls;
 
+/// A response extension with which a handler resets the connection instead of responding.
+#[derive(Clone, Copy)]
+pub(crate) struct ResetConnection;
+
 struct Shared {
     handler: Box<Handler>,
     latency: Mutex<Duration>,
@@ -238,8 +242,8 @@ impl Shared {
         let mut cut = false;
         let response = match action {
             None => real.await,
-            Some(FaultAction::Status(answer)) => fault_response(&answer),
-            Some(FaultAction::Html) => fault_response(&Answer::status(200).body(
+            Some(FaultAction::Status(answer)) => to_response(&answer),
+            Some(FaultAction::Html) => to_response(&Answer::status(200).body(
                 "text/html; charset=utf-8",
                 "<!DOCTYPE html><title>Sign in</title><p>Sign in to continue.</p>\n",
             )),
@@ -255,7 +259,7 @@ impl Shared {
             }
             Some(FaultAction::AfterWriteStatus(answer)) => {
                 real.await;
-                fault_response(&answer)
+                to_response(&answer)
             }
             Some(FaultAction::AfterWriteHang) => {
                 real.await;
@@ -272,12 +276,15 @@ impl Shared {
                 real.await
             }
         };
+        if response.extensions().get::<ResetConnection>().is_some() {
+            return Err(NoResponse::Reset);
+        }
         pending_request.answered(response.status().as_u16());
         Ok(response.map(|bytes| ResponseBody::new(bytes, cut)))
     }
 }
 
-fn fault_response(answer: &Answer) -> Response<Bytes> {
+pub(crate) fn to_response(answer: &Answer) -> Response<Bytes> {
     let mut response = Response::new(Bytes::from(answer.body.clone()));
     *response.status_mut() = StatusCode::from_u16(answer.code).expect("a fault has a real status");
     let headers = response.headers_mut();

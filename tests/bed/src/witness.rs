@@ -27,12 +27,17 @@ pub struct State {
 }
 
 /// A log's key, and its latest size and root.
+#[derive(Clone)]
 struct KnownLog {
     id: [u8; 4],
     key: VerifyingKey,
     size: u64,
     root: Hash,
 }
+
+/// The logs that a witness knew at some time, with their latest checkpoints.
+#[derive(Clone)]
+pub struct WitnessMemory(BTreeMap<String, KnownLog>);
 
 impl Witness {
     /// Starts a witness without known logs.
@@ -67,6 +72,16 @@ impl Witness {
     /// The size of the latest cosigned tree of a log.
     pub fn seen(&self, log: &str) -> u64 {
         self.logs().get(log).map_or(0, |seen| seen.size)
+    }
+
+    /// Copies the witness's memory.
+    pub fn save(&self) -> WitnessMemory {
+        WitnessMemory(self.logs().clone())
+    }
+
+    /// Goes back to an earlier memory.
+    pub fn restore(&self, memory: WitnessMemory) {
+        *self.logs() = memory.0;
     }
 
     fn logs(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, KnownLog>> {
