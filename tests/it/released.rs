@@ -10,6 +10,9 @@ mod command_line;
 mod facts;
 #[path = "../released/make.rs"]
 mod make;
+#[path = "../released/paths/680d4ad.rs"]
+#[rustfmt::skip]
+mod paths_680d4ad;
 #[path = "../released/paths/af3bda1.rs"]
 #[rustfmt::skip]
 mod paths_af3bda1;
@@ -18,6 +21,8 @@ mod paths_af3bda1;
 mod paths_eafd272;
 #[path = "../released/place.rs"]
 mod place;
+#[path = "../released/rebuild.rs"]
+mod rebuild;
 #[path = "../released/recipes.rs"]
 mod recipes;
 #[path = "../released/schemas.rs"]
@@ -25,18 +30,28 @@ mod schemas;
 #[path = "../released/words.rs"]
 mod words;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use facts::{Facts, lost};
 
 /// The commits of the releases.
-const RELEASES: [&str; 2] = ["af3bda1", "eafd272"];
+const RELEASES: [&str; 3] = ["af3bda1", "eafd272", "680d4ad"];
 /// The commit of the last release.
 const RELEASE: &str = RELEASES[RELEASES.len() - 1];
 
 /// The folder of each release.
 fn releases() -> impl Iterator<Item = PathBuf> {
     RELEASES.into_iter().map(|release| place::stored().join(release))
+}
+
+/// The folder of `first`, and of each later release.
+fn releases_since(first: &str) -> impl Iterator<Item = PathBuf> {
+    releases().skip(RELEASES.iter().position(|release| *release == first).unwrap())
+}
+
+/// Whether this is the folder of `first`, or of a later release.
+fn is_since(release: &Path, first: &str) -> bool {
+    releases_since(first).any(|folder| folder == release)
 }
 
 #[track_caller]
@@ -100,6 +115,16 @@ fn a_signing_configuration_still_names_its_services() {
     for release in releases() {
         answers::sign(&release);
     }
+}
+
+#[test]
+fn the_state_of_rebuild_opens() {
+    releases_since("680d4ad").for_each(|release| rebuild::check_state(&release));
+}
+
+#[test]
+fn a_work_list_of_rebuild_opens() {
+    releases_since("680d4ad").for_each(|release| rebuild::check_work_list(&release));
 }
 
 /// Writes the lists of what this commit offers. Run it only for a commit that is a release.

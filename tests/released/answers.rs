@@ -6,10 +6,10 @@ use std::path::Path;
 
 use quorate_bed::client::manifest;
 use quorate_bed::{Answer, Fault, FaultAction, Log, Tsa, trusted_root};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::make;
 use super::place::Place;
+use super::{is_since, make};
 use crate::shop::{COMMIT, NAR_HASH, Run};
 
 /// A question: its name, the exit code, and the command line. `DIGEST` is the release 1 of the app, `WEB` the release
@@ -79,6 +79,21 @@ const WEB: &[Asked] = &[
     ("promote-fix-earlier", 0, "promote registry.example/acme/web:git-4 --tag 1.4.2,latest"),
     ("promote-branch", 0, "promote registry.example/acme/web:git-5"),
 ];
+/// States of `monitor` in version 2: after a search of a Rekor v1, and after reading a part of a Rekor v2.
+const MONITOR_V2: &[Asked] = &[
+    (
+        "monitor-searched",
+        1,
+        "monitor --state monitor-searched.json --log-url LOG=http://registry.example/log/searched \
+         --policy policies/rebuild.toml --trusted-root searched_root.json --settle 1ms",
+    ),
+    (
+        "monitor-partial",
+        1,
+        "monitor --state monitor-partial.json --log-url LOG=http://registry.example/log/partial \
+         --trusted-root partial_root.json --settle 1ms",
+    ),
+];
 /// With a registry that does not answer: what was kept decides.
 const SILENT: &[Asked] = &[
     ("kept-node", 0, "node verify registry.example/acme/web:1.5.0@WEB --keep node --cluster cluster.toml"),
@@ -104,9 +119,12 @@ fn sets(release: &Path) -> Vec<Set> {
         Set { questions: APP, repository: Some("acme/app"), referrers: true },
         Set { questions: TOOL, repository: Some("acme/tool"), referrers: false },
     ];
-    if !release.ends_with("af3bda1") {
+    if is_since(release, "eafd272") {
         sets.push(Set { questions: WEB, repository: Some("acme/web"), referrers: true });
         sets.push(Set { questions: SILENT, repository: None, referrers: true });
+    }
+    if is_since(release, "680d4ad") {
+        sets.push(Set { questions: MONITOR_V2, repository: Some("acme/web"), referrers: true });
     }
     sets
 }
@@ -162,6 +180,8 @@ const TWINS: &[Twin] = &[
     ("anchor-verify", "releases.tlog", "log ", 2, "`releases.tlog`"),
     ("audit", "cluster.toml", "version = ", 2, "`cluster.toml`"),
     ("monitor", "monitor.json", "\"mediaType\": \"", 2, "`monitor.json`"),
+    ("monitor-searched", "monitor-searched.json", "monitor-state.v", 2, "`monitor-searched.json`"),
+    ("monitor-partial", "monitor-partial.json", "monitor-state.v", 2, "`monitor-partial.json`"),
     ("kept-node", "node/heard", "\"image\":\"", 3, "registry-server-error"),
     ("kept-webhook", "webhook/heard", "\"data\":\"", 3, "registry-server-error"),
 ];
@@ -170,6 +190,9 @@ const REGISTRY_TWINS: &[Twin] = &[
     ("verify-dissent", "predicates/dissent/v1", "\"data\":\"", 3, "registry-digest-mismatch"),
     ("verify-tags", "predicates/build/v1", "\"data\":\"", 3, "registry-digest-mismatch"),
 ];
+
+/// The start tag of the data in a release page.
+pub(crate) const PAGE_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
 
 /// What is said in words, which may become better ones, and when it was asked.
 const WORDS: [&str; 7] = ["detail", "message", "causes", "hint", "text", "time", "since"];
@@ -186,6 +209,18 @@ pub(crate) fn each(release: &Path, mut hear: impl FnMut(&str, Value)) {
             hear(name, answer(&place, *code, words));
         }
     }
+    if is_since(release, "680d4ad") {
+        hear("page", view_page(&fs::read(release.join("page.html")).unwrap()));
+    }
+}
+
+/// The title and the result that the program of a release page computes from the data in `page`.
+fn view_page(page: &[u8]) -> Value {
+    let data =
+        page.split(|byte| *byte == b'<').find_map(|element| element.strip_prefix(&PAGE_TAG.as_bytes()[1..]));
+    let view = quorate::page::view(data.unwrap(), jiff::Timestamp::now());
+    let view: Value = serde_json::from_str(&view).unwrap();
+    json!({ "title": view["title"], "result": view["result"] })
 }
 
 /// What is answered, with the step outputs.
@@ -227,8 +262,11 @@ fn ask(place: &Place, words: &str) -> Run {
         words = words.replace("WEB", &web);
     }
     if words.contains("LOG") {
-        let state: Value = serde_json::from_slice(&fs::read(place.path("monitor.json")).unwrap()).unwrap();
-        words = words.replace("LOG", state["trees"][0]["origin"].as_str().unwrap_or("LOG"));
+        let file = words.split_whitespace().skip_while(|word| *word != "--state").nth(1).unwrap();
+        let state: Value = serde_json::from_slice(&fs::read(place.path(file)).unwrap()).unwrap();
+        // A checkpoint begins with the name of its log.
+        let checkpoint = state["trees"][0]["checkpoint"].as_str().unwrap();
+        words = words.replace("LOG", checkpoint.split_whitespace().next().unwrap());
     }
     place.run(&format!("{words} -o json"))
 }
@@ -269,6 +307,12 @@ pub(crate) fn twins(release: &Path, mut hear: impl FnMut(String)) {
             let name = String::from_utf8(other(file.file_name().unwrap().as_encoded_bytes(), "")).unwrap();
             fs::rename(&file, file.with_file_name(&name)).unwrap();
             refused(&ask(&place, words), "assemble-digests", 2, &name);
+        }
+    }
+    if is_since(release, "680d4ad") {
+        let view = view_page(&other(&fs::read(release.join("page.html")).unwrap(), "\"bundle\":\""));
+        if view["title"] != "Undecided" {
+            hear(format!("page: a changed offline bundle gave {view}"));
         }
     }
 }

@@ -15,8 +15,8 @@ use quorate_bed::{
 };
 use serde_json::{Value, json};
 
-use super::answers;
 use super::place::{Place, copy};
+use super::{answers, rebuild};
 use crate::hook::{pod, trusting};
 use crate::shop::serving::Serving;
 use crate::shop::{COMMIT, GITHUB, MAIN, SOURCE};
@@ -35,7 +35,7 @@ const RELEASES: [(&str, u64); 5] = [
     (MAIN, 400),
 ];
 /// What is kept of the folder in which the release was at work.
-const KEPT: [&str; 24] = [
+const KEPT: [&str; 29] = [
     "trusted_root.json",
     "tuf_root.json",
     "garnix.key",
@@ -49,6 +49,7 @@ const KEPT: [&str; 24] = [
     "metadata.json",
     "bundles",
     "pack.json",
+    "page.html",
     "journal.jsonl",
     "releases.key",
     "releases.tlog",
@@ -57,6 +58,10 @@ const KEPT: [&str; 24] = [
     "log",
     "log_root.json",
     "monitor.json",
+    "monitor-searched.json",
+    "searched_root.json",
+    "monitor-partial.json",
+    "partial_root.json",
     "signed.json",
     "node",
     "webhook",
@@ -111,10 +116,13 @@ pub(crate) fn all(release: &Path) {
     let place = Place::open(release, true);
     fs::write(place.path("log_root.json"), trusted_root(&[&log], &[&tsa]).to_string()).unwrap();
     web(&place, &options, &log);
+    search_log(&place, &options, &tsa);
+    read_part_of_log(&place, &options, &tsa);
     place.save("acme/web", &release.join("acme/web"));
     for name in KEPT.iter().filter(|name| place.path(name).exists()) {
         copy(&place.path(name), &release.join(name));
     }
+    rebuild::make_files(release, &options.newer);
 
     fs::create_dir(release.join("answers")).unwrap();
     answers::each(release, |name, answer| answers::write(release, name, &answer));
@@ -150,6 +158,11 @@ fn app(place: &Place, options: &Options) {
     run(place, &format!("assemble {APP}:git-2 --from-tags {APP}:git-2 --arch amd64,arm64"));
     run(place, &format!("promote {APP}:git-1 --tag v1.0.0,stable --record --key gate.key {newer}"));
     run(place, &format!("pack {APP}:v1.0.0 --out pack.json --attach"));
+    fs::write(place.path("empty.html"), format!("{}null</script>\n", answers::PAGE_TAG)).unwrap();
+    run(
+        place,
+        &format!("pack {APP}:v1.0.0 --page empty.html --out page.html --current-url https://acme.example/"),
+    );
     let image = format!("{APP}:git-2-amd64 {second} --system x86_64-linux --result amd64-hello.tar");
     let basement = format!("--builder basement --key basement.key {newer}");
     run(place, &format!("attest {image} {basement} --record-dissent"));
@@ -204,7 +217,8 @@ fn web(place: &Place, Options { newer, .. }: &Options, log: &Log) {
     }
     run(place, &format!("promote {WEB}:git-1"));
     run(place, &format!("promote {WEB}:git-2"));
-    save_log(log, &place.path("log"));
+    let tile = format!("tile/entries/000.p/{}", log.size());
+    save_log(&format!("{}/api/v2", log.url()), &["checkpoint", &tile], &place.path("log"));
     release_log(place, &policy);
 
     let image = format!("{WEB}:1.5.0");
@@ -235,13 +249,58 @@ fn web(place: &Place, Options { newer, .. }: &Options, log: &Log) {
     }
 }
 
-/// The files of a log in which all entries are in one tile.
-fn save_log(log: &Log, folder: &Path) {
-    let host = log.url().trim_start_matches("http://").to_owned();
-    for file in ["checkpoint".to_owned(), format!("tile/entries/000.p/{}", log.size())] {
-        let found = client::get(&host, &format!("/api/v2/{file}"), None).unwrap();
+/// Logs a vote that is attached to no image, as the thief of a key would.
+fn log_stray_vote(place: &Place, Options { about, .. }: &Options, services: &str) {
+    run(
+        place,
+        &format!(
+            "attest {WEB}:git-2 {about} --sequence 1 --result amd64-1.5.0.tar --builder garnix --key garnix.key \
+             --no-attach --bundle-out stray.json {services}"
+        ),
+    );
+}
+
+/// The state of `monitor` after it has searched a Rekor v1, and found a vote.
+fn search_log(place: &Place, options: &Options, tsa: &Tsa) {
+    let log = RekorV1::start();
+    fs::write(place.path("searched_root.json"), keyless_root(&[], &[&log], &[tsa], &[]).to_string()).unwrap();
+    let (root, url) = ("--trusted-root searched_root.json", log.url());
+    let monitor = format!(
+        "monitor --state monitor-searched.json --policy policies/rebuild.toml {root} --settle 1ms --log-url {}={url}",
+        log.name()
+    );
+    run(place, &format!("{monitor} --first"));
+    log.add_others(20_001);
+    log_stray_vote(place, options, &format!("{root} --rekor-url {url} --rekor-version 1"));
+    place.run(&monitor).exits(1);
+    save_log(&url, &["api/v1/log"], &place.path("log/searched"));
+}
+
+/// The state of `monitor` after it has read all tiles of a Rekor v2 except the last, which contains a vote.
+fn read_part_of_log(place: &Place, options: &Options, tsa: &Tsa) {
+    const LAST_TILE: &str = "tile/entries/256.p/1";
+    let log = Log::start();
+    fs::write(place.path("partial_root.json"), trusted_root(&[&log], &[tsa]).to_string()).unwrap();
+    let (root, url) = ("--trusted-root partial_root.json", format!("{}/api/v2", log.url()));
+    let monitor = format!("monitor --state monitor-partial.json {root} --log-url {}={url}", log.origin());
+    run(place, &format!("{monitor} --first"));
+    while log.size() < 256 * 256 {
+        log.add(&format!("{{\"number\":{}}}", log.size()));
+    }
+    log_stray_vote(place, options, &format!("{root} --rekor-url {} --tsa-url {}", log.url(), tsa.url()));
+    save_log(&url, &["checkpoint", LAST_TILE], &place.path("log/partial"));
+    log.fault(Fault::status(403).path("tile/entries/256"));
+    place.run(&monitor).exits(3);
+}
+
+/// Copies files from below the URL of a log.
+fn save_log(url: &str, files: &[&str], folder: &Path) {
+    for file in files {
+        let url = format!("{url}/{file}");
+        let (host, path) = url.trim_start_matches("http://").split_once('/').unwrap();
+        let found = client::get(host, &format!("/{path}"), None).unwrap();
         assert_eq!(found.status, 200, "{file}");
-        let to = folder.join(&file);
+        let to = folder.join(file);
         fs::create_dir_all(to.parent().unwrap()).unwrap();
         fs::write(to, found.body).unwrap();
     }

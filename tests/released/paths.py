@@ -1,7 +1,7 @@
 """Writes a file that compiles as long as every public item of the library is there.
 
-    cargo +nightly rustdoc --package quorate-core --lib -- -Z unstable-options --output-format json
-    cargo +nightly rustdoc --lib -- -Z unstable-options --output-format json
+    cargo +nightly rustdoc --package quorate-core --lib -- -Z unstable-options --output-format json --document-hidden-items
+    cargo +nightly rustdoc --lib -- -Z unstable-options --output-format json --document-hidden-items
     python3 tests/released/paths.py target/doc/quorate{_core,}.json tests/released/paths/*.rs > paths.rs
 
 It leaves out what the files of earlier releases have.
@@ -71,6 +71,11 @@ class Unnamed(Exception):
     """A type that nobody outside can name."""
 
 
+def is_hidden(item: Json) -> bool:
+    """Whether no promise covers the item. Items in a hidden module are covered if a visible path leads to them."""
+    return "doc(hidden)" in str(item["attrs"])
+
+
 def lasting(text: str) -> str:
     """The same for ever: with `'static` for every lifetime."""
     return re.sub(r"&(?!')", "&'static ", re.sub(r"'[a-z]\w*(?!')", "'static", text))
@@ -98,7 +103,7 @@ class Crate:
     def walk(self, module: str, above: str) -> None:
         for child in self.item(module)[2]["items"]:
             item, kind, inner = self.item(child)
-            if item["visibility"] != "public" or kind == "impl":
+            if item["visibility"] != "public" or kind == "impl" or is_hidden(item):
                 continue
             name, target = item["name"], str(child)
             if kind == "use":
@@ -206,6 +211,13 @@ class Crate:
     # --- items ---
 
     def function(self, path: str, item: Json, *above: Json) -> str:
+        """A call of the function. If its signature has a hidden type, only its name is checked."""
+        try:
+            return self.call(path, item, *above)
+        except Unnamed:
+            return f"fn {item['name']}() {{ let _ = {path}::{item['name']}; }}"
+
+    def call(self, path: str, item: Json, *above: Json) -> str:
         """A call with what it took, from a function that gives what it gave."""
         inner = item["inner"]["function"]
         generics = [*above, inner["generics"]]
@@ -226,7 +238,7 @@ class Crate:
     def fields(self, keys: list[Any]) -> Iterator[tuple[str, str]]:
         """Those that can be seen, with their types; `()` where nobody outside can name it."""
         for item in (self.index[str(key)] for key in keys if key is not None):
-            if item["visibility"] in ("public", "default"):
+            if item["visibility"] in ("public", "default") and not is_hidden(item):
                 try:
                     yield item["name"], self.type(item["inner"]["struct_field"])
                 except Unnamed:
@@ -240,6 +252,7 @@ class Crate:
 
     def enum(self, inner: Json) -> Iterator[str]:
         variants = [self.index[str(key)] for key in inner["variants"]]
+        variants = [item for item in variants if not is_hidden(item)]
         plain = [f"This::{item['name']}" for item in variants if item["inner"]["variant"]["kind"] == "plain"]
         if plain:
             yield f"const _: &[{self.this}] = &[{', '.join(plain)}];"
@@ -272,6 +285,8 @@ class Crate:
             if of["trait"] is None:
                 self.this = "This" + self.arguments(of["for"]["resolved_path"]["args"])
                 for item in (self.index[str(key)] for key in of["items"]):
+                    if is_hidden(item):
+                        continue
                     if item["visibility"] == "public" and "function" in item["inner"]:
                         yield self.function("This", item, of["generics"])
                     elif item["visibility"] == "public":

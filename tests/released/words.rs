@@ -10,7 +10,8 @@ use quorate::reason::Reason;
 use super::facts::{Facts, note};
 
 /// What the sources have in capitals besides variables that a user or a job sets.
-const OTHERS: [&str; 7] = ["CARGO_", "GIT_", "LC_", "OLD_", "QUORATE_", "SERVICE_", "SLSA_"];
+const OTHERS: [&str; 10] =
+    ["BUILDAH_", "CARGO_", "GIT_", "LC_", "OLD_", "QUORATE_", "SERVICE_", "SLSA_", "STORAGE_", "TAR_"];
 
 /// The text of all files below a folder.
 fn text(folder: &Path) -> String {
@@ -36,12 +37,13 @@ pub(crate) fn today() -> Facts {
 
 /// Those that are promised: variables, and codes that a table of the documentation has.
 pub(crate) fn promised() -> Facts {
-    let tables = text(&Path::new(env!("CARGO_MANIFEST_DIR")).join("docs"));
+    let docs = text(&Path::new(env!("CARGO_MANIFEST_DIR")).join("docs"));
+    let tables = docs + include_str!("../../src/report/reasons.md");
     let reasons = Reason::ALL.iter().map(|reason| reason.code());
     let codes: BTreeSet<&str> = reasons.chain(Fault::ALL.iter().map(|fault| fault.code())).collect();
     let mut facts = today();
     facts.retain(|word, _| {
-        let variable = word.contains('_') && word.len() > 2 && *word == word.to_uppercase();
+        let variable = word.contains('_') && !word.ends_with('_') && *word == word.to_uppercase();
         codes.contains(word.as_str())
             || variable && !OTHERS.iter().any(|other| word.starts_with(other))
             || word.contains('-') && tables.contains(&format!("\n| `{word}` |"))
