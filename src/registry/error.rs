@@ -100,7 +100,7 @@ pub enum Error {
         /// Whether the time limit of the whole run was reached.
         whole_run: bool,
     },
-    /// The registry returned 401 or 403.
+    /// The registry returned 401, or a 403 that is not a rate limit.
     #[error("{asked}: the registry denied access: {reply}{}", .lookup.as_deref().map(|l| format!("; {l}")).unwrap_or_default())]
     Denied {
         /// The request.
@@ -110,7 +110,7 @@ pub enum Error {
         /// Which credentials were used, or why there were none. It contains no secret.
         lookup: Option<String>,
     },
-    /// The registry returned 429, and a longer wait was not possible.
+    /// The registry reported a rate limit, and a longer wait was not possible.
     #[error("{asked}: too many requests: {reply}, {attempts} attempt(s){}", .retry_after.map(|d| format!(", retry after {} s", d.as_secs())).unwrap_or_default())]
     Throttled {
         /// The request.
@@ -289,7 +289,8 @@ impl Error {
                 format!("if {realm} is the registry's token service: --token-realm {realm}")
             }
             Self::Credentials { host, .. } => format!("docker login {host}"),
-            Self::Throttled { .. } | Self::Server { .. } => "try again later".to_owned(),
+            Self::Throttled { .. } => "the registry limits the rate of requests: try again later".to_owned(),
+            Self::Server { .. } => "try again later".to_owned(),
             Self::Setup(_) => "check the certificates: `--ca-file`, SSL_CERT_FILE, `certs.d`".to_owned(),
             Self::Timeout { .. } => "run the same command again, with a longer `--timeout` if necessary".to_owned(),
             Self::Malformed { .. } => "a proxy or a portal may have answered".to_owned(),

@@ -69,6 +69,8 @@ pub(super) struct Host {
     expected: Mutex<BTreeMap<String, Access>>,
     pub(super) logins: tokio::sync::Mutex<HashMap<String, Arc<FoundLogin>>>,
     without_referrers: Mutex<BTreeSet<String>>,
+    /// The most bytes in one request of an upload, after a larger request was refused.
+    upload_limit: Mutex<Option<u64>>,
     /// The secrets that were sent to this registry. They are removed from its messages.
     secrets: Mutex<Vec<Secret>>,
 }
@@ -93,6 +95,7 @@ impl Host {
             expected: Mutex::default(),
             logins: tokio::sync::Mutex::default(),
             without_referrers: Mutex::default(),
+            upload_limit: Mutex::default(),
             secrets: Mutex::default(),
         })
     }
@@ -110,6 +113,7 @@ impl Host {
             expected: Mutex::new(self.expected()),
             logins: tokio::sync::Mutex::default(),
             without_referrers: Mutex::default(),
+            upload_limit: Mutex::default(),
             secrets: Mutex::default(),
         }
     }
@@ -145,6 +149,15 @@ impl Host {
 
     pub(super) fn remember_no_referrers(&self, path: &str) {
         lock(&self.without_referrers).insert(path.to_owned());
+    }
+
+    pub(super) fn upload_limit(&self) -> Option<u64> {
+        *lock(&self.upload_limit)
+    }
+
+    pub(super) fn lower_upload_limit(&self, bytes: u64) {
+        let mut limit = lock(&self.upload_limit);
+        *limit = Some(limit.map_or(bytes, |known| known.min(bytes)));
     }
 
     pub(super) fn remember_secret(&self, secret: &Secret) {

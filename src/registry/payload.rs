@@ -1,21 +1,21 @@
 //! Request bodies.
 
 use std::fs::File;
-use std::io::{Seek as _, SeekFrom};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::ops::Range;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures_util::stream;
 use reqwest::RequestBuilder;
 use reqwest::header::CONTENT_LENGTH;
-use tokio::io::AsyncReadExt as _;
 
 use super::relay::Relay;
+use crate::sync::lock;
 use crate::terminal::progress;
 
 /// The most bytes read from a file at a time.
-const READ_SIZE: usize = 256 * 1024;
+const READ_SIZE: u64 = 256 * 1024;
 
 /// The body of a request.
 #[derive(Clone)]
@@ -23,7 +23,7 @@ pub(super) enum Payload {
     /// Bytes in memory.
     Bytes(Bytes),
     /// A part of a file. It may be large, so only the time limit of the run applies.
-    File(Arc<File>, Range<u64>),
+    File(Arc<Mutex<File>>, Range<u64>),
     /// A blob that is being read from another registry, and its length. It can be sent only once, within the
     /// time limit of the run.
     Relay(Arc<Mutex<Option<Relay>>>, u64),
@@ -53,33 +53,41 @@ impl Payload {
         }
     }
 
-    pub(super) fn attach(&self, request: RequestBuilder) -> std::io::Result<RequestBuilder> {
+    pub(super) fn attach(&self, request: RequestBuilder) -> io::Result<RequestBuilder> {
         Ok(match self {
             Self::Bytes(bytes) => request.body(bytes.clone()),
             Self::File(file, part) => {
-                let mut file = file.try_clone()?;
-                file.seek(SeekFrom::Start(part.start))?;
-                let length = part.end - part.start;
-                let file = tokio::fs::File::from_std(file).take(length);
-                let pieces = stream::try_unfold(file, |mut file| async {
-                    let mut piece = Vec::with_capacity(READ_SIZE);
-                    let read = file.read_buf(&mut piece).await?;
-                    progress::sent(read);
-                    Ok::<_, std::io::Error>((read > 0).then_some((piece, file)))
+                let pieces = stream::try_unfold((file.clone(), part.clone()), |(file, rest)| async move {
+                    let piece = read_piece(file.clone(), rest.clone()).await?;
+                    progress::sent(piece.len());
+                    let rest = rest.start + piece.len() as u64..rest.end;
+                    Ok::<_, io::Error>((!piece.is_empty()).then_some((piece, (file, rest))))
                 });
-                request.header(CONTENT_LENGTH, length).body(reqwest::Body::wrap_stream(pieces))
+                request.header(CONTENT_LENGTH, self.length()).body(reqwest::Body::wrap_stream(pieces))
             }
             Self::Relay(relay, length) => {
-                let relay = relay.lock().unwrap_or_else(PoisonError::into_inner).take();
-                let relay =
-                    relay.ok_or_else(|| std::io::Error::other("a copied blob can only be sent once"))?;
+                let relay = lock(relay).take();
+                let relay = relay.ok_or_else(|| io::Error::other("a copied blob can only be sent once"))?;
                 let pieces = stream::try_unfold(relay, |mut relay| async {
                     let piece = relay.next().await?;
                     progress::sent(piece.as_ref().map_or(0, Bytes::len));
-                    Ok::<_, std::io::Error>(piece.map(|piece| (piece, relay)))
+                    Ok::<_, io::Error>(piece.map(|piece| (piece, relay)))
                 });
                 request.header(CONTENT_LENGTH, *length).body(reqwest::Body::wrap_stream(pieces))
             }
         })
     }
+}
+
+/// Reads the first bytes of a part of a file. Each read seeks, because a refused request may still be reading the file.
+async fn read_piece(file: Arc<Mutex<File>>, part: Range<u64>) -> io::Result<Vec<u8>> {
+    let read = tokio::task::spawn_blocking(move || {
+        let length = READ_SIZE.min(part.end - part.start);
+        let mut piece = Vec::with_capacity(usize::try_from(length).unwrap_or(0));
+        let mut file = lock(&file);
+        file.seek(SeekFrom::Start(part.start))?;
+        file.by_ref().take(length).read_to_end(&mut piece)?;
+        Ok(piece)
+    });
+    read.await.map_err(io::Error::other)?
 }

@@ -1,6 +1,6 @@
 //! Checks whether manifests and blobs exist, with HEAD requests. Docker Hub does not count them as pulls.
 
-use reqwest::Method;
+use reqwest::{Method, StatusCode};
 
 use crate::oci::{Digest, Reference, Repository};
 
@@ -35,9 +35,19 @@ impl Registry {
     pub(crate) async fn has_blob(&self, repository: &Repository, digest: Digest) -> Result<bool, Error> {
         let host = self.host(repository)?;
         let path = repository.path();
-        let call = host.call(Method::HEAD, path, &format!("blobs/{digest}"), Access::Push)?;
-        let asked = call.asked(&host);
-        let answer = self.send(&host, call).await?;
+        let head = host.call(Method::HEAD, path, &format!("blobs/{digest}"), Access::Push)?;
+        let get = Call { method: Method::GET, limit: 0, ..head.clone() };
+        let mut asked = head.asked(&host);
+        let mut answer = self.send(&host, head).await?;
+        // Only the response to a GET request shows whether a 403 is a rate limit.
+        if answer.status == StatusCode::FORBIDDEN {
+            asked = get.asked(&host);
+            answer = match self.send(&host, get).await {
+                // The blob itself is not read.
+                Err(Error::TooLarge { .. }) => return Ok(true),
+                answer => answer?,
+            };
+        }
         match answer.status.as_u16() {
             // A redirect to a storage server means that the blob exists.
             200 | 301 | 302 | 303 | 307 | 308 => Ok(true),

@@ -28,7 +28,7 @@ pub enum Referrers {
 impl Registry {
     /// Lists the manifests whose `subject` is `digest`.
     ///
-    /// The status codes 303, 400, 404, 405 and 501, or an HTML page, mean that the registry does not have the
+    /// The status codes 303, 400, 404, 405, 406 and 501, or an HTML page, mean that the registry does not have the
     /// API. Any other failure is an error, never an empty list.
     pub async fn referrers(&self, repository: &Repository, digest: Digest) -> Result<Referrers, Error> {
         let host = self.host(repository)?;
@@ -69,7 +69,8 @@ impl Registry {
 
 fn is_unsupported(answer: &Answer) -> bool {
     match answer.status.as_u16() {
-        303 | 400 | 404 | 405 | 501 => true,
+        // Older versions of Artifactory return 406.
+        303 | 400 | 404 | 405 | 406 | 501 => true,
         200 => {
             answer.content_type().as_deref() == Some("text/html")
                 || answer.body.trim_ascii_start().starts_with(b"<")

@@ -22,11 +22,19 @@ pub(super) fn delays() -> impl Iterator<Item = Duration> + Send {
         .build()
 }
 
-/// Whether a retry may succeed. It never does after 501.
-pub(super) fn is_transient(status: StatusCode) -> bool {
+/// Whether a retry may succeed after this response. It never does after 501.
+pub(super) fn is_transient(status: StatusCode, body: &[u8]) -> bool {
     status == StatusCode::REQUEST_TIMEOUT
-        || status == StatusCode::TOO_MANY_REQUESTS
+        || is_rate_limit(status, body)
         || (status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED)
+}
+
+/// Whether a response reports a rate limit. GitHub's registry uses 403 for its secondary rate limit.
+pub(super) fn is_rate_limit(status: StatusCode, body: &[u8]) -> bool {
+    const GITHUB_MESSAGE: &[u8] = b"secondary rate limit";
+    status == StatusCode::TOO_MANY_REQUESTS
+        || (status == StatusCode::FORBIDDEN
+            && body.windows(GITHUB_MESSAGE.len()).any(|words| words.eq_ignore_ascii_case(GITHUB_MESSAGE)))
 }
 
 /// The value of `Retry-After`, in seconds or as a date (RFC 9110 §10.2.3); `None` if it is malformed.

@@ -172,7 +172,7 @@ impl From<Error> for Failure {
 impl Registry {
     /// Sends a request, with retries where they are safe and may help.
     ///
-    /// Every status is returned, except 408, 429 and 5xx. 401 is returned if credentials did not help.
+    /// Every status is returned, except 408, 5xx and rate limits. 401 is returned if credentials did not help.
     pub(super) async fn send(&self, host: &Host, call: Call) -> Result<Answer, Error> {
         let asked = call.asked(host);
         let mut delays = retry::delays();
@@ -193,7 +193,7 @@ impl Registry {
                 Err(Failure::Final(Error::Timeout { asked: asked.clone(), whole_run: true }))
             });
             let (wait, error) = match outcome {
-                Ok(answer) if retry::is_transient(answer.status) => {
+                Ok(answer) if retry::is_transient(answer.status, &answer.body) => {
                     let wait = retry::retry_after(&answer.headers, SystemTime::now());
                     (wait, transient(asked.clone(), host, &answer, attempts, wait))
                 }
@@ -554,7 +554,7 @@ fn transient(
     retry_after: Option<Duration>,
 ) -> Error {
     let reply = reply(host, answer);
-    if answer.status == StatusCode::TOO_MANY_REQUESTS {
+    if retry::is_rate_limit(answer.status, &answer.body) {
         Error::Throttled { asked, reply, attempts, retry_after }
     } else {
         Error::Server { asked, reply, attempts }

@@ -1,9 +1,9 @@
-//! Uploads blobs (distribution-spec, "POST then PUT"). If the registry limits the size of requests, PATCH
-//! requests send the chunks.
+//! Uploads blobs (distribution-spec, "POST then PUT"). If the registry or a proxy limits the size of
+//! requests, PATCH requests send the chunks.
 
 use std::fs::File;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use reqwest::header::LOCATION;
@@ -18,6 +18,10 @@ use super::host::{Access, Host};
 use super::manifest::named_digest;
 use super::retry;
 use super::transport::{Answer, Authorization, Call, Follow, Payload, origin, restore_https};
+
+/// The chunk sizes that are tried in turn if a proxy returns 413 and announces no limit. Cloudflare allows 100 MB
+/// in a request, and nginx 1 MiB by default.
+const CHUNK_SIZES_AFTER_REFUSAL: [u64; 5] = [64 << 20, 16 << 20, 5 << 20, 1 << 20, 256 << 10];
 
 impl Registry {
     /// Uploads a blob if the repository does not have it, and returns its digest.
@@ -44,7 +48,7 @@ impl Registry {
         part: Range<u64>,
         digest: Digest,
     ) -> Result<(), Error> {
-        self.upload_payload(repository, Payload::File(Arc::new(file), part), digest).await
+        self.upload_payload(repository, Payload::File(Arc::new(Mutex::new(file)), part), digest).await
     }
 
     async fn upload_payload(
@@ -58,11 +62,17 @@ impl Registry {
         let named = |error| report_redirect(error, &host, &begun);
         let mut delays = retry::delays();
         loop {
+            let largest_request = payload.length().min(host.upload_limit().unwrap_or(u64::MAX));
             // A failed PUT may have ended the upload session, so each attempt begins with a new POST.
             let error = match self.upload(&host, repository.path(), payload.clone(), digest).await {
                 Ok(()) => return Ok(()),
                 Err(error @ (Error::Server { .. } | Error::Throttled { .. } | Error::Unreachable { .. })) => {
                     error
+                }
+                Err(error @ Error::Refused { reply: Reply { status: 413, .. }, .. }) => {
+                    let smaller = CHUNK_SIZES_AFTER_REFUSAL.into_iter().find(|size| *size < largest_request);
+                    host.lower_upload_limit(smaller.ok_or(error)?);
+                    continue;
                 }
                 // distribution 2.8 returns 400 when several clients upload the same blob to a new repository.
                 // The blob then exists, or the next attempt succeeds.
@@ -158,7 +168,7 @@ impl Registry {
             }
         };
         let mut last = payload.clone();
-        for range in chunks(payload.length(), max_chunk_length(&answer)) {
+        for range in chunks(payload.length(), chunk_length(&answer, host)) {
             let Some(chunk) = payload.part(range.clone()) else {
                 return Err(Error::Setup(
                     "a blob that is copied between registries cannot be sent in chunks".to_owned(),
@@ -207,10 +217,14 @@ fn report_redirect(error: Error, host: &Host, begun: &Asked) -> Error {
     }
 }
 
-/// The most bytes of a chunk (`OCI-Chunk-Max-Length`), which only some registries return. Chunks of this size
-/// also respect `OCI-Chunk-Min-Length` of the specification.
-fn max_chunk_length(answer: &Answer) -> Option<u64> {
-    answer.header("oci-chunk-max-length")?.trim().parse().ok().filter(|most| *most > 0)
+/// The size of chunks; `None` if no limit is known. `answer` is the response that began the upload.
+///
+/// Only some registries return `OCI-Chunk-Max-Length`. Chunks of that size also respect `OCI-Chunk-Min-Length` of
+/// the specification.
+fn chunk_length(answer: &Answer, host: &Host) -> Option<u64> {
+    let announced = |name| answer.header(name)?.trim().parse::<u64>().ok().filter(|length| *length > 0);
+    let of_proxy = host.upload_limit().map(|limit| limit.max(announced("oci-chunk-min-length").unwrap_or(0)));
+    of_proxy.into_iter().chain(announced("oci-chunk-max-length")).min()
 }
 
 /// The ranges of the chunks for PATCH requests; none if the blob fits into one request.

@@ -3,7 +3,7 @@
 use crate::shop::{AMD64, ARM64, Release, Shop};
 use quorate::edge::registry::Error;
 use quorate::oci::{Digest, media_type};
-use quorate_bed::{Answer, Fault, FaultAction, Registry, RegistryOptions, client};
+use quorate_bed::{Answer, Fault, FaultAction, Registry, RegistryOptions, client, image};
 
 use crate::plane::{anonymous, bearer, known, open, raw, repository, say, tag};
 
@@ -166,6 +166,29 @@ fn a_blob_is_uploaded_in_chunks_if_the_registry_requires_that() {
         let path = format!("/v2/acme/app/blobs/{}", image.config_digest);
         assert_eq!(client::get(&other.host(), &path, None).unwrap().status, 200);
     }
+}
+
+#[test]
+fn a_request_that_is_too_large_for_a_proxy_is_repeated_in_smaller_chunks() {
+    let shop = Shop::open();
+    let layer = image::numbers_layer(1, 6);
+    shop.write("image.tar", image::layered_archive(std::slice::from_ref(&layer)).0);
+    let (registry, digest) = (&shop.bed.registry, image::digest(&layer));
+    let push = || shop.quorate(&["push", "image.tar", &shop.at("git-1"), "--compress", "none"]);
+    let refuse = |chunks: Fault| {
+        registry.clear_faults();
+        registry.clear_log();
+        registry.fault(Fault::status(413).method("PUT").path(&digest["sha256:".len()..]).times(1));
+        registry.fault(chunks.method("PATCH"));
+    };
+    refuse(Fault::status(413));
+    push().exits(3).says("client_max_body_size");
+    // The proxy refuses chunks of 5 MiB too.
+    refuse(Fault::status(413).times(1));
+    push().exits(0);
+    let accepted = crate::plane::statuses(registry, "PATCH", "/uploads/").split_off(1);
+    assert_eq!(accepted, vec![202; layer.len().div_ceil(1 << 20)]);
+    assert_eq!(client::get(&shop.host(), &format!("/v2/acme/app/blobs/{digest}"), None).unwrap().body, layer);
 }
 
 // ---- immutable tags

@@ -397,6 +397,53 @@ async fn lasting_errors_are_reported() {
     assert_eq!(reason(anonymous().manifest(&gone).await), "registry-unreachable");
 }
 
+/// A 403 in the form of GitHub's registry.
+fn forbidden(message: &str) -> Fault {
+    let body = serde_json::json!({"errors": [{"code": "DENIED", "message": message}]});
+    Fault::new(FaultAction::Status(Answer::status(403).body("application/json", body.to_string())))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_403_is_a_rate_limit_only_if_its_message_is_that_of_github() {
+    // The words come after the part of the message that is shown.
+    let limit = format!("{} You have exceeded a secondary rate limit.", "permission_denied ".repeat(20));
+    let requests = [
+        ("/token", "read"),
+        ("/manifests/", "read"),
+        ("/manifests/", "ask"),
+        ("/manifests/", "write"),
+        ("/blobs/sha256", "upload"),
+        ("/blobs/uploads/", "upload"),
+    ];
+    join_all(requests.map(async |(path, request)| {
+        let bed = bearer(Duration::from_secs(300), Duration::ZERO);
+        subject_in(&bed);
+        let (repository, image) = (repository(&bed), tag(&bed, "v1"));
+        let raw = known(&bed).manifest(&image).await.unwrap().unwrap();
+        let send = async |fault: Fault| {
+            bed.clear_faults();
+            bed.fault(fault.path(path));
+            let registry = known(&bed);
+            match request {
+                "read" => registry.manifest(&image).await.map(drop),
+                "ask" => registry.has(&image).await.map(|exists| assert!(exists)),
+                "write" => registry.push_manifest(&repository, &raw.media_type, &raw.bytes).await.map(drop),
+                _ => registry.push_blob(&repository, b"blob".to_vec()).await.map(drop),
+            }
+        };
+        let denied = send(forbidden("permission_denied: no limit is exceeded")).await.unwrap_err();
+        assert_eq!((denied.reason(), denied.may_pass()), ("registry-denied", false), "{path} {request}");
+        let lasting = send(forbidden(&limit)).await.unwrap_err();
+        assert_eq!((lasting.reason(), lasting.may_pass()), ("registry-throttled", true), "{path} {request}");
+        assert!(!lasting.hint().contains("login"), "{}", lasting.hint());
+        // The second time, the blob exists.
+        for _ in 0..2 {
+            send(forbidden(&limit).times(2)).await.unwrap();
+        }
+    }))
+    .await;
+}
+
 // ---- redirects
 
 fn redirect(code: u16, to: &str) -> Fault {
@@ -659,7 +706,7 @@ async fn not_supported_and_not_known_are_two_things() {
     let bed = open(true);
     let subject = subject_in(&bed);
     let repository = repository(&bed);
-    for code in [303, 400, 404, 405, 501] {
+    for code in [303, 400, 404, 405, 406, 501] {
         bed.fault(Fault::new(say(code)).path("/referrers/"));
         let listed = anonymous().referrers(&repository, subject.digest).await;
         assert_eq!(listed.unwrap(), Referrers::Unsupported, "{code}");
