@@ -114,12 +114,6 @@ pub(crate) async fn remote_line(url: &str, commit: &Commit, file: &str, pattern:
         .ok()
 }
 
-/// The first parent of a commit, given by its first digits. A shallow checkout knows it too.
-pub(crate) async fn first_parent(digits: &str) -> Option<Commit> {
-    let commit = run_git(&["cat-file", "commit", digits]).await.ok()?.text;
-    commit.lines().nth(1)?.strip_prefix("parent ")?.parse().ok()
-}
-
 /// The git tags of the checkout, newest first. None if git does not list them.
 pub(crate) async fn tags() -> Vec<String> {
     // The last sort key takes precedence.

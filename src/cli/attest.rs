@@ -14,8 +14,7 @@ use crate::attestation::{MaySign, PublicKey, Trusts};
 use crate::ci;
 use crate::error::Error;
 use crate::files;
-use crate::image::earlier;
-use crate::oci::{Reference, Repository, Slot, Tag, Target};
+use crate::oci::{Reference, Repository, Slot};
 use crate::ops::attest::{Request, Signed, attach_signed, run, signs_for_contracts, slot_of};
 use crate::ops::sign::Signing;
 use crate::policy::vote::foreseen;
@@ -60,7 +59,7 @@ pub(super) struct Arguments {
     /// Vote again, for a policy that accepts only recent votes
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_AGAIN")]
     again: bool,
-    /// Download every compressed layer, also if this key has voted for an earlier image that has it
+    /// Download every compressed layer, also if this machine has compressed or checked it before
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NO_REUSE")]
     no_reuse: bool,
     /// Also write the vote (a Sigstore bundle) to this file
@@ -142,7 +141,7 @@ impl Arguments {
                 again: self.again,
                 attach: !self.no_attach,
                 bundle_out: self.bundle_out.clone(),
-                reuse_from: self.reuse_from().await,
+                reuse_from: (!self.no_reuse).then(Vec::new),
             };
             self.announce(&registry, store)?;
             let service = Service::new(&registry);
@@ -173,17 +172,6 @@ impl Arguments {
             None => Finished { notes, outputs, ..Finished::yes(text, json) },
             Some(error) => Finished::no(text, json, error),
         })
-    }
-
-    /// The tags of earlier images whose layers may be known.
-    async fn reuse_from(&self) -> Option<Vec<Tag>> {
-        match &self.image.target {
-            _ if self.no_reuse => None,
-            Target::Tag(tag) if !self.build.no_infer => {
-                Some(earlier::previous_candidate(tag).await.into_iter().collect())
-            }
-            _ => Some(Vec::new()),
-        }
     }
 
     /// The policy, or `None` with a warning if it cannot be read. It does not change the vote.

@@ -77,7 +77,7 @@ pub(super) struct Arguments {
     /// The default is gzip, unless the registry already has the image in another form.
     #[arg(long, value_enum, value_name = "HOW", env = "QUORATE_COMPRESS")]
     compress: Option<Compress>,
-    /// Compress every layer, also if an earlier image of the repository has it
+    /// Do not skip layers that this machine has compressed or checked before
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NO_REUSE")]
     no_reuse: bool,
     /// Run SOURCE, and push the docker-archive that it prints

@@ -33,7 +33,7 @@ pub(super) enum BlobSource {
     Checked(Arc<TempPath>),
     /// The tar archive of these store paths, which are below a folder.
     Paths(Arc<[StorePath]>, PathBuf),
-    /// A layer whose compressed blob is in a registry. It is only compressed for a repository that lacks the blob.
+    /// A layer that this machine has compressed before. It is only compressed for a repository that lacks the blob.
     Reused(Compressor, Arc<(Descriptor, BlobSource)>),
 }
 
@@ -75,7 +75,7 @@ impl BlobSource {
             return Err(match self {
                 Self::Paths(paths, _) => error.hint(damaged(paths)),
                 Self::Reused(..) => {
-                    error.hint("an earlier image names a wrong blob: push again with `--no-reuse`")
+                    error.hint("the layer cache names another blob: push again with `--no-reuse`")
                 }
                 _ => error.hint("the file changed since the image was built: build the image again"),
             });

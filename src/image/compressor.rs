@@ -8,10 +8,11 @@ use flate2::write::GzEncoder;
 use tempfile::NamedTempFile;
 
 use super::blob_source::{BlobSource, unreadable};
-use super::gzip::{self, Gzip};
+use super::gzip::Gzip;
 use crate::error::Error;
 use crate::oci::hashing::Hashing;
-use crate::oci::{Descriptor, media_type};
+use crate::oci::unpack::Packing;
+use crate::oci::{Descriptor, Digest, media_type};
 
 const FIRST_RELEASE_LEVEL: Compression = Compression::new(6);
 const ZSTD_LEVEL: i32 = 3;
@@ -28,8 +29,14 @@ pub(crate) enum Compressor {
 }
 
 impl Compressor {
-    pub(super) fn media_type(self) -> &'static str {
-        if self == Self::Zstd { media_type::LAYER_ZSTD } else { media_type::LAYER_GZIP }
+    pub(super) fn packing(self) -> Packing {
+        if self == Self::Zstd { Packing::Zstd } else { Packing::Gzip }
+    }
+
+    /// The descriptor of a blob that this compressor wrote.
+    pub(super) fn describe_blob(self, digest: Digest, size: u64) -> Descriptor {
+        let media_type = if self == Self::Zstd { media_type::LAYER_ZSTD } else { media_type::LAYER_GZIP };
+        Descriptor { digest, size, ..Descriptor::of(media_type, b"") }
     }
 
     /// Compresses a layer into a scratch file.
@@ -42,8 +49,7 @@ impl Compressor {
             let file = NamedTempFile::new().map_err(|error| unreadable(layer.digest, error))?;
             let mut written = Hashing::new(file.as_file());
             self.write(&layer, &source, &mut written)?;
-            let (digest, size) = (written.digest(), written.length());
-            let blob = Descriptor { digest, size, ..Descriptor::of(self.media_type(), b"") };
+            let blob = self.describe_blob(written.digest(), written.length());
             Ok((blob, BlobSource::Checked(Arc::new(file.into_temp_path()))))
         });
         compressed.await.map_err(|_| Error::undecided("interrupted"))?
@@ -77,32 +83,19 @@ impl Compressor {
         finished.map(drop).map_err(failed)
     }
 
-    /// The bytes with which the compressed form of a large layer begins. Only the first MiB of the layer is read.
-    pub(super) fn beginning(self, layer: &Descriptor, source: &BlobSource) -> Option<Vec<u8>> {
-        let mut block = vec![0; gzip::BLOCK];
-        let mut free = block.as_mut_slice();
-        // The error of the full buffer ends the reading.
-        let _ = source.checked(layer, &mut free);
-        if !free.is_empty() {
-            return None;
-        }
-        match self {
-            Self::Gzip => gzip::beginning(&block).ok(),
-            Self::GzipOfFirstRelease => None,
-            Self::Zstd => {
-                let mut encoder = zstd::Encoder::new(Vec::new(), ZSTD_LEVEL).ok()?;
-                // The input ends with a whole zstd block, so the flush changes no bytes.
-                encoder.write_all(&block).and_then(|()| encoder.flush()).ok()?;
-                Some(std::mem::take(encoder.get_mut()))
-            }
-        }
+    /// The digest of a compressed sample. It tells compressors apart, also versions of their libraries that write
+    /// other bytes.
+    pub(super) fn fingerprint(self) -> Result<Digest, Error> {
+        let sample: Vec<u8> = (0_u64..4096).flat_map(|at| (at * at).to_be_bytes()).collect();
+        let (layer, mut blob) = (Descriptor::of(media_type::LAYER, &sample), Vec::new());
+        self.write(&layer, &BlobSource::Bytes(sample.into()), &mut blob)?;
+        Ok(Digest::of(&blob))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::oci::Digest;
 
     fn layer() -> (Descriptor, Vec<u8>) {
         let bytes: Vec<u8> = (0_u64..400_000).flat_map(|at| (at * at).to_be_bytes()).collect();
@@ -110,17 +103,10 @@ mod tests {
     }
 
     #[test]
-    fn the_beginning_identifies_the_compressor() {
-        let (layer, bytes) = layer();
-        let source = BlobSource::Bytes(bytes.into());
-        for writer in [Compressor::Gzip, Compressor::GzipOfFirstRelease, Compressor::Zstd] {
-            let mut blob = Vec::new();
-            writer.write(&layer, &source, &mut blob).unwrap();
-            for reader in [Compressor::Gzip, Compressor::Zstd] {
-                let beginning = reader.beginning(&layer, &source).unwrap();
-                assert_eq!(blob.starts_with(&beginning), reader == writer, "{writer:?} and {reader:?}");
-            }
-        }
+    fn each_compressor_has_its_own_fingerprint() {
+        let [gzip, first, zstd] = [Compressor::Gzip, Compressor::GzipOfFirstRelease, Compressor::Zstd]
+            .map(|compressor| compressor.fingerprint().unwrap());
+        assert!(gzip != first && first != zstd && zstd != gzip);
     }
 
     /// Builders with different versions of `quorate` must get the same digest.

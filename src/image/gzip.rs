@@ -11,7 +11,7 @@ use flate2::Crc;
 use zlib_rs::{Deflate, DeflateError, DeflateFlush, compress_bound};
 
 /// The bytes that one thread compresses. A block may refer to data in the previous block.
-pub(super) const BLOCK: usize = 1 << 20;
+const BLOCK: usize = 1 << 20;
 /// The most blocks that are compressed at a time. Each needs more than 2 MiB of memory.
 const MAX_CONCURRENT_BLOCKS: usize = 16;
 const WINDOW: usize = 1 << 15;
@@ -110,11 +110,6 @@ impl<W: Write> Write for Gzip<W> {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
-}
-
-/// The header and the first block of a stream that has more blocks.
-pub(super) fn beginning(block: &[u8]) -> io::Result<Vec<u8>> {
-    Ok([&HEADER[..], &compressed(&[], block, DeflateFlush::SyncFlush)?.bytes].concat())
 }
 
 fn compressed(before: &[u8], block: &[u8], flush: DeflateFlush) -> io::Result<Block> {

@@ -11,6 +11,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::JoinSet;
 
 use super::images;
+use super::layer_cache::LayerCache;
 use crate::error::Error;
 use crate::oci::hashing::Hashing;
 use crate::oci::layer::{Machine, Programs};
@@ -18,7 +19,7 @@ use crate::oci::tar::TarError;
 use crate::oci::unpack::{Packing, Unpacker};
 use crate::oci::{Config, Descriptor, Digest, Manifest, Store, media_type};
 use crate::reason::Mismatch;
-use crate::registry::Registry;
+use crate::registry::{Access, Registry};
 
 /// The beginnings of annotations with which lazy pullers find files without reading the whole layer. They refer to
 /// a table of contents that `quorate` does not verify.
@@ -81,9 +82,6 @@ pub enum Depth {
 /// The machine types of the programs in some layers, each with the path of one program.
 pub type Machines = BTreeMap<Machine, String>;
 
-/// Compressed blobs by the `diff_id` of their content. They are not read again.
-pub(crate) type KnownLayers = BTreeMap<Digest, Descriptor>;
-
 /// Compares all layers of `manifest` with the `diff_ids` of `config`, and returns the first mismatch.
 ///
 /// With [`Depth::Read`], it also returns the machine types of the programs.
@@ -97,17 +95,17 @@ pub async fn bind(
     config: &Config,
     depth: Depth,
 ) -> Result<Result<Machines, Unbound>, Error> {
-    bind_new(registry, store, manifest, config, depth, &KnownLayers::new()).await
+    bind_with_cache(registry, store, manifest, config, depth, &LayerCache::default()).await
 }
 
-/// Like [`bind`], but only checks that the `known` layers exist.
-pub(crate) async fn bind_new(
+/// Like [`bind`], but only checks that a layer exists if the cache has its content. Adds the other layers to the cache.
+pub(crate) async fn bind_with_cache(
     registry: &Registry,
     store: &Store,
     manifest: &Manifest,
     config: &Config,
     depth: Depth,
-    known: &KnownLayers,
+    cache: &LayerCache,
 ) -> Result<Result<Machines, Unbound>, Error> {
     if manifest.layers.len() != config.diff_ids.len() {
         return Ok(Err(Unbound::new(
@@ -123,8 +121,8 @@ pub(crate) async fn bind_new(
     let mut checking = JoinSet::new();
     for (at, (layer, diff_id)) in manifest.layers.iter().zip(&config.diff_ids).enumerate() {
         let (registry, store, layer, diff_id) = (registry.clone(), store.clone(), layer.clone(), *diff_id);
-        let is_known = known.get(&diff_id) == Some(&layer);
-        checking.spawn(async move { (at, check(&registry, &store, &layer, diff_id, depth, is_known).await) });
+        let cache = cache.clone();
+        checking.spawn(async move { (at, check(&registry, &store, &layer, diff_id, depth, &cache).await) });
     }
     let mut checked = BTreeMap::new();
     while let Some(layer) = checking.join_next().await {
@@ -195,7 +193,7 @@ async fn check(
     layer: &Descriptor,
     diff_id: Digest,
     depth: Depth,
-    is_known: bool,
+    cache: &LayerCache,
 ) -> Result<Result<Machines, Unbound>, Error> {
     let unbound = |what, why: String| Ok(Err(unbound(layer, diff_id, what, why)));
     let packing = match packing_of(layer, diff_id) {
@@ -204,8 +202,9 @@ async fn check(
         Err(unbound) => return Ok(Err(unbound)),
     };
     if let Store::Repository(repository) = store
-        && is_known
-        && registry.has_blob(repository, layer.digest).await?
+        && depth == Depth::Bind
+        && cache.is_checked(layer, packing, diff_id)
+        && registry.has_blob_for(repository, layer.digest, Access::Pull).await?
     {
         return Ok(Ok(Machines::new()));
     }
@@ -218,27 +217,32 @@ async fn check(
         return unbound(Mismatch::LayerAbsent, "is absent".to_owned());
     };
     let length = read.hash.length();
+    // A blob that a registry cut off is no fault of the image. Of a blob that is too long, only a part was read.
+    if read.hash.digest() != layer.digest && length <= layer.size {
+        return Err(Error::undecided(format!(
+            "`{store}` returned other content for the layer {}",
+            layer.digest
+        ))
+        .hint("do not trust this registry or proxy until the cause is known"));
+    }
     if length != layer.size {
         return unbound(
             Mismatch::LayerMalformed,
             format!("has {length} bytes, its descriptor states {}", layer.size),
         );
     }
-    if read.hash.digest() != layer.digest {
-        return Err(Error::undecided(format!(
-            "the registry returned other content for the layer {}",
-            layer.digest
-        )));
-    }
     match read.content.and_then(Unpacker::finish) {
         Err(error) => unbound(Mismatch::LayerMalformed, format!("is not valid {}: {error}", packing.name())),
         Ok(content) if content.digest() != diff_id => {
             unbound(Mismatch::LayerDiffers, format!("contains {}", content.digest()))
         }
-        Ok(content) => match content.into_inner().finish() {
-            Err(error) => unbound(Mismatch::LayerMalformed, format!("is {error}")),
-            Ok(machines) => Ok(Ok(machines)),
-        },
+        Ok(content) => {
+            cache.record_checked(layer, packing, diff_id, content.length());
+            match content.into_inner().finish() {
+                Err(error) => unbound(Mismatch::LayerMalformed, format!("is {error}")),
+                Ok(machines) => Ok(Ok(machines)),
+            }
+        }
     }
 }
 

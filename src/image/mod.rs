@@ -4,7 +4,7 @@
 //! built ─ layout, archive       the image in a build result
 //! outgoing ─ compressor, gzip   an image to be pushed
 //! blob_source ─ store_layer     the content of its blobs; layers from Nix store paths
-//! earlier                       earlier images, whose layers may be reused
+//! layer_cache                   the layers that this machine has compressed or checked
 //! images                        reading and copying images, in registries and layouts
 //! layers, contents              layers are compared with the configuration, and with other layers
 //! tree                          the narHash of a path
@@ -15,9 +15,9 @@ mod blob_source;
 pub mod built;
 pub(crate) mod compressor;
 pub mod contents;
-pub(crate) mod earlier;
 mod gzip;
 pub mod images;
+pub(crate) mod layer_cache;
 pub mod layers;
 pub mod layout;
 pub mod outgoing;

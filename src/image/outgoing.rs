@@ -18,9 +18,8 @@ use super::archive;
 use super::blob_source::{BlobSource, unreadable};
 use super::built::{self, Built, Failure, Form};
 use super::compressor::Compressor;
-use super::earlier::{self, EarlierImage, is_worth_reusing};
 use super::images::MAX_CONCURRENT_TRANSFERS;
-use super::layers::KnownLayers;
+use super::layer_cache::LayerCache;
 use super::layout::skopeo_dir_hint;
 use super::store_layer;
 use crate::error::Error;
@@ -28,7 +27,7 @@ use crate::files;
 use crate::nix::archive::{Archived, Wanted};
 use crate::nix::image::{self, LayerContent};
 use crate::oci::unpack::Packing;
-use crate::oci::{Config, Descriptor, Digest, Manifest, Reference, Repository, System, media_type};
+use crate::oci::{Config, Descriptor, Digest, Manifest, Repository, System, media_type};
 use crate::registry::Registry;
 
 /// The most layers that are compressed at a time. Each uses all cores, while one thread reads and hashes.
@@ -51,6 +50,40 @@ pub struct Outgoing {
     pub made: bool,
     /// The scratch file with the content of an archive. Blobs are read from it.
     _scratch: Option<TempPath>,
+}
+
+/// How the layers of an image are compressed.
+pub(crate) struct Compression<'a> {
+    compressor: Compressor,
+    cache: &'a LayerCache,
+    /// The blobs that need not be written again, by the digest of their layer.
+    reused: BTreeMap<Digest, Descriptor>,
+}
+
+impl<'a> Compression<'a> {
+    /// Compresses every layer, and records its blob in `cache`.
+    pub(crate) fn new(compressor: Compressor, cache: &'a LayerCache) -> Self {
+        Self { compressor, cache, reused: BTreeMap::new() }
+    }
+
+    /// Skips the layers of `image` that this machine has compressed before, if `repository` has their blobs.
+    pub(crate) async fn reuse_blobs(
+        &mut self,
+        image: &Outgoing,
+        registry: &Registry,
+        repository: &Repository,
+    ) {
+        let layers = image.manifest.layers.iter().filter(|layer| layer.media_type == media_type::LAYER);
+        let cached: Vec<_> = layers
+            .filter_map(|layer| Some((layer.digest, self.cache.find_compressed(layer, self.compressor)?)))
+            .collect();
+        // After an error, the layer is compressed. Its upload reports a lasting error.
+        let stored = stream::iter(cached).map(|(layer, blob)| async move {
+            registry.has_blob(repository, blob.digest).await.unwrap_or(false).then_some((layer, blob))
+        });
+        self.reused =
+            stored.buffer_unordered(MAX_CONCURRENT_BLOBS).filter_map(std::future::ready).collect().await;
+    }
 }
 
 /// How an image is prepared.
@@ -140,61 +173,19 @@ impl Outgoing {
     /// # Errors
     /// When a layer cannot be read, or does not have the digest in the image.
     pub async fn compressed(self, towards: Option<(&Registry, &Repository)>) -> Result<Self, Error> {
-        self.compress(Compressor::Gzip, &KnownLayers::new(), towards).await
+        self.compress(&Compression::new(Compressor::Gzip, &LayerCache::default()), towards).await
     }
 
-    /// The blobs of earlier images that `compressor` would write for the layers of this image.
-    ///
-    /// A blob is accepted if its manifest has the form that `push` writes, and if it begins with the compressed first MiB
-    /// of the layer. That rules out other compressors, but not a forged blob: `attest` reads such a blob and refuses it.
-    pub(crate) async fn reusable_blobs(
-        &self,
-        registry: &Registry,
-        repository: &Repository,
-        places: Vec<Reference>,
-        compressor: Compressor,
-    ) -> KnownLayers {
-        let is_large =
-            |(blob, _): &&(Descriptor, _)| blob.media_type == media_type::LAYER && is_worth_reusing(blob);
-        let large: Vec<_> = self.blobs.iter().filter(is_large).cloned().collect();
-        if large.is_empty() {
-            return KnownLayers::new();
-        }
-        let mut images = earlier::find(registry, repository, &self.config, places).await;
-        images.retain(|image| is_made_by_push(&image.manifest));
-        let mut offers: BTreeMap<Digest, BTreeMap<Digest, &Descriptor>> = BTreeMap::new();
-        for (diff_id, blob) in images.iter().flat_map(EarlierImage::layers) {
-            if blob.media_type == compressor.media_type() {
-                offers.entry(diff_id).or_default().insert(blob.digest, blob);
-            }
-        }
-        let searches = large.into_iter().map(async |(layer, source)| {
-            let (diff_id, offered) = (layer.digest, offers.get(&layer.digest)?);
-            let beginning =
-                tokio::task::spawn_blocking(move || compressor.beginning(&layer, &source)).await.ok()??;
-            let mut matching = Vec::new();
-            for blob in offered.values() {
-                if registry.blob_begins_with(repository, blob, &beginning).await {
-                    matching.push((diff_id, (*blob).clone()));
-                }
-            }
-            // If two blobs match, one of them is forged.
-            matching.pop().filter(|_| matching.is_empty())
-        });
-        let found = stream::iter(searches).buffer_unordered(2 * MAX_CONCURRENT_TRANSFERS);
-        found.filter_map(std::future::ready).collect().await
-    }
-
-    /// Like [`Outgoing::compressed`], with any compressor. The `reused` layers are not read.
+    /// Like [`Outgoing::compressed`], with any compression. Layers whose blobs it reuses are not read.
     pub(crate) async fn compress(
         mut self,
-        compressor: Compressor,
-        reused: &KnownLayers,
+        compression: &Compression<'_>,
         towards: Option<(&Registry, &Repository)>,
     ) -> Result<Self, Error> {
         if !self.made {
             return Ok(self);
         }
+        let &Compression { compressor, cache, ref reused } = compression;
         let reached = &AtomicBool::new(true);
         let compressions = &Semaphore::new(MAX_CONCURRENT_COMPRESSIONS);
         let transfers = &Semaphore::new(MAX_CONCURRENT_TRANSFERS);
@@ -207,8 +198,10 @@ impl Outgoing {
                 return Ok((compressed.clone(), BlobSource::Reused(compressor, Arc::new((blob, content)))));
             }
             let turn = compressions.acquire().await;
-            let (blob, content) = compressor.compress(blob, content).await?;
+            let layer = blob;
+            let (blob, content) = compressor.compress(layer.clone(), content).await?;
             drop(turn);
+            cache.record_compressed(&layer, compressor, &blob);
             if let Some((registry, to)) = towards
                 && reached.load(Ordering::Relaxed)
                 && send(registry, &blob, &content, to, &[], transfers).await.is_err()
@@ -426,17 +419,6 @@ fn with_new_manifest(
     let manifest = Manifest::image(named.clone(), layers)?;
     blobs.push((named, BlobSource::Bytes(config_bytes.into())));
     Ok(Outgoing { manifest, config, blobs, plain: Vec::new(), made: true, _scratch: scratch })
-}
-
-/// Whether a manifest has exactly the bytes that `push` writes for its blobs.
-fn is_made_by_push(manifest: &Manifest) -> bool {
-    let bare = |blob: &Descriptor| Descriptor {
-        digest: blob.digest,
-        size: blob.size,
-        ..Descriptor::of(&blob.media_type, b"")
-    };
-    let made = Manifest::image(bare(&manifest.config), manifest.layers.iter().map(bare).collect());
-    made.is_ok_and(|made| made.digest() == manifest.digest())
 }
 
 /// Splits the blobs into the configuration, which is the last one, and the layers.

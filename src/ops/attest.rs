@@ -7,7 +7,6 @@ use sigstore_crypto::KeyAlgorithm;
 
 use super::gather::{PREDICATE_TYPES, resolve};
 use super::sign::{Signing, attach, legacy};
-use super::voted_layers::OwnVotes;
 use crate::anchor::release::part_of;
 use crate::anchor::vote;
 use crate::attestation::bundle::Bundle;
@@ -18,6 +17,7 @@ use crate::attestation::{
 };
 use crate::error::Error;
 use crate::files;
+use crate::image::layer_cache::LayerCache;
 use crate::image::layers;
 use crate::oci::{
     Config, Descriptor, Digest, ImageIndex, Manifest, Platform, Reference, Repository, Slot, Store, System,
@@ -53,8 +53,8 @@ pub struct Request {
     pub attach: bool,
     /// A file to write the bundle to.
     pub bundle_out: Option<PathBuf>,
-    /// Tags of earlier images, in addition to `latest`. If the key has voted for such an image, its layers are not
-    /// downloaded again. With `None`, every compressed layer is downloaded.
+    /// With `Some`, a layer is not downloaded if this machine's cache has its content. With `None`, every compressed
+    /// layer is downloaded. The tags have no effect.
     pub reuse_from: Option<Vec<Tag>>,
 }
 
@@ -94,8 +94,8 @@ pub async fn run(
     warn: impl Fn(&str),
 ) -> Result<Vec<Report>, Error> {
     let image = resolve(registry, &request.image).await?;
-    let own_votes = signing.hand.key().map(|key| OwnVotes { key, trust: signing.trust, request });
-    let compared = request.builds.iter().map(|build| prepare(registry, &image, request, build, own_votes));
+    let cache = request.reuse_from.as_ref().map(|_| LayerCache::open()).unwrap_or_default();
+    let compared = request.builds.iter().map(|build| prepare(registry, &image, request, build, &cache));
     // The search for earlier votes needs the signer.
     let (compared, signing_key) = join(join_all(compared), signing.signing_key(None)).await;
     let (mut readies, mut differences) = (Vec::new(), Vec::new());
@@ -196,12 +196,12 @@ async fn prepare(
     image: &RawManifest,
     request: &Request,
     build: &Build,
-    own_votes: Option<OwnVotes<'_>>,
+    cache: &LayerCache,
 ) -> Result<Result<Ready, Difference>, Error> {
     let repository = &request.image.repository;
     let (subject, manifest) = child(registry, &request.image, image, build.system).await?;
     let (compared, found) = join(
-        compare(registry, repository, build, &manifest, own_votes),
+        compare(registry, repository, build, &manifest, cache),
         registry.collect(
             &request.store,
             subject.digest,
@@ -276,7 +276,8 @@ pub async fn attach_signed(
             refused.hint(format!("attach it to `{repository}@{about}`, or attest the image that is there"))
         });
     }
-    let difference = compare(registry, repository, &statement.build, &manifest, None).await?;
+    let difference =
+        compare(registry, repository, &statement.build, &manifest, &LayerCache::default()).await?;
     match (difference, &statement.claim) {
         (None, Claim::Build) | (Some(_), Claim::Dissent { .. }) => {}
         (Some(difference), Claim::Build) => return Ok(Report::Differs(difference)),
@@ -438,7 +439,7 @@ async fn compare(
     repository: &Repository,
     build: &Build,
     manifest: &Manifest,
-    own_votes: Option<OwnVotes<'_>>,
+    cache: &LayerCache,
 ) -> Result<Option<Difference>, Error> {
     let Content { config_digest, .. } = build.content;
     let differs = |what: Mismatch, detail| {
@@ -478,12 +479,9 @@ async fn compare(
             format!("this build is for the platform {platform} ({system}), the pushed image for {states}"),
         );
     }
-    let known = match own_votes {
-        Some(own_votes) => Box::pin(own_votes.layers(registry, manifest, &config)).await,
-        None => layers::KnownLayers::new(),
-    };
     let store = Store::Repository(repository.clone());
-    let bound = layers::bind_new(registry, &store, manifest, &config, layers::Depth::Bind, &known).await?;
+    let bound =
+        layers::bind_with_cache(registry, &store, manifest, &config, layers::Depth::Bind, cache).await?;
     Ok(bound.err().map(|unbound| Difference {
         reason: unbound.reason,
         manifest: manifest.digest(),

@@ -34,7 +34,6 @@ pub mod sign;
 mod stop;
 mod tag_moves;
 pub mod verify;
-mod voted_layers;
 pub mod withdraw;
 
 pub(crate) use answer::failed;

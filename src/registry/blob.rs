@@ -1,9 +1,8 @@
 //! Reads blobs (distribution-spec, "Pulling blobs").
 
-use reqwest::header::CONTENT_LENGTH;
 use reqwest::{Method, StatusCode};
 
-use crate::oci::{Descriptor, Digest, Repository};
+use crate::oci::{Digest, Repository};
 
 use super::Registry;
 use super::error::Error;
@@ -48,42 +47,6 @@ impl Registry {
         }
         self.count_held(&answer.body)?;
         Ok(Some(answer.body))
-    }
-
-    /// Whether a blob exists and begins with these bytes. The rest is not downloaded. After an error, the result is `false`.
-    pub(crate) async fn blob_begins_with(
-        &self,
-        repository: &Repository,
-        blob: &Descriptor,
-        mut expected: &[u8],
-    ) -> bool {
-        let (sender, mut pieces) = tokio::sync::mpsc::channel(1);
-        let download = async {
-            let host = self.host(repository)?;
-            let call =
-                host.call(Method::GET, repository.path(), &format!("blobs/{}", blob.digest), Access::Pull)?;
-            let outlet = Some(Outlet::Pipe(sender));
-            self.send(
-                &host,
-                Call { limit: blob.size, outlet, follow: Follow::Anywhere, retry: false, ..call },
-            )
-            .await
-        };
-        // The download ends when this closes the channel.
-        let compare = async move {
-            while let Some(piece) = pieces.recv().await {
-                match expected.strip_prefix(&*piece) {
-                    Some(rest) if !rest.is_empty() => expected = rest,
-                    _ => return piece.starts_with(expected),
-                }
-            }
-            false
-        };
-        let (answer, is_equal) = futures_util::future::join(download, compare).await;
-        // A descriptor with another size would make another manifest.
-        let size =
-            answer.ok().and_then(|answer| answer.headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok());
-        is_equal && size == Some(blob.size)
     }
 
     /// Streams a blob of `size` bytes. `Ok(false)` only if the registry returns 404.

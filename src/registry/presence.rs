@@ -30,12 +30,22 @@ impl Registry {
         }
     }
 
-    /// Whether the repository has a blob. If the registry is wrong, a later push of a manifest fails. No
-    /// decision depends on this.
+    /// Whether the repository has a blob that this run would upload otherwise.
     pub(crate) async fn has_blob(&self, repository: &Repository, digest: Digest) -> Result<bool, Error> {
+        self.has_blob_for(repository, digest, Access::Push).await
+    }
+
+    /// Whether the repository has a blob, asked with this access. If the registry is wrong, a later push or pull
+    /// fails. No decision depends on this.
+    pub(crate) async fn has_blob_for(
+        &self,
+        repository: &Repository,
+        digest: Digest,
+        access: Access,
+    ) -> Result<bool, Error> {
         let host = self.host(repository)?;
         let path = repository.path();
-        let head = host.call(Method::HEAD, path, &format!("blobs/{digest}"), Access::Push)?;
+        let head = host.call(Method::HEAD, path, &format!("blobs/{digest}"), access)?;
         let get = Call { method: Method::GET, limit: 0, ..head.clone() };
         let mut asked = head.asked(&host);
         let mut answer = self.send(&host, head).await?;

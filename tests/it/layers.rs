@@ -204,6 +204,7 @@ fn a_layer_that_cannot_be_read_decides_nothing() {
     let image = crate::shop::build("amd64", "hello");
     let gzip = image.gzip(6);
     gzip.push(&shop.host(), "acme/app", "gzip").unwrap();
+    shop.bed.registry.clear_log();
     let blob = format!("/blobs/{}", gzip.layer_digest);
     for action in [
         FaultAction::Status(quorate_bed::Answer::status(403)),
@@ -212,8 +213,8 @@ fn a_layer_that_cannot_be_read_decides_nothing() {
     ] {
         shop.bed.registry.fault(Fault::new(action).method("GET").path(&blob));
         let run = shop.attest_as(&shop.at("gzip"), "github", AMD64.1, &image.config_digest, &["-o", "json"]);
-        assert!(run.code == 3 || run.json()["reason"] == "layer-malformed", "{}", run.stderr);
-        assert!(shop.bed.registry.writes().iter().all(|write| write.path.contains("gzip")) || run.code != 0);
+        assert_eq!(run.code, 3, "{}", run.stderr);
+        assert!(shop.bed.registry.writes().is_empty());
         shop.bed.registry.clear_faults();
     }
     // A download that breaks off is repeated.

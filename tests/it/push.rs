@@ -217,6 +217,79 @@ fn a_tag_keeps_the_compression_of_its_image() {
     }
 }
 
+#[test]
+fn a_repeated_push_moves_no_tag_away_from_its_votes() {
+    let shop = Shop::open();
+    let image = build("amd64", "hello");
+    shop.write("image.tar", image.docker_archive());
+    let push = |tags: &str, more: &[&str]| {
+        let arguments = ["push", "image.tar", &shop.repository(), "-o", "json", "--tag", tags];
+        digest(&shop.quorate(&[&arguments[..], more].concat()).exits(0).json())
+    };
+    let vote =
+        |tag: &str| shop.attest_as(&shop.at(tag), "github", AMD64.1, &image.config_digest, &[]).exits(0);
+    let plain = push("git-aaaaaaa,first", &["--compress", "none"]);
+    vote("first");
+    let compressed = push("git-bbbbbbb,second", &[]);
+    assert_ne!(plain, compressed);
+    assert_eq!(push("git-aaaaaaa", &[]), plain);
+    // If two tags name different forms, the form with votes stays.
+    assert_eq!(push("second,first", &[]), plain);
+    // If both forms have votes, the tag of the commit stays.
+    vote("git-bbbbbbb");
+    assert_eq!(push("first,git-bbbbbbb", &[]), compressed);
+    assert_eq!(push("first,git-aaaaaaa", &[]), plain);
+}
+
+#[test]
+fn a_tagged_manifest_that_is_not_the_built_image_is_replaced() {
+    let shop = Shop::open();
+    shop.write("image.tar", build("amd64", "hello").docker_archive());
+    let push = |more: &[&str]| {
+        let arguments = ["push", "image.tar", &shop.at("git-1"), "-o", "json"];
+        digest(&shop.quorate(&[&arguments[..], more].concat()).exits(0).json())
+    };
+    let compressed = push(&[]);
+    let plain = client::manifest(&shop.host(), "acme/app", &push(&["--compress", "none"])).unwrap().body;
+    let changes: [fn(&mut Value); 4] = [
+        |manifest| manifest["artifactType"] = "application/example".into(),
+        |manifest| manifest["config"]["mediaType"] = "application/example".into(),
+        |manifest| manifest["config"]["size"] = 1.into(),
+        |manifest| manifest["layers"][0]["size"] = 1.into(),
+    ];
+    for change in changes {
+        let mut manifest: Value = serde_json::from_slice(&plain).unwrap();
+        change(&mut manifest);
+        let bytes = manifest.to_string().into_bytes();
+        assert_eq!(
+            client::put_manifest(&shop.host(), "acme/app", "git-1", image::MANIFEST, &bytes).unwrap(),
+            201
+        );
+        assert_eq!(push(&[]), compressed, "{manifest}");
+    }
+}
+
+/// Gitea deletes a manifest with its last name.
+#[test]
+fn the_new_and_the_replaced_manifest_of_a_tag_are_stored_by_digest() {
+    let shop = Shop::open();
+    let replaced = shop.push("git-1", "amd64", "first build").manifest_digest;
+    shop.write("image.tar", build("amd64", "second build").docker_archive());
+    let push = || shop.quorate(&["push", "image.tar", &shop.at("git-1"), "-o", "json"]);
+    shop.bed.registry.fault(Fault::status(500).method("PUT").path(&replaced));
+    push().exits(3).says("registry-server-error");
+    assert_eq!(shop.named("git-1"), Some(replaced.clone()));
+    shop.bed.registry.clear_faults();
+    shop.bed.registry.clear_log();
+    let new = digest(&push().exits(0).json());
+    for name in [&replaced, &new] {
+        assert_eq!(count(&shop, "PUT", &format!("manifests/{name}")), 1);
+    }
+    // A registry may refuse a manifest that it has.
+    shop.bed.registry.fault(Fault::status(400).method("PUT").path(&new));
+    push().exits(0);
+}
+
 /// A repeated job with a newer `quorate` finds the same image, also without a tag.
 #[test]
 fn an_image_without_a_tag_keeps_its_compression() {
@@ -287,11 +360,9 @@ fn existing_blobs_are_not_sent_again() {
     push("git-2-amd64");
     fs::rename(shop.path("away"), store.path()).unwrap();
     assert_eq!(count(&shop, "POST", "blobs/uploads"), 0);
-    let writes = shop.bed.registry.writes();
-    assert_eq!(
-        writes.iter().map(|w| w.path.as_str()).collect::<Vec<_>>(),
-        ["/v2/acme/app/manifests/git-2-amd64"]
-    );
+    let mut writes: Vec<_> = shop.bed.registry.writes().into_iter().map(|write| write.path).collect();
+    writes.sort();
+    assert_eq!(writes, ["git-2-amd64", MANIFEST].map(|name| format!("/v2/acme/app/manifests/{name}")));
 }
 
 #[test]

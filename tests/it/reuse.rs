@@ -1,14 +1,18 @@
-//! `push` and `attest` skip the layers of earlier images, and never sign a wrong one.
+//! `push` and `attest` skip a layer only if this machine has compressed or checked it.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::PathBuf;
+use std::process::Command;
 
 use quorate_bed::image::{self, Image, MANIFEST, layered_archive, numbers_layer};
-use quorate_bed::{Fault, client};
+use quorate_bed::{Fault, FaultAction, client};
 use serde_json::Value;
 
-use crate::shop::{AMD64, LAYER_ZSTD, Run, Shop, git};
+use crate::shop::{AMD64, LAYER_ZSTD, Run, Shop};
 
 const GZIP: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
+const CACHE: &str = ".cache/quorate/layers";
 
 /// The builds `old.tar` and `new.tar`, which share their large first layer.
 struct Builds {
@@ -63,45 +67,55 @@ impl Builds {
     }
 
     fn clear_cache(&self) {
-        fs::remove_dir_all(self.shop.path(".cache/quorate/last-image")).unwrap();
+        fs::remove_dir_all(self.shop.path(CACHE)).unwrap();
     }
 
-    /// Makes `latest` a copy of the image `old` with another blob as its shared layer.
-    fn forge_latest(&self, blob: Vec<u8>) {
+    fn cache_files(&self) -> Vec<PathBuf> {
+        fs::read_dir(self.shop.path(CACHE)).unwrap().map(|entry| entry.unwrap().path()).collect()
+    }
+
+    /// Pushes the image `other`. Its only layer differs from the shared layer in one bit near the end. Returns its blob.
+    fn push_other(&self) -> Vec<u8> {
+        let mut other = self.shared.clone();
+        other[4_000_000] ^= 1;
+        self.shop.write("other.tar", layered_archive(&[other]).0);
+        self.push("other.tar", "other", &[]).exits(0);
+        client::get(&self.shop.host(), &self.shared_blob("other"), None).unwrap().body
+    }
+
+    /// Stores a copy of the image `from` under `tag`, with another blob as its shared layer.
+    fn forge(&self, from: &str, tag: &str, blob: Vec<u8>) {
         let carrier = Image::build("linux", "amd64", None, &[]).with_layer(blob, GZIP);
         carrier.push(&self.shop.host(), "acme/app", "carrier").unwrap();
-        let layer = &self.manifest("old")["layers"][0];
-        let forged = self.text("old").replace(layer["digest"].as_str().unwrap(), &carrier.layer_digest);
-        self.put("latest", &forged.replace(&layer["size"].to_string(), &carrier.layer.len().to_string()));
-        self.clear_cache();
+        let layer = &self.manifest(from)["layers"][0];
+        let forged = self.text(from).replace(layer["digest"].as_str().unwrap(), &carrier.layer_digest);
+        let size = |size: &dyn std::fmt::Display| format!("\"size\":{size}");
+        self.put(tag, &forged.replace(&size(&layer["size"]), &size(&carrier.layer.len())));
+    }
+
+    /// How often a successful `attest` downloads the shared layer.
+    fn count_downloads(&self, tag: &str, builder: &str, more: &[&str]) -> usize {
+        let (registry, blob) = (&self.shop.bed.registry, self.shared_blob(tag));
+        registry.clear_log();
+        self.attest(tag, builder, more).exits(0);
+        registry.log().iter().filter(|request| request.method == "GET" && request.path == blob).count()
     }
 }
 
 #[test]
-fn push_finds_a_layer_in_each_kind_of_earlier_image() {
+fn push_skips_only_layers_that_this_machine_has_compressed() {
     let builds = Builds::new();
-    let (shop, expected) = (&builds.shop, builds.expected(&[]));
-    let is_reused = |tag: &str| {
-        builds.push("damaged.tar", tag, &["--no-reuse", "--compress", "gzip"]).exits(2);
-        builds.push("damaged.tar", tag, &[]).exits(0);
-        assert_eq!(shop.named(tag).unwrap(), expected, "{tag}");
-        builds.clear_cache();
-    };
     builds.push("old.tar", "old", &[]).exits(0);
-    let old = builds.text("old");
-    is_reused("from-the-cache");
-    builds.push("damaged.tar", "nothing-to-find", &[]).exits(2);
-    is_reused("old");
-
-    git(shop.folder(), &["init", "--quiet"]);
-    let [parent, commit] = ["one", "two"].map(|message| {
-        git(shop.folder(), &["commit", "--quiet", "--allow-empty", "--message", message]);
-        format!("git-{}-amd64", &git(shop.folder(), &["rev-parse", "HEAD"])[..12])
-    });
-    builds.put(&parent, &old);
-    is_reused(&commit);
-    builds.put("latest", &old);
-    is_reused("from-latest");
+    builds.put("latest", &builds.text("old"));
+    builds.push("damaged.tar", "new", &["--no-reuse"]).exits(2);
+    builds.push("damaged.tar", "new", &["--dry-run"]).exits(2);
+    builds.push("damaged.tar", "new", &[]).exits(0);
+    assert_eq!(builds.shop.named("new").unwrap(), builds.expected(&[]));
+    // No image of the repository replaces the cache.
+    builds.clear_cache();
+    for tag in ["next", "old"] {
+        builds.push("damaged.tar", tag, &[]).exits(2);
+    }
 }
 
 #[test]
@@ -130,67 +144,123 @@ fn the_blob_of_another_compressor_is_not_reused() {
     let builds = Builds::new();
     builds.push("old.tar", "old", &[]).exits(0);
     let plain = Image::build("linux", "amd64", None, &[]);
-    builds.forge_latest(plain.with_layer(builds.shared.clone(), plain.layer_media_type).gzip(3).layer);
+    builds.forge(
+        "old",
+        "latest",
+        plain.with_layer(builds.shared.clone(), plain.layer_media_type).gzip(3).layer,
+    );
+    builds.clear_cache();
+    builds.attest("latest", "github", &[]).exits(0);
     builds.push("new.tar", "new", &[]).exits(0);
     assert_eq!(builds.shop.named("new").unwrap(), builds.expected(&[]));
+}
+
+#[test]
+fn push_never_returns_the_digest_of_a_forged_layer() {
+    let builds = Builds::new();
+    let (expected, forged) = (builds.expected(&[]), builds.push_other());
+    builds.push("old.tar", "old", &[]).exits(0);
+    builds.forge("old", "latest", forged.clone());
+    builds.clear_cache();
+    let pushed_digest =
+        |more: &[&str]| builds.push("new.tar", "new", more).exits(0).json()["image"]["digest"].clone();
+    assert_eq!(pushed_digest(&[]), expected);
+    // The cache has the forged blob too, but as another layer.
+    builds.attest("other", "github", &[]).exits(0);
+    for more in [&[][..], &["--compress", "gzip"], &["--no-reuse"]] {
+        builds.forge("new", "new", forged.clone());
+        assert_eq!(pushed_digest(more), expected, "{more:?}");
+        assert_eq!(builds.shop.named("new").unwrap(), expected, "{more:?}");
+    }
 }
 
 #[test]
 fn a_forged_blob_is_never_signed() {
     let builds = Builds::new();
-    let mut other = builds.shared.clone();
-    other[4_000_000] ^= 1;
-    builds.shop.write("other.tar", layered_archive(&[other]).0);
-    builds.push("other.tar", "other", &[]).exits(0);
+    let forged = builds.push_other();
     builds.push("old.tar", "old", &[]).exits(0);
     builds.attest("old", "github", &[]).exits(0);
-    builds.forge_latest(client::get(&builds.shop.host(), &builds.shared_blob("other"), None).unwrap().body);
-    // The builder has a statement about the forged image, but that is a dissent.
-    builds.attest("latest", "github", &["--record-dissent"]).exits(0);
-
-    builds.push("new.tar", "new", &[]).exits(0);
-    assert_eq!(builds.shared_blob("new"), builds.shared_blob("other"));
-    // The builder has voted for this blob too, but as another layer.
-    builds.attest("other", "github", &[]).exits(0);
-    builds.attest("new", "github", &[]).exits(1).says("(layer-differs)").says("--no-reuse");
-
-    builds.push("new.tar", "new", &["--no-reuse"]).exits(0);
-    assert_eq!(builds.shop.named("new").unwrap(), builds.expected(&[]));
-    builds.attest("new", "github", &[]).exits(0);
+    builds.forge("old", "forged", forged);
+    // A check that fails leaves no entry in the cache.
+    for _ in 0..2 {
+        builds.attest("forged", "github", &[]).exits(1).says("(layer-differs)");
+    }
 }
 
 #[test]
-fn attest_trusts_only_its_own_vote_on_an_earlier_image() {
+fn attest_skips_only_layers_that_this_machine_has_compressed_or_checked() {
     let builds = Builds::new();
-    let registry = &builds.shop.bed.registry;
     for name in ["old", "new"] {
         builds.push(&format!("{name}.tar"), name, &[]).exits(0);
     }
-    builds.attest("old", "github", &[]).exits(0);
+    assert_eq!(builds.count_downloads("old", "github", &[]), 0);
     builds.put("latest", &builds.text("old"));
-    builds.clear_cache();
-    let blob = builds.shared_blob("new");
-    let downloads = |builder: &str, more: &[&str]| {
-        registry.clear_log();
-        builds.attest("new", builder, more).exits(0);
-        registry.log().iter().filter(|request| request.method == "GET" && request.path == blob).count()
-    };
-    assert_eq!(downloads("github", &[]), 0);
-    assert_eq!(downloads("garnix", &[]), 1);
-    assert_eq!(downloads("github", &["--no-reuse"]), 1);
-    registry.fault(Fault::status(404).path(&blob));
+    // A vote of the same key replaces no download, neither on an earlier image nor on this one.
+    for _ in 0..2 {
+        builds.clear_cache();
+        assert_eq!(builds.count_downloads("new", "github", &[]), 1);
+    }
+    assert_eq!(builds.count_downloads("old", "garnix", &[]), 0);
+    assert_eq!(builds.count_downloads("new", "garnix", &["--no-reuse"]), 1);
+    builds.shop.bed.registry.fault(Fault::status(404).path(&builds.shared_blob("new")));
     builds.attest("new", "github", &[]).exits(1).says("(layer-absent)");
 }
 
 #[test]
-fn attest_finds_its_last_image_after_a_push_on_the_same_machine() {
+fn other_bytes_for_a_digest_are_not_recorded_and_move_no_tag() {
     let builds = Builds::new();
-    let registry = &builds.shop.bed.registry;
     builds.push("old.tar", "old", &[]).exits(0);
-    builds.attest("old", "github", &[]).exits(0);
+    let (registry, path) = (&builds.shop.bed.registry, builds.shared_blob("old"));
+    let real = client::get(&builds.shop.host(), &path, None).unwrap().body;
+    // The blob of the image is forged. The registry returns the real blob, or half of it.
+    let mut forged = real.clone();
+    *forged.last_mut().unwrap() ^= 1;
+    builds.forge("old", "forged", forged);
+    let (path, before) = (builds.shared_blob("forged"), builds.shop.named("forged"));
+    for action in [FaultAction::Replace(real), FaultAction::Truncate] {
+        registry.fault(Fault::new(action).method("GET").path(&path));
+        builds.attest("forged", "github", &["--record-dissent"]).exits(3).says("returned other content");
+        builds.push("old.tar", "forged", &[]).exits(3).says("returned other content");
+        assert_eq!(builds.shop.named("forged"), before);
+        registry.clear_faults();
+    }
+    builds.attest("forged", "github", &[]).exits(1).says("(layer-malformed)");
+}
+
+#[test]
+fn damaged_and_shared_entries_of_the_cache_are_ignored_and_replaced() {
+    let builds = Builds::new();
+    builds.push("old.tar", "old", &[]).exits(0);
+    let elsewhere = builds.shop.path("elsewhere");
+    let changes: [(&str, &dyn Fn(&PathBuf)); 5] = [
+        ("empty", &|file| fs::write(file, "").unwrap()),
+        ("another checksum", &|file| {
+            fs::write(file, fs::read_to_string(file).unwrap().replace("\nsha256:", "\nsha256:0")).unwrap();
+        }),
+        ("writable by the group", &|file| fs::set_permissions(file, Permissions::from_mode(0o620)).unwrap()),
+        ("a link", &|file| {
+            let target = elsewhere.with_extension(file.file_name().unwrap());
+            fs::rename(file, &target).and_then(|()| symlink(&target, file)).unwrap();
+        }),
+        ("a named pipe", &|file| {
+            fs::remove_file(file).unwrap();
+            assert!(Command::new("mkfifo").args(["-m", "600"]).arg(file).status().unwrap().success());
+        }),
+    ];
+    for (what, change) in changes {
+        builds.cache_files().iter().for_each(change);
+        assert_eq!(builds.push("damaged.tar", "new", &[]).code, 2, "{what}");
+        assert_eq!(builds.count_downloads("old", "github", &[]), 1, "{what}");
+        builds.push("old.tar", &what.replace(' ', "-"), &[]).exits(0);
+    }
+    builds.push("damaged.tar", "new", &[]).exits(0);
+}
+
+#[test]
+fn a_cache_that_cannot_be_written_changes_no_result() {
+    let builds = Builds::new();
+    builds.shop.write(".cache", "a file instead of a folder");
     builds.push("new.tar", "new", &[]).exits(0);
-    let blob = builds.shared_blob("new");
-    registry.clear_log();
-    builds.attest("new", "github", &[]).exits(0);
-    assert!(!registry.log().iter().any(|request| request.method == "GET" && request.path == blob));
+    assert_eq!(builds.shop.named("new").unwrap(), builds.expected(&[]));
+    assert_eq!(builds.count_downloads("new", "github", &[]), 1);
 }

@@ -1,0 +1,120 @@
+//! Reads and writes one repository of a `push`.
+
+use std::collections::BTreeMap;
+use std::sync::OnceLock;
+
+use futures_util::future::{join, try_join, try_join_all};
+use tokio::sync::OnceCell;
+
+use super::form::Form;
+use crate::error::Error;
+use crate::image::images;
+use crate::oci::{Manifest, Repository, Store, Tag};
+use crate::registry::tag_writer::{self, CandidateTag};
+use crate::registry::{Error as RegistryError, RawManifest, Registry};
+
+/// A repository, and the tags that the image gets there.
+pub(super) struct Destination<'a> {
+    pub(super) repository: &'a Repository,
+    pub(super) tags: Vec<CandidateTag>,
+    /// The manifests that the tags named before the push.
+    tagged: OnceCell<Result<Vec<(Tag, RawManifest)>, Error>>,
+    /// Why nothing is written to this repository.
+    failure: OnceLock<Error>,
+}
+
+impl<'a> Destination<'a> {
+    pub(super) fn new(repository: &'a Repository, tags: Vec<CandidateTag>) -> Self {
+        Self { repository, tags, tagged: OnceCell::new(), failure: OnceLock::new() }
+    }
+
+    /// Prevents all writes to this repository, because it may have the image in a form that could not be read.
+    pub(super) fn fail(&self, error: Error) {
+        self.failure.get_or_init(|| error);
+    }
+
+    /// The tags that exist already, with their manifests. They are fetched once.
+    pub(super) async fn read_tags(&self, registry: &Registry) -> Result<&[(Tag, RawManifest)], Error> {
+        let read_tag = async |tag: &CandidateTag| match registry
+            .manifest_now(&self.repository.at_tag(tag.tag().clone()))
+            .await
+        {
+            Ok(found) => Ok(found.map(|manifest| (tag.tag().clone(), manifest))),
+            Err(error) if hides_an_image(&error) => Err(Error::from(error)),
+            Err(_) => Ok(None),
+        };
+        let read_all =
+            async || Ok(try_join_all(self.tags.iter().map(read_tag)).await?.into_iter().flatten().collect());
+        self.tagged.get_or_init(read_all).await.as_deref().map_err(Error::repeated)
+    }
+
+    /// Sends the image, and returns the version tags that are new. Blobs are mounted from the `held` repositories.
+    pub(super) async fn send(
+        &self,
+        registry: &Registry,
+        image: &Form,
+        held: &[Repository],
+    ) -> Result<Vec<Tag>, Error> {
+        if let Some(error) = self.failure.get() {
+            return Err(error.repeated());
+        }
+        let (repository, manifest) = (self.repository, image.manifest());
+        try_join(self.send_blobs(registry, image, held), self.keep_replaced(registry, manifest)).await?;
+        let (media_type, bytes) = (&manifest.media_type, manifest.bytes());
+        if self.tags.is_empty() {
+            registry.push_manifest(repository, media_type, bytes).await?;
+            return Ok(Vec::new());
+        }
+        let (stored, (written, new_versions)) = join(
+            self.store_by_digest(registry, media_type, bytes),
+            tag_writer::name_candidates(registry, repository, &self.tags, media_type, bytes),
+        )
+        .await;
+        written.into_iter().chain([stored]).collect::<Result<(), _>>()?;
+        Ok(new_versions)
+    }
+
+    async fn send_blobs(&self, registry: &Registry, image: &Form, held: &[Repository]) -> Result<(), Error> {
+        match image {
+            Form::Built(outgoing) => outgoing.send_blobs(registry, self.repository, held).await,
+            Form::Stored(from, _) if from == self.repository => Ok(()),
+            Form::Stored(from, manifest) => {
+                let (from, to) =
+                    (Store::Repository(from.clone()), Store::Repository(self.repository.clone()));
+                images::bring(registry, &[(from, manifest)], &to).await
+            }
+            Form::Unreadable(_, error) => Err(error.repeated()),
+        }
+    }
+
+    /// Stores the manifests by digest that lose a tag to `manifest`. A release may contain them, and the client that
+    /// pushed them may only have written the tag.
+    async fn keep_replaced(&self, registry: &Registry, manifest: &Manifest) -> Result<(), Error> {
+        let tagged = self.read_tags(registry).await?;
+        let mut replaced: BTreeMap<_, _> = tagged.iter().map(|(_, raw)| (raw.digest, raw)).collect();
+        replaced.remove(&manifest.digest());
+        let stored = replaced.values().map(|raw| self.store_by_digest(registry, &raw.media_type, &raw.bytes));
+        try_join_all(stored).await.map(drop)
+    }
+
+    /// Stores a tagged manifest under its digest too. Gitea has one copy of a manifest for each name, and deletes it
+    /// when the tag moves or is removed.
+    async fn store_by_digest(
+        &self,
+        registry: &Registry,
+        media_type: &str,
+        bytes: &[u8],
+    ) -> Result<(), Error> {
+        match registry.push_manifest(self.repository, media_type, bytes).await {
+            // Some registries refuse a manifest that they have under a tag, or that has lost a blob.
+            Ok(_) | Err(RegistryError::Refused { .. } | RegistryError::Denied { .. }) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+/// Whether an image may exist in spite of this error. After other errors, `push` continues: a login may allow writing
+/// but not reading, and a tag may name a document that is not an image.
+pub(super) fn hides_an_image(error: &RegistryError) -> bool {
+    error.may_pass() || matches!(error, RegistryError::DigestMismatch { .. })
+}

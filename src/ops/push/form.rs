@@ -1,0 +1,206 @@
+//! Chooses the compression in which an image is pushed.
+//!
+//! Another compression gives another digest, which has no votes. So an image that a tag names keeps its form, after
+//! this machine has checked its layers.
+
+use futures_util::future::{join, join_all};
+
+use super::Request;
+use super::destination::{Destination, hides_an_image};
+use crate::error::Error;
+use crate::image::compressor::Compressor;
+use crate::image::layer_cache::LayerCache;
+use crate::image::layers::{self, Depth};
+use crate::image::outgoing::{Compression, Outgoing};
+use crate::oci::{Manifest, Repository, Store, Tag, media_type};
+use crate::ops::gather::PREDICATE_TYPES;
+use crate::registry::Registry;
+
+/// The shortest abbreviation of a commit in a tag.
+const MIN_COMMIT_DIGITS: usize = 7;
+
+/// The form in which the image is pushed.
+pub(super) enum Form {
+    /// The blobs come from the build.
+    Built(Outgoing),
+    /// The blobs come from a repository that has the image.
+    Stored(Repository, Manifest),
+    /// Nothing is pushed: a layer has another digest, or cannot be read.
+    Unreadable(Manifest, Error),
+}
+
+impl Form {
+    pub(super) fn manifest(&self) -> &Manifest {
+        match self {
+            Self::Built(outgoing) => &outgoing.manifest,
+            Self::Stored(_, manifest) | Self::Unreadable(manifest, _) => manifest,
+        }
+    }
+}
+
+/// Compresses the image, unless a destination has it already. A dry run has no destinations.
+pub(super) async fn choose_form(
+    registry: &Registry,
+    request: &Request,
+    mut outgoing: Outgoing,
+    destinations: &[Destination<'_>],
+) -> Result<Form, Error> {
+    let cache = if request.reuse && !request.dry_run { LayerCache::open() } else { LayerCache::default() };
+    let search = ImageSearch { registry, destinations, cache: &cache, accepts_any_form: request.usual };
+    let mut compression =
+        Compression::new(if request.zstd { Compressor::Zstd } else { Compressor::Gzip }, &cache);
+    let first = destinations.first().map(|destination| (registry, destination.repository));
+    let reuse_blobs = async {
+        if let Some((registry, repository)) = first {
+            compression.reuse_blobs(&outgoing, registry, repository).await;
+        }
+    };
+    let ((), (tagged, untagged)) =
+        join(reuse_blobs, join(search.read_tags(), search.find_without_tag(&outgoing.manifest))).await;
+    if !request.usual {
+        outgoing = outgoing.compress(&compression, None).await?;
+    }
+    if let Some(TaggedImage { destination, manifest, .. }) = search.choose_tagged(tagged, &outgoing).await {
+        let is_own = manifest == outgoing.manifest;
+        return Ok(if is_own {
+            Form::Built(outgoing)
+        } else {
+            Form::Stored(destination.repository.clone(), manifest)
+        });
+    }
+    if !request.usual {
+        return Ok(Form::Built(match destinations.iter().find(|to| to.tags.is_empty() && !request.zstd) {
+            Some(destination) => outgoing.as_first_compressed(registry, destination.repository).await?,
+            None => outgoing,
+        }));
+    }
+    let plain = outgoing.manifest.clone();
+    let compressed = outgoing.compress(&compression, first.filter(|_| untagged.is_none())).await;
+    match (compressed, untagged) {
+        // If the repository has the plain and the compressed form, the compressed form was pushed later.
+        (Ok(compressed), Some(destination)) if search.is_stored(destination, &compressed.manifest).await => {
+            Ok(Form::Built(compressed))
+        }
+        (_, Some(destination)) => Ok(Form::Stored(destination.repository.clone(), plain)),
+        (Ok(compressed), None) => Ok(Form::Built(compressed)),
+        (Err(error), None) if first.is_some() => Ok(Form::Unreadable(plain, error)),
+        (Err(error), None) => Err(error.hint("`--compress none` prints a digest without reading the layers")),
+    }
+}
+
+/// Searches the destinations for the image. A destination that cannot be read fails.
+struct ImageSearch<'a> {
+    registry: &'a Registry,
+    destinations: &'a [Destination<'a>],
+    cache: &'a LayerCache,
+    /// Whether the layers may have another compression than the layers of the outgoing image.
+    accepts_any_form: bool,
+}
+
+/// An image that one of the requested tags names. Nothing in it is checked.
+struct TaggedImage<'a> {
+    destination: &'a Destination<'a>,
+    tag: &'a Tag,
+    manifest: Manifest,
+}
+
+impl<'a> ImageSearch<'a> {
+    async fn read_tags(&self) -> Vec<TaggedImage<'a>> {
+        let reads = self.destinations.iter().map(|destination| destination.read_tags(self.registry));
+        let mut images = Vec::new();
+        for (destination, read) in self.destinations.iter().zip(join_all(reads).await) {
+            match read {
+                Ok(tagged) => images.extend(tagged.iter().filter_map(|(tag, raw)| {
+                    Some(TaggedImage { destination, tag, manifest: Manifest::parse(raw.bytes.clone()).ok()? })
+                })),
+                Err(error) => destination.fail(error),
+            }
+        }
+        images
+    }
+
+    /// A destination without tags that has the `plain` manifest, with uncompressed layers.
+    async fn find_without_tag(&self, plain: &Manifest) -> Option<&'a Destination<'a>> {
+        let untagged = self.destinations.iter().filter(|to| to.tags.is_empty() && self.accepts_any_form);
+        let found = untagged.map(|to| async move { self.is_stored(to, plain).await.then_some(to) });
+        join_all(found).await.into_iter().flatten().next()
+    }
+
+    async fn is_stored(&self, destination: &Destination<'_>, manifest: &Manifest) -> bool {
+        match self.registry.has(&destination.repository.at_digest(manifest.digest())).await {
+            Err(error) if hides_an_image(&error) => {
+                destination.fail(error.into());
+                false
+            }
+            found => found.unwrap_or(false),
+        }
+    }
+
+    /// The first of `images` with the configuration of `outgoing`, and with the layers that it names.
+    async fn choose_tagged(
+        &self,
+        mut images: Vec<TaggedImage<'a>>,
+        outgoing: &Outgoing,
+    ) -> Option<TaggedImage<'a>> {
+        images.retain(|image| self.may_be_form_of(&image.manifest, &outgoing.manifest));
+        for image in self.sort_by_precedence(images).await {
+            if image.manifest == outgoing.manifest {
+                return Some(image);
+            }
+            let (store, config) = (Store::Repository(image.destination.repository.clone()), &outgoing.config);
+            match layers::bind_with_cache(
+                self.registry,
+                &store,
+                &image.manifest,
+                config,
+                Depth::Bind,
+                self.cache,
+            )
+            .await
+            {
+                Ok(Ok(_)) => return Some(image),
+                Ok(Err(_)) => {}
+                Err(error) => image.destination.fail(error),
+            }
+        }
+        None
+    }
+
+    /// Compares all that needs no download.
+    fn may_be_form_of(&self, found: &Manifest, own: &Manifest) -> bool {
+        let mut layers = found.layers.iter().zip(&own.layers);
+        found.artifact_type.is_none()
+            && media_type::is_config(&found.config.media_type)
+            && (found.config.digest, found.config.size) == (own.config.digest, own.config.size)
+            && !found.config.has_urls
+            && layers.all(|(found, own)| {
+                (found.digest != own.digest || found.size == own.size)
+                    && (self.accepts_any_form || found.media_type == own.media_type)
+            })
+    }
+
+    /// If tags name different forms, some of them must move. Forms with votes come first. Among these, the tag of a
+    /// commit comes before a tag such as `main`, which other commits move too.
+    async fn sort_by_precedence(&self, images: Vec<TaggedImage<'a>>) -> Vec<TaggedImage<'a>> {
+        if images.iter().zip(images.iter().skip(1)).all(|(one, next)| one.manifest == next.manifest) {
+            return images;
+        }
+        let ranked = images.into_iter().map(|image| async move {
+            let (repository, digest) = (image.destination.repository, image.manifest.digest());
+            let has_votes = match self.registry.collect(repository, digest, &[], &PREDICATE_TYPES).await {
+                Ok(found) => !found.bundles.is_empty(),
+                // Votes that cannot be read may exist.
+                Err(_) => true,
+            };
+            ((!has_votes, !names_a_commit(image.tag)), image)
+        });
+        let mut ranked = join_all(ranked).await;
+        ranked.sort_by_key(|(rank, _)| *rank);
+        ranked.into_iter().map(|(_, image)| image).collect()
+    }
+}
+
+fn names_a_commit(tag: &Tag) -> bool {
+    let mut words = tag.as_str().split(['-', '_', '.']);
+    words.any(|word| word.len() >= MIN_COMMIT_DIGITS && word.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
