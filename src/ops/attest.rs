@@ -26,7 +26,7 @@ use crate::oci::{
 use crate::policy::collected_votes::RECOMPRESSED_HINT;
 use crate::policy::{Agreement, Policy};
 use crate::reason::{Mismatch, Reason};
-use crate::registry::{Collected, RawManifest, Registry};
+use crate::registry::{Collected, MAX_ATTESTATIONS, RawManifest, Registry};
 use crate::report::attest::{Attached, Attested, Difference, Report, Unfinished};
 use crate::sigstore::pending::Pending;
 
@@ -135,6 +135,9 @@ pub async fn run(
     }
     if !differences.is_empty() {
         return Ok(differences);
+    }
+    if request.attach {
+        to_sign.iter().try_for_each(Ready::check_room)?;
     }
     let signed = to_sign.iter().map(async |ready| {
         let mut statement = ready.statement.clone();
@@ -303,6 +306,7 @@ pub async fn attach_signed(
             return Ok(Report::Differs(contradiction(statement, ready.subject.digest, before, content)));
         }
     }
+    ready.check_room()?;
     let put = ready.attach(registry, &attestation, store, &slot, &request.bundle).await?;
     Ok(Report::Attested(attested(&attestation, bundle.log_index(), Some(put))))
 }
@@ -330,6 +334,19 @@ pub fn slot_of(builder: &str) -> Result<Slot, Error> {
 }
 
 impl Ready {
+    /// Refuses a vote after which `verify` could not read the votes of the image any more. A dissent is always
+    /// attached: the image must not be approved without it.
+    fn check_room(&self) -> Result<(), Error> {
+        let attached = self.found.bundles.len() + self.found.skipped.len();
+        if self.statement.claim != Claim::Build || attached < MAX_ATTESTATIONS {
+            return Ok(());
+        }
+        let image = self.subject.digest;
+        Err(Error::undecided(format!("the vote is not attached: {image} has {attached} attestations"))
+            .because(format!("`verify` reads at most {MAX_ATTESTATIONS}"))
+            .hint("delete old votes of this image in the registry, or release a new image"))
+    }
+
     /// Before this signer makes a new statement, searches for votes that the registry does not list,
     /// and warns of older signatures.
     async fn search_unlisted(

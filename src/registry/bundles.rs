@@ -11,18 +11,17 @@ use crate::reason::Reason;
 use super::Registry;
 use super::error::Error;
 use super::host::Access;
-use super::manifest::{Fetched, MAX_MANIFEST};
+use super::manifest::Fetched;
 use super::referrers::Referrers;
 use super::retry;
+use super::vote_tags::{SlotTags, TaggedManifest, VoteTag};
 
 /// The most bytes of a bundle.
 const MAX_BUNDLE: u64 = 1024 * 1024;
 /// The most bytes of a manifest that contains a bundle as base64.
-const MAX_BUNDLE_MANIFEST: u64 = 3 * 1024 * 1024 / 2;
+pub(super) const MAX_BUNDLE_MANIFEST: u64 = 3 * 1024 * 1024 / 2;
 /// The most attestations that are read for one subject.
-const MAX_ATTESTATIONS: usize = 200;
-/// The most derived tags of one slot.
-const MAX_SLOT_TAGS: u32 = 100;
+pub(crate) const MAX_ATTESTATIONS: usize = 200;
 /// The annotation in which Sigstore's tools store the predicate type of a bundle.
 const PREDICATE_TYPE: &str = "dev.sigstore.bundle.predicateType";
 
@@ -88,6 +87,8 @@ impl Registry {
     /// Without the API, the manifest gets the first free derived tag of the slot, and is added to the
     /// referrers tag if possible.
     ///
+    /// A tag that the registry confirms but does not return yet leads to a note.
+    ///
     /// Attaching the same manifest again changes nothing.
     pub async fn attach(
         &self,
@@ -110,27 +111,33 @@ impl Registry {
             .await?;
         let digest = manifest.digest();
         let by_digest = self.push_manifest(repository, media_type::MANIFEST, manifest.bytes());
-        if by_api {
+        let slot_tags = SlotTags { registry: self, repository, subject: subject.digest, slot };
+        let (VoteTag { tag, is_late }, note) = if by_api {
             by_digest.await?;
             if self.is_listed(repository, subject.digest, digest).await {
                 return Ok(Attached { manifest: digest, place: Place::Referrers, notes: Vec::new() });
             }
-            let tag = self.take_tag(repository, subject.digest, slot, &manifest).await?;
-            let notes = vec![format!(
-                "the registry does not list the attestation yet: `quorate` finds it by the tag `{tag}`, but other tools may not"
-            )];
-            return Ok(Attached { manifest: digest, place: Place::Tag(tag), notes });
-        }
-        let (_, tag) =
-            try_join(by_digest, self.take_tag(repository, subject.digest, slot, &manifest)).await?;
-        let fallback = self.add_to_fallback(repository, subject.digest, &manifest);
-        let notes = match fallback.await {
-            Ok(()) => Vec::new(),
-            Err(why) => vec![format!(
-                "the shared referrers tag was not updated, so other tools may not find this attestation: {why}"
-            )],
+            let written = slot_tags.write(&manifest).await?;
+            let note = format!(
+                "the registry does not list the attestation yet: `quorate` finds it by the tag `{}`, but other tools may not",
+                written.tag
+            );
+            (written, Some(note))
+        } else {
+            let (_, written) = try_join(by_digest, slot_tags.write(&manifest)).await?;
+            let note = self.add_to_fallback(repository, subject.digest, &manifest).await.err().map(|why| {
+                format!("the shared referrers tag was not updated, so other tools may not find this attestation: {why}")
+            });
+            (written, note)
         };
-        Ok(Attached { manifest: digest, place: Place::Tag(tag), notes })
+        let late_note = is_late.then(|| {
+            format!("the registry has confirmed the tag `{tag}`, but does not return it yet: `verify` finds the attestation when the tag appears")
+        });
+        Ok(Attached {
+            manifest: digest,
+            place: Place::Tag(tag),
+            notes: note.into_iter().chain(late_note).collect(),
+        })
     }
 
     /// Whether the referrers API lists `manifest`, after a few retries if necessary.
@@ -145,44 +152,6 @@ impl Registry {
             let Some(delay) = delays.next() else { return false };
             tokio::time::sleep(delay).await;
         }
-    }
-
-    /// Writes the first free derived tag of the slot, and reads it again.
-    async fn take_tag(
-        &self,
-        repository: &Repository,
-        subject: Digest,
-        slot: &Slot,
-        manifest: &Manifest,
-    ) -> Result<Tag, Error> {
-        let digest_at = async |tag: &Tag| {
-            let reference = repository.at_tag(tag.clone());
-            let found = self.fetch_manifest(&reference, MAX_MANIFEST, true).await?;
-            Ok::<_, Error>(found.map(|found| found.digest))
-        };
-        for k in 0..MAX_SLOT_TAGS {
-            let tag = derived_tag(subject, slot, k)?;
-            let mut now = digest_at(&tag).await?;
-            if now.is_none() {
-                self.put_tag(repository, &tag, media_type::MANIFEST, manifest.bytes()).await?;
-                let mut delays = retry::delays();
-                loop {
-                    now = digest_at(&tag).await?;
-                    match (now, delays.next()) {
-                        // The registry may not return the new tag immediately.
-                        (None, Some(delay)) => tokio::time::sleep(delay).await,
-                        _ => break,
-                    }
-                }
-            }
-            if now == Some(manifest.digest()) {
-                return Ok(tag);
-            }
-        }
-        Err(Error::TooMany {
-            what: format!("derived tags of the slot {slot} at {repository}@{subject}"),
-            limit: MAX_SLOT_TAGS as usize,
-        })
     }
 
     /// Collects the bundles that are attached to `subject`.
@@ -221,7 +190,8 @@ impl Registry {
         let (by_api, listed, tagged) = match listed {
             Referrers::Listed(listed) => (true, listed, Vec::new()),
             Referrers::Unsupported => {
-                let tags = slots.iter().map(|slot| self.slot_tags(repository, subject, slot, 2));
+                let tags =
+                    slots.iter().map(|slot| SlotTags { registry: self, repository, subject, slot }.read(2));
                 let (tagged, listed) =
                     try_join(try_join_all(tags), self.fallback_entries(repository, subject)).await?;
                 (false, listed, tagged.into_iter().flatten().collect())
@@ -250,7 +220,8 @@ impl Registry {
         }
         let slots: BTreeSet<&Slot> = slots.iter().collect();
         let tagged = try_join_all(slots.into_iter().map(async |slot| {
-            match self.slot_tags(repository, subject, slot, 1).await {
+            let tags = SlotTags { registry: self, repository, subject, slot };
+            match tags.read(1).await {
                 // Artifactory returns 403 for an absent tag with some logins. The referrers API has answered
                 // already.
                 Err(Error::Denied { .. }) => Ok(Vec::new()),
@@ -266,7 +237,7 @@ impl Registry {
         &self,
         repository: &Repository,
         subject: Digest,
-        tagged: Vec<Tagged>,
+        tagged: Vec<TaggedManifest>,
         listed: Vec<Descriptor>,
         predicate_types: &[&str],
     ) -> Result<Collected, Error> {
@@ -275,12 +246,13 @@ impl Registry {
         let (mut skipped, mut others) = (Vec::new(), Vec::new());
         for found in tagged {
             match found {
-                Tagged::Found(fetched) => {
+                TaggedManifest::Found(fetched) => {
                     if seen.insert(fetched.digest) {
                         reads.push(BundleEntry::Fetched(fetched));
                     }
                 }
-                Tagged::TooLarge(found) => skipped.push(found),
+                TaggedManifest::TooLarge(digest) => skipped.push(too_large(digest)),
+                TaggedManifest::Repeated => {}
             }
         }
         for entry in listed {
@@ -314,61 +286,6 @@ impl Registry {
         }
         skipped.sort_by_key(|one| one.digest);
         Ok(Collected { bundles: bundles.into_values().collect(), skipped, others, by_api: false })
-    }
-
-    /// The slots that appear in derived tags of a repository, for callers without a policy.
-    ///
-    /// # Errors
-    /// When the tags cannot be listed, or the repository has too many.
-    pub async fn listed_slots(&self, repository: &Repository) -> Result<Vec<Slot>, Error> {
-        let tags = self.tags(repository).await?.unwrap_or_default();
-        let slots: BTreeSet<Slot> = tags.iter().filter_map(slot_of).collect();
-        Ok(slots.into_iter().collect())
-    }
-
-    /// The manifests under the derived tags of one slot. `at_once` tags are requested at a time.
-    async fn slot_tags(
-        &self,
-        repository: &Repository,
-        subject: Digest,
-        slot: &Slot,
-        at_once: usize,
-    ) -> Result<Vec<Tagged>, Error> {
-        let mut found = Vec::new();
-        let tags =
-            (0..MAX_SLOT_TAGS).map(|k| derived_tag(subject, slot, k)).collect::<Result<Vec<_>, _>>()?;
-        for group in tags.chunks(at_once) {
-            let group = try_join_all(group.iter().map(|tag| self.tagged(repository, tag.clone()))).await?;
-            let is_end = group.iter().any(Option::is_none);
-            found.extend(group.into_iter().flatten());
-            if is_end {
-                return Ok(found);
-            }
-        }
-        Err(Error::TooMany {
-            what: format!("derived tags of the slot {slot} at {repository}@{subject}"),
-            limit: MAX_SLOT_TAGS as usize,
-        })
-    }
-
-    async fn tagged(&self, repository: &Repository, tag: Tag) -> Result<Option<Tagged>, Error> {
-        let fetched = self.fetch_manifest(&repository.at_tag(tag), MAX_MANIFEST, true).await?;
-        let Some(fetched) = fetched else {
-            return Ok(None);
-        };
-        if fetched.bytes.len() as u64 > MAX_BUNDLE_MANIFEST {
-            return Ok(Some(Tagged::TooLarge(too_large(fetched.digest))));
-        }
-        // If this is not a manifest at all, a proxy or a login page has answered.
-        let is_manifest = fetched
-            .content_type
-            .as_deref()
-            .is_some_and(|t| media_type::is_manifest(t) || media_type::is_index(t));
-        if !is_manifest {
-            fetched.into_manifest()?;
-            return Ok(None);
-        }
-        Ok(Some(Tagged::Found(fetched)))
     }
 
     /// Reads a manifest and its bundle.
@@ -451,36 +368,14 @@ impl Registry {
     }
 }
 
-/// The slot in a derived tag.
-fn slot_of(tag: &Tag) -> Option<Slot> {
-    let (hex, rest) = tag.as_str().strip_prefix("sha256-")?.split_once(".q-")?;
-    let (slot, k) = rest.rsplit_once('.')?;
-    Digest::from_hex(hex).ok()?;
-    k.parse::<u32>().ok()?;
-    slot.parse().ok()
-}
-
 /// A manifest that may contain a bundle.
 enum BundleEntry {
     Fetched(Fetched),
     Listed(Descriptor),
 }
 
-/// The manifest under a derived tag.
-enum Tagged {
-    Found(Fetched),
-    TooLarge(Skipped),
-}
-
 fn too_large(digest: Digest) -> Skipped {
     Skipped { digest, reason: Reason::BundleTooLarge, detail: format!("more than {MAX_BUNDLE} bytes") }
-}
-
-/// The derived tag `sha256-<hex>.q-<slot>.<k>`.
-fn derived_tag(subject: Digest, slot: &Slot, k: u32) -> Result<Tag, Error> {
-    format!("sha256-{}.q-{slot}.{k}", subject.hex())
-        .parse()
-        .map_err(|error: crate::oci::reference::ReferenceError| Error::Setup(error.to_string()))
 }
 
 /// Whether an entry may be a bundle, and is worth fetching.

@@ -13,7 +13,8 @@ use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag, media_type};
 
 use super::Registry;
 use super::error::Error;
-use super::manifest::{MAX_MANIFEST, RawManifest};
+use super::late_tags::LateTagRecord;
+use super::manifest::{Fetched, MAX_MANIFEST, RawManifest};
 use super::referrers::{MAX_ENTRIES, entries};
 use super::retry;
 
@@ -66,27 +67,29 @@ impl Registry {
     ) -> Result<(), String> {
         let tag = tag(subject).ok_or_else(|| "its name is not a valid tag".to_owned())?;
         let words = |error: Error| error.to_string();
-        for delay in retry::delays() {
-            let now = self.manifest_now(&repository.at_tag(tag.clone())).await;
-            let now = match now.map_err(words)? {
-                Some(raw) if raw.digest == subject => {
-                    return Err("the tag names the image itself".to_owned());
-                }
-                now => now,
-            };
-            let Some(bytes) = merged(now.as_ref(), manifest)? else {
-                return Ok(());
-            };
+        let reference = repository.at_tag(tag.clone());
+        let read_index = async || {
+            let found = self.fetch_tag_or_late_write(&reference).await.map_err(words)?;
+            match found.map(Fetched::into_manifest).transpose().map_err(words)? {
+                Some(raw) if raw.digest == subject => Err("the tag names the image itself".to_owned()),
+                index => Ok(index),
+            }
+        };
+        let (mut index, mut delays) = (read_index().await?, retry::delays());
+        while let Some(bytes) = merged(index.as_ref(), manifest)? {
+            let delay = delays.next().ok_or("other clients write to it at the same time")?;
             self.put_tag(repository, &tag, media_type::INDEX, &bytes).await.map_err(words)?;
-            // A concurrent writer that read the old index may overwrite this entry. After the wait, the next
-            // iteration detects that.
+            // A concurrent writer that read the old index may overwrite this entry. The read after the wait detects
+            // that.
             tokio::time::sleep(delay).await;
+            let before = std::mem::replace(&mut index, read_index().await?);
+            // The write is not visible yet. Repeating it could only overwrite the entries of other writers.
+            if index == before {
+                LateTagRecord::of(&reference).store(Digest::of(&bytes));
+                break;
+            }
         }
-        let now = self.manifest_now(&repository.at_tag(tag)).await.map_err(words)?;
-        match merged(now.as_ref(), manifest)? {
-            None => Ok(()),
-            Some(_) => Err("other clients write to it at the same time".to_owned()),
-        }
+        Ok(())
     }
 }
 

@@ -143,6 +143,11 @@ impl Host {
         lock(&self.expected).clone()
     }
 
+    /// Whether this run has announced that it writes to the repository.
+    pub(super) fn is_written(&self, path: &str) -> bool {
+        lock(&self.expected).get(path).is_some_and(|access| *access >= Access::Push)
+    }
+
     pub(super) fn lacks_referrers(&self, path: &str) -> bool {
         lock(&self.without_referrers).contains(path)
     }

@@ -3,6 +3,7 @@
 //! ```text
 //! manifest, blob, presence, upload, tags, referrers   requests of the distribution specification
 //! bundles, relay                       bundles, attached and collected; blobs, copied between registries
+//! vote_tags, fallback, late_tags       the tags of bundles, for registries without the referrers API
 //!        │ Call
 //! transport ─ retry                    limits, redirects, retries
 //!   ├─ host ─ auth ─ challenge, realm    authentication, with logins of `crate::credentials`
@@ -22,6 +23,7 @@ mod clients;
 mod error;
 mod fallback;
 mod host;
+mod late_tags;
 mod manifest;
 mod pages;
 mod payload;
@@ -37,6 +39,7 @@ mod tagged_artifacts;
 mod tags;
 mod transport;
 mod upload;
+mod vote_tags;
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -54,6 +57,7 @@ use crate::oci::reference::is_loopback;
 use clients::{Clients, Route};
 use host::Host;
 
+pub(crate) use bundles::MAX_ATTESTATIONS;
 pub use bundles::{Attached, Collected, Place, Skipped};
 /// The earlier path of these types.
 #[doc(hidden)]

@@ -22,6 +22,15 @@ pub(super) fn delays() -> impl Iterator<Item = Duration> + Send {
         .build()
 }
 
+/// Increasing delays between the reads of a tag that is not visible yet. They do not end.
+pub(super) fn polling_delays() -> impl Iterator<Item = Duration> + Send {
+    ExponentialBuilder::new()
+        .with_min_delay(Duration::from_millis(150))
+        .with_max_delay(Duration::from_secs(1))
+        .without_max_times()
+        .build()
+}
+
 /// Whether a retry may succeed after this response. It never does after 501.
 pub(super) fn is_transient(status: StatusCode, body: &[u8]) -> bool {
     status == StatusCode::REQUEST_TIMEOUT

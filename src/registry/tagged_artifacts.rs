@@ -8,7 +8,6 @@ use crate::oci::{Digest, Manifest, Reference, Repository, Tag};
 
 use super::error::{Asked, Error};
 use super::host::Access;
-use super::manifest::MAX_MANIFEST;
 use super::{Registry, retry};
 
 impl Registry {
@@ -51,7 +50,9 @@ impl Registry {
 
     /// The current manifest of a tag, without checks of its type.
     pub async fn kept(&self, reference: &Reference) -> Result<Option<Vec<u8>>, Error> {
-        Ok(self.fetch_manifest(reference, MAX_MANIFEST, true).await?.map(|fetched| fetched.bytes))
+        let Some(fetched) = self.fetch_tag_or_late_write(reference).await? else { return Ok(None) };
+        self.count_held(&fetched.bytes)?;
+        Ok(Some(fetched.bytes))
     }
 
     /// Uploads a manifest and its `parts`, and sets the tag.
@@ -77,11 +78,14 @@ impl Registry {
     ) -> Result<Tag, Error> {
         let parts = manifest.layers.iter().filter_map(|part| part.data.clone());
         self.keep_as(repository, &tag, manifest, parts.collect()).await?;
-        let mut delays = retry::delays();
+        let (reference, mut delays) = (repository.at_tag(tag.clone()), retry::delays());
         loop {
-            let reference = repository.at_tag(tag.clone());
-            let now = self.fetch_manifest(&reference, MAX_MANIFEST, true).await?.map(|found| found.digest);
-            if now == Some(manifest.digest()) {
+            // A new tag that the registry has confirmed may appear late.
+            if self
+                .wait_for_tag(&reference, manifest.digest())
+                .await?
+                .is_none_or(|now| now == manifest.digest())
+            {
                 return Ok(tag);
             }
             let Some(delay) = delays.next() else {

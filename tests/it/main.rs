@@ -75,6 +75,7 @@ mod tls;
 mod trust;
 mod upgrading;
 mod verify;
+mod vote_tags;
 mod webhook;
 mod wycheproof;
 

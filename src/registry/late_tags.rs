@@ -1,0 +1,109 @@
+//! New tags that a registry has confirmed, but does not return yet. GHCR and Docker Hub sometimes need several seconds.
+//!
+//! Such a tag looks free. A writer would sign its vote again, or overwrite the tag with another vote. So this machine
+//! records each late tag in a file, and its writers read the manifest by digest until the tag appears.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use crate::files;
+use crate::oci::{Digest, Reference};
+
+use super::error::Error;
+use super::manifest::{Fetched, MAX_MANIFEST};
+use super::{Registry, retry};
+
+/// A writer waits this long for a new tag, so that the next job finds it.
+const MAX_WAIT_FOR_TAG: Duration = Duration::from_secs(10);
+/// A tag that is still absent after this time counts as deleted.
+const RECORD_EXPIRES_AFTER: Duration = Duration::from_mins(10);
+
+/// The file with the digest that this machine wrote to a late tag. `None` if there is no folder for state.
+pub(super) struct LateTagRecord(Option<PathBuf>);
+
+impl LateTagRecord {
+    pub(super) fn of(tag: &Reference) -> Self {
+        Self(
+            files::state("late-tags").map(|folder| folder.join(Digest::of(tag.to_string().as_bytes()).hex())),
+        )
+    }
+
+    /// Returns whether the record could be stored.
+    pub(super) fn store(&self, manifest: Digest) -> bool {
+        let Some(file) = &self.0 else { return false };
+        let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
+        folder.and_then(|()| files::write(file, manifest.to_string().as_bytes())).is_ok()
+    }
+
+    fn read(&self) -> Option<Digest> {
+        let file = self.0.as_ref()?;
+        if file.metadata().ok()?.modified().ok()?.elapsed().is_ok_and(|age| age > RECORD_EXPIRES_AFTER) {
+            self.remove();
+            return None;
+        }
+        String::from_utf8(files::read(file).ok()?).ok()?.parse().ok()
+    }
+
+    fn remove(&self) {
+        if let Some(file) = &self.0 {
+            let _ = std::fs::remove_file(file);
+        }
+    }
+}
+
+impl Registry {
+    /// The current manifest of a tag. It does not count for the memory limit.
+    ///
+    /// A run that writes to the repository also finds the late tags of this machine. Other runs only see what the
+    /// registry returns to every client.
+    pub(super) async fn fetch_tag_or_late_write(&self, tag: &Reference) -> Result<Option<Fetched>, Error> {
+        let (found, repository) =
+            (self.fetch_manifest_uncounted(tag, MAX_MANIFEST, true).await?, &tag.repository);
+        if !self.host(repository)?.is_written(repository.path()) {
+            return Ok(found);
+        }
+        let record = LateTagRecord::of(tag);
+        if found.is_some() {
+            record.remove();
+            return Ok(found);
+        }
+        match record.read() {
+            Some(digest) => {
+                self.fetch_manifest_uncounted(&repository.at_digest(digest), MAX_MANIFEST, true).await
+            }
+            None => Ok(None),
+        }
+    }
+
+    /// Reads a new tag after its write was confirmed. `None` if it stays invisible, and is recorded as a late tag.
+    ///
+    /// If the record cannot be stored, this waits for the tag until the time limit of the run.
+    pub(super) async fn wait_for_tag(
+        &self,
+        tag: &Reference,
+        written: Digest,
+    ) -> Result<Option<Digest>, Error> {
+        let read_tag = async || {
+            Ok(self.fetch_manifest_uncounted(tag, MAX_MANIFEST, true).await?.map(|found| found.digest))
+        };
+        let mut found: Result<_, Error> = read_tag().await;
+        if matches!(found, Ok(Some(_))) {
+            return found;
+        }
+        let record = LateTagRecord::of(tag);
+        let is_recorded = record.store(written);
+        // The run may have more tags to write.
+        let end = Instant::now() + MAX_WAIT_FOR_TAG.min(self.time_left() / 3);
+        for delay in retry::polling_delays() {
+            if !matches!(found, Ok(None)) || (is_recorded && Instant::now() >= end) {
+                break;
+            }
+            tokio::time::sleep(delay).await;
+            found = read_tag().await;
+        }
+        if matches!(found, Ok(Some(_))) {
+            record.remove();
+        }
+        found
+    }
+}
