@@ -183,6 +183,8 @@ fn next_release(size: u64) -> [Cost; 3] {
         &|release| format!("assemble {} {}", other.repository(), image(release)),
     ];
     commands.map(|command| {
+        // Each command runs as if on a machine of its own, which has only seen one earlier release.
+        let _ = std::fs::remove_dir_all(shop.path(".cache"));
         shop.quorate(&command(RUNS).split(' ').collect::<Vec<_>>()).exits(0);
         measured(&shop, &|run| command(run).split(' ').map(str::to_owned).collect())
     })

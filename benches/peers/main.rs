@@ -92,26 +92,21 @@ fn load() -> String {
 /// The figures of three pushes by `quorate`, the same by skopeo, and two votes.
 fn two_releases(shop: &Shop, program: &Path, [old, new]: &[Sample; 2]) -> Vec<Figures> {
     let at = |tag: &str| format!("{}-next:{tag}", shop.project.image());
-    let uncached = |mut command: Command| {
-        command.env("XDG_CACHE_HOME", "/dev/null");
+    // The two builders have a layer cache each.
+    let measure_as = |builder: &str, mut command: Command| {
+        command.env("XDG_CACHE_HOME", shop.project.path(builder));
         shop.measure_once(command)
     };
     let push = |sample: &Sample, tag: &str| {
-        uncached(shop.without_policy(&["push", sample.archive.to_str().unwrap(), &at(tag)]))
+        measure_as("first", shop.without_policy(&["push", sample.archive.to_str().unwrap(), &at(tag)]))
     };
-    let mut figures = vec![push(old, "old"), push(old, "old")];
-    let [candidate, latest] = ["old", "latest"].map(at);
-    for command in
-        shop.client(Peer::Skopeo, program).copy(Place::Registry(&candidate), Place::Registry(&latest))
-    {
-        shop.run(&command);
-    }
-    figures.push(push(new, "new"));
+    let mut figures = vec![push(old, "old"), push(old, "old"), push(new, "new")];
     // In a registry of its own, because skopeo would mount the layers that `quorate` has pushed.
     let other = shop.another();
     let (skopeo, target) = (other.client(Peer::Skopeo, program), format!("{}:next", other.project.image()));
     figures.extend([old, old, new].map(|sample| other.measure_once(skopeo.push(&sample.archive, &target))));
-    let attest = |(sample, tag): (&Sample, &str)| uncached(shop.vote(&at(tag), &sample.config_digest));
+    let attest =
+        |(sample, tag): (&Sample, &str)| measure_as("second", shop.vote(&at(tag), &sample.config_digest));
     figures.extend([(old, "old"), (new, "new")].map(attest));
     figures
 }
@@ -213,7 +208,9 @@ impl Bench {
         let archive = sample.archive.to_str().unwrap();
         let plain = ["push", archive, "--compress", "none"];
         let ours = |arguments: &[&str]| {
-            self.each(|shop| shop.bring(&|to| vec![shop.without_policy(&[arguments, &[to]].concat())]))
+            self.each(|shop| {
+                shop.bring(&|to| vec![shop.without_policy(&[arguments, &[to, "--no-reuse"]].concat())])
+            })
         };
         let mut rows: Vec<Row> = vec![
             ("quorate".to_owned(), Some(ours(&plain[..2]))),
@@ -267,7 +264,7 @@ impl Bench {
         });
         // With zstd, skopeo writes another configuration, and so another image.
         let attested = rows(&FORMS[..2], &|shop, image| {
-            // Later runs would trust the vote of the first run, and download nothing.
+            // With the layer cache, nothing would be downloaded.
             let mut vote = shop.vote(image, &sample.config_digest);
             vote.arg("--no-reuse");
             vote
@@ -276,7 +273,7 @@ impl Bench {
         self.table("attest it as a second builder, as it was pushed by", attested);
     }
 
-    /// A first release, and the next one with one changed layer. `quorate` has no local cache, skopeo has its own.
+    /// A first release, and the next one with one changed layer. Each client has its local cache.
     fn next_release(&mut self) {
         const PUSHES: [&str; 3] = ["first push", "unchanged", "one layer changed"];
         let Some(skopeo) = self.peers.get(Peer::Skopeo).filter(|_| self.wanted("next")) else { return };
