@@ -13,12 +13,13 @@ use crate::oci::{Digest, Manifest, Repository, Slot, Tag, media_type};
 use crate::sync::lock;
 
 use super::Registry;
-use super::bundles::{MAX_ATTESTATIONS, MAX_BUNDLE_MANIFEST};
+use super::bundles::MAX_BUNDLE_MANIFEST;
 use super::error::Error;
 use super::manifest::Fetched;
 
-/// The most tags of one slot. Earlier versions could write one vote to the first 100 tags.
-const MAX_SLOT_TAGS: usize = 100 + MAX_ATTESTATIONS;
+/// The most tags of one slot. Earlier versions could fill the first 100 with one vote. The others leave room for as many
+/// attestations as a reader accepts.
+const MAX_SLOT_TAGS: usize = 300;
 /// The most tags of one slot that are requested at a time.
 const MAX_CONCURRENT_TAGS: usize = 16;
 

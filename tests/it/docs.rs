@@ -285,7 +285,7 @@ fn limits_are_as_in_the_code() {
         ("images in an index", "crates/core/src/gather.rs", "MAX_CHILDREN"),
         ("pages of a list of referrers", "src/registry/pages.rs", "MAX_PAGES"),
         ("entries of a list of referrers", "src/registry/referrers.rs", "MAX_ENTRIES"),
-        ("vote tags of one builder for one image", "src/registry/bundles.rs", "MAX_SLOT_TAGS"),
+        ("vote tags of one builder for one image", "src/registry/vote_tags.rs", "MAX_SLOT_TAGS"),
         ("manifests and votes in one run", "src/registry/mod.rs", "MAX_HELD_BYTES"),
         ("tags that `promote` searches for a newer release", "src/registry/tags.rs", "MAX_TAGS"),
         ("repositories for `--evidence-from`", "src/cli/mod.rs", "MAX_PLACES"),

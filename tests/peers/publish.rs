@@ -102,11 +102,12 @@ fn release(crane: &Path) {
     publish(&tag, &["promote"]).exits(0);
     assert_eq!((named("latest"), named(VERSION)), (Some(candidate.clone()), Some(candidate)));
 
-    // Once more: the tags of the candidate are written again, and nothing else; no vote is signed anew.
+    // Once more: the candidate is written again, by tag and by digest, and nothing else; no vote is signed anew.
     shop.bed.registry.clear_log();
     publish(&tag, &["candidate", "."]).exits(0);
     let (candidate, logged) = (format!("/manifests/git-{commit}"), shop.bed.registry.writes());
-    assert!(logged.iter().all(|write| write.path.contains(&candidate)), "{logged:?}");
+    let is_candidate = |path: &str| path.contains(&candidate) || path.contains("/manifests/sha256:");
+    assert!(logged.iter().all(|write| is_candidate(&write.path)), "{logged:?}");
     shop.bed.registry.clear_log();
     publish(&tag, &["promote"]).exits(0);
     assert!(shop.bed.registry.writes().is_empty(), "{:?}", shop.bed.registry.writes());
