@@ -271,8 +271,8 @@ fn a_tagged_manifest_that_is_not_the_built_image_is_replaced() {
 
 /// Gitea deletes a manifest with its last name.
 #[test]
-fn the_new_and_the_replaced_manifest_of_a_tag_are_stored_by_digest() {
-    let shop = Shop::open();
+fn the_new_and_the_replaced_image_outlive_their_tag() {
+    let shop = Shop::new(quorate_bed::RegistryOptions::gitea());
     let replaced = shop.push("git-1", "amd64", "first build").manifest_digest;
     shop.write("image.tar", build("amd64", "second build").docker_archive());
     let push = || shop.quorate(&["push", "image.tar", &shop.at("git-1"), "-o", "json"]);
@@ -280,11 +280,11 @@ fn the_new_and_the_replaced_manifest_of_a_tag_are_stored_by_digest() {
     push().exits(3).says("registry-server-error");
     assert_eq!(shop.named("git-1"), Some(replaced.clone()));
     shop.bed.registry.clear_faults();
-    shop.bed.registry.clear_log();
     let new = digest(&push().exits(0).json());
-    for name in [&replaced, &new] {
-        assert_eq!(count(&shop, "PUT", &format!("manifests/{name}")), 1);
-    }
+    let dropped = shop.push("git-1", "amd64", "third build").manifest_digest;
+    shop.push("git-1", "amd64", "fourth build");
+    let status = |digest: &str| client::manifest(&shop.host(), "acme/app", digest).unwrap().status;
+    assert_eq!([status(&replaced), status(&new), status(&dropped)], [200, 200, 404]);
     // A registry may refuse a manifest that it has.
     shop.bed.registry.fault(Fault::status(400).method("PUT").path(&new));
     push().exits(0);
