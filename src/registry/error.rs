@@ -258,8 +258,8 @@ impl Error {
             Self::Refused { reply: Reply { status: 413, .. }, .. } => {
                 "the registry, or a proxy in front of it, refuses requests of this size: raise its limit (nginx: `client_max_body_size`)".to_owned()
             }
-            Self::Redirect { asked, .. } if asked.url.ends_with("/blobs/uploads/") => {
-                "the registry returns wrong URLs: its proxy must pass on `Host` and `X-Forwarded-Proto`, or its configuration must contain its address (distribution: `http.host`)".to_owned()
+            Self::Redirect { asked, to, .. } if asked.url.ends_with("/blobs/uploads/") => {
+                format!("the registry returns {to} as its address: its proxy must pass on `Host` and `X-Forwarded-Proto`, or its configuration must contain the right address (distribution: `http.host`)")
             }
             // GitHub's registry names the missing permission.
             Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.text.contains("write_package") => {

@@ -148,7 +148,9 @@ async fn an_unreachable_redirect_is_named_in_the_error() {
     for part in [begun, format!("http://{nobody}"), "the server cannot be reached".to_owned()] {
         assert!(error.to_string().contains(&part), "{error}");
     }
-    assert!(error.hint().contains("X-Forwarded-Proto"), "{}", error.hint());
+    for part in [&nobody, "X-Forwarded-Proto"] {
+        assert!(error.hint().contains(part), "{}", error.hint());
+    }
 }
 
 #[test]
