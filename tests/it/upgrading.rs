@@ -36,6 +36,21 @@ fn push_and_attest(shop: &Shop, sequence: &str, git_ref: &str) -> String {
 }
 
 #[test]
+fn a_repeated_push_compresses_a_tag_again() {
+    let shop = Shop::open();
+    shop.write("image.tar", build("amd64", "hello").docker_archive());
+    let push = |tag: &str, more: &str| {
+        let target = shop.at(tag);
+        let arguments = ["push", "image.tar", &target].into_iter().chain(more.split_whitespace());
+        shop.quorate(&arguments.collect::<Vec<_>>()).exits(0);
+        shop.named(tag)
+    };
+    let (plain, compressed) = (push("git-a", "--compress none"), push("git-b", ""));
+    assert_eq!(push("git-a", ""), plain);
+    assert_eq!(push("git-a", &line("--compress gzip")), compressed);
+}
+
+#[test]
 fn latest_follows_every_build_again() {
     let shop = Shop::open();
     let promote = |image: &str, tags: &str| shop.quorate(&["promote", image, "--tag", tags]);
