@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
+use futures_util::future::try_join;
 use serde_json::Value;
 
 use crate::error::Error;
 use crate::image::contents;
+use crate::image::layers::{self, Depth};
 use crate::image::outgoing::Outgoing;
 use crate::oci::difference::{Cause, Difference, Files, archives, fields};
 use crate::oci::json::{Shape, parse};
 use crate::oci::{Config, Descriptor, Digest, Manifest, Store};
+use crate::reason::Mismatch;
 use crate::registry::Registry;
 
 /// An image whose configuration could be read.
@@ -34,17 +37,29 @@ impl ComparedImage {
         Some(Self { manifest, config: Config::parse(config).ok()?, document, layers })
     }
 
-    /// The differences between two images. Of the layers, only the first that differs is read.
+    /// The differences between two images. If their configurations differ, only the first layer that differs is
+    /// read.
     pub(super) async fn differences(
         &self,
         registry: &Registry,
         theirs: &Self,
     ) -> Result<Vec<Difference>, Error> {
         if self.config.digest == theirs.config.digest {
-            return Ok(theirs
-                .manifest
-                .as_ref()
-                .map_or_else(Vec::new, |theirs| self.manifest_differences(theirs)));
+            let Some(manifest) = &theirs.manifest else { return Ok(Vec::new()) };
+            // Other blobs for the same configuration may have another compression, or forged content.
+            let digests =
+                |manifest: &Manifest| manifest.layers.iter().map(|layer| layer.digest).collect::<Vec<_>>();
+            if self.manifest.as_ref().is_some_and(|ours| digests(ours) != digests(manifest)) {
+                let (ours, others) =
+                    try_join(self.check_layers(registry), theirs.check_layers(registry)).await?;
+                if let Some(cause) = ours.iter().chain(&others).map(|(cause, _)| *cause).min() {
+                    let [ours, theirs] = [ours, others].map(|side| {
+                        side.map_or_else(|| "as in the configuration".to_owned(), |(_, detail)| detail)
+                    });
+                    return Ok(vec![Difference { cause, at: "layers".to_owned(), ours, theirs }]);
+                }
+            }
+            return Ok(self.manifest_differences(manifest));
         }
         let mut found = fields("config", &self.document, &theirs.document);
         found.retain(|difference| !difference.at.starts_with("config/rootfs/"));
@@ -62,6 +77,20 @@ impl ComparedImage {
             found.extend(self.layer(registry, theirs, at, &what).await?);
         }
         Ok(found)
+    }
+
+    /// Compares the stored layers with the configuration. Returns the cause and the description of a mismatch.
+    async fn check_layers(&self, registry: &Registry) -> Result<Option<(Cause, String)>, Error> {
+        let (Layers::Store(store), Some(mut manifest)) = (&self.layers, self.manifest.clone()) else {
+            return Ok(None);
+        };
+        // Only the content is compared, so annotations for lazy pullers are no mismatch.
+        manifest.layers.iter_mut().for_each(|layer| layer.annotations.clear());
+        let checked = layers::bind(registry, store, &manifest, &self.config, Depth::Bind).await?;
+        Ok(checked.err().map(|mismatch| {
+            let differs = [Mismatch::LayerDiffers, Mismatch::LayersDiffer].map(Mismatch::code);
+            (if differs.contains(&mismatch.reason) { Cause::Files } else { Cause::Unknown }, mismatch.detail)
+        }))
     }
 
     async fn layer(

@@ -9,7 +9,8 @@ use crate::oci::difference::Cause;
 
 /// Whether both images run the same files with the same configuration. Compression may differ.
 pub fn is_same(split: &Split) -> bool {
-    split.ours == split.theirs && split.differences.iter().all(|found| found.cause != Cause::Unknown)
+    let may_change_files = |cause| matches!(cause, Cause::Unknown | Cause::Files);
+    split.ours == split.theirs && !split.differences.iter().any(|found| may_change_files(found.cause))
 }
 
 /// The differences of each platform as text.

@@ -43,6 +43,20 @@ fn equal_images_are_equal_in_every_location() {
 }
 
 #[test]
+fn a_forged_layer_is_not_another_compression() {
+    let shop = Shop::open();
+    let (image, other) = (build("amd64", "hello"), build("amd64", "forged").gzip(6));
+    shop.write("built.tar", image.docker_archive());
+    let forged = shop.at("forged");
+    for (layer, cause) in [(other.layer, "split-files"), (b"no gzip".to_vec(), "split-unknown")] {
+        image.with_layer(layer, other.layer_media_type).push(&shop.host(), "acme/app", "forged").unwrap();
+        for (one, other) in [(&*forged, "built.tar"), ("built.tar", &forged)] {
+            assert_eq!(compare(&shop, one, other, 1)["platforms"][0]["cause"], cause);
+        }
+    }
+}
+
+#[test]
 fn the_first_difference_is_named() {
     let shop = Shop::open();
     let (one, other) = (build("amd64", "hello"), build("amd64", "hallo"));
