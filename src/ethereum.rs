@@ -81,20 +81,19 @@ impl<'a> Settled<'a> {
         let mut why = Vec::new();
         for endpoint in &self.endpoints {
             let answer = ask(self.service, endpoint, "eth_getProof", &asked).await;
-            match answer
-                .map_err(|error| error.to_string())
-                .and_then(|answer| proven(self.contract, &self.block, roots, &answer))
-            {
+            let verify = |answer| {
+                proven(self.contract, &self.block, roots, &answer)
+                    .map_err(|why| Error::undecided(format!("{}: {why}", host(endpoint))))
+            };
+            match answer.and_then(verify) {
                 Ok(proven) => return Ok(proven),
-                Err(error) => why.push(format!("{}: {error}", host(endpoint))),
+                Err(error) => why.push(error),
             }
         }
-        Err(Error::undecided(format!("no endpoint proves the state of the contract {address}"))
-            .because(why.join("; "))
-            .hint(
-                "endpoints must support `eth_getProof` for `safe` blocks, which reth does only with \
+        Err(combine_failures(format!("no endpoint proves the state of the contract {address}"), &why).hint(
+            "endpoints must support `eth_getProof` for `safe` blocks, which reth does only with \
                  `--rpc.eth-proof-window 1000`: try others (`rpc` in the policy)",
-            ))
+        ))
     }
 }
 
@@ -149,24 +148,24 @@ async fn agreed<'a>(
         block(service, url, SAFE).await.map(|block| (url, block))
     });
     let wanted = if enough { contract.agree } else { contract.rpc.len() };
-    let (mut known, why) = answers_in_time(service, heads, wanted).await;
-    let too_few = |count: usize, why: Vec<String>| {
+    let (mut known, mut why) = answers_in_time(service, heads, wanted).await;
+    let too_few = |count: usize, why: &[Error]| {
         let (agree, all) = (contract.agree, contract.rpc.len());
         let error =
-            Error::undecided(format!("{count} of {all} endpoints agree on the chain, and {agree} must"));
-        let error = if why.is_empty() { error } else { error.because(why.join("; ")) };
+            combine_failures(format!("{count} of {all} endpoints agree on the chain, and {agree} must"), why);
         error.hint("run the same command again, or name other endpoints in the policy (`rpc`)")
     };
     known.sort_by_key(|(_, block)| std::cmp::Reverse(block.number));
     // An endpoint that lags behind does not delay the others.
-    let Some((_, last)) = known.get(contract.agree - 1) else { return Err(too_few(known.len(), why)) };
+    let Some((_, last)) = known.get(contract.agree - 1) else { return Err(too_few(known.len(), &why)) };
     let at = last.number;
     let agreeing = known.iter().map(async |(url, head)| {
         let block =
             if head.number == at { head.clone() } else { block(service, url, &format!("{at:#x}")).await? };
         Ok((*url, block))
     });
-    let (mut agreeing, _) = answers_in_time(service, agreeing, known.len()).await;
+    let (mut agreeing, failures) = answers_in_time(service, agreeing, known.len()).await;
+    why.extend(failures);
     let count = |of: &Block| agreeing.iter().filter(|(_, block)| block == of).count();
     let most = agreeing.iter().map(|(_, block)| (count(block), block)).max_by_key(|(count, _)| *count);
     match most.map(|(count, block)| (count, block.clone())) {
@@ -174,8 +173,22 @@ async fn agreed<'a>(
             agreeing.retain(|(_, other)| *other == block);
             Ok((block, agreeing.into_iter().map(|(url, _)| url).collect()))
         }
-        most => Err(too_few(most.map_or(0, |(count, _)| count), why)),
+        most => {
+            let count = most.as_ref().map_or(0, |(count, _)| *count);
+            if count < agreeing.len() || most.is_some_and(|(_, block)| block.number != at) {
+                why.push(Error::undecided("the endpoints return different blocks"));
+            }
+            Err(too_few(count, &why))
+        }
     }
+}
+
+/// An error with the failures of the endpoints as its cause. It is an outage only if each of these failures is.
+fn combine_failures(message: String, failures: &[Error]) -> Error {
+    let is_outage = !failures.is_empty() && failures.iter().all(Error::is_outage);
+    let error = if is_outage { Error::outage(message) } else { Error::undecided(message) };
+    let causes: Vec<String> = failures.iter().map(ToString::to_string).collect();
+    if causes.is_empty() { error } else { error.because(causes.join("; ")) }
 }
 
 /// The answers that arrive in time, and the reasons for missing ones. After `enough` answers, it only waits a
@@ -184,21 +197,21 @@ async fn answers_in_time<T>(
     service: &Service,
     asked: impl Iterator<Item = impl Future<Output = Result<T, Error>>>,
     enough: usize,
-) -> (Vec<T>, Vec<String>) {
+) -> (Vec<T>, Vec<Error>) {
     let mut asked: FuturesUnordered<_> = asked.collect();
     let (mut known, mut why) = (Vec::new(), Vec::new());
     let mut end = Instant::now() + request_timeout(service);
     while let Ok(Some(answer)) = timeout_at(end, asked.next()).await {
         match answer {
             Ok(answer) => known.push(answer),
-            Err(error) => why.push(error.to_string()),
+            Err(error) => why.push(error),
         }
         if known.len() == enough {
             end = end.min(Instant::now() + WAIT_FOR_OTHERS);
         }
     }
     if !asked.is_empty() {
-        why.push(format!("{} did not answer in time", asked.len()));
+        why.push(Error::outage(format!("{} did not answer in time", asked.len())));
     }
     (known, why)
 }

@@ -404,7 +404,14 @@ fn agreed(tools: &Path) {
         shop.quorate(&["verify", &release.reference])
     };
     with("max_age", "agree = 3\nmax_age").exits(3).says("endpoints agree on the chain");
-    with("max_age", "agree = 3\nunreachable = \"pass\"\nmax_age").exits(0);
+    // Endpoints that disagree, or serve another chain, are no outage.
+    with("max_age", "agree = 3\nunreachable = \"pass\"\nmax_age").exits(3).says("different blocks");
+    with("chain = 31337", "unreachable = \"pass\"\nchain = 1").exits(3).says("is not on the chain");
+    let down = quorate_bed::Registry::start(quorate_bed::RegistryOptions::default());
+    down.fault(quorate_bed::Fault::status(500));
+    let only_down = format!("[\"http://{}\"]", down.host());
+    with(&format!("{rpc:?}"), &only_down).exits(3).says("service-server-error");
+    with(&format!("{rpc:?}"), &format!("{only_down}\nunreachable = \"pass\"")).exits(0);
     with("chain = 31337", "chain = 1").exits(3).says("endpoints agree");
     // Another contract, and none: that is no silence.
     let pass = "unreachable = \"pass\"\nmax_age";

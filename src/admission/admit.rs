@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::log_cache::{InCluster, LogCache};
-use super::vote_cache::{Generation, ImageVotes, VoteCache};
+use super::vote_cache::{Completeness, Generation, ImageVotes, VoteCache};
 use crate::admission::vote_store::Folder;
 use crate::attestation::Trusts;
 use crate::clock;
@@ -27,6 +27,7 @@ use crate::ops::log_check::check_logs;
 use crate::policy::Contract;
 use crate::policy::{Policy, Verdict};
 use crate::registry::Registry;
+use crate::report::verdict::Note;
 
 /// The size limit of a page of cached votes for another replica, in bytes.
 pub const MAX_SHARED: usize = 32 << 20;
@@ -165,7 +166,10 @@ impl Guard {
         let answer = match self.verdict(generation, request, &found).await {
             Err(error) => failed(&error),
             Ok(verdict) => {
-                let judged = judged(&verdict);
+                let mut judged = judged(&verdict);
+                if judged.0.is_yes() && found.image.completeness == Completeness::WithoutOrigin {
+                    Note::OriginUnread.text().clone_into(&mut judged.1);
+                }
                 // An exemption may be for the digest that the tag names.
                 let exempt = || unjudged(standing(Some(verdict.digest)));
                 if judged.0.is_yes() { judged } else { exempt().unwrap_or(judged) }

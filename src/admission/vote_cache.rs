@@ -27,7 +27,7 @@ use crate::ops::context::{Context, Judged};
 use crate::ops::expected::expected;
 use crate::ops::gather::{assess, resolve};
 use crate::ops::log_check::log_proofs;
-use crate::policy::{Candidate, Evidence, Purpose, Verdict, decide};
+use crate::policy::{Candidate, Evidence, Expected, Purpose, Verdict, decide};
 use crate::registry::Registry;
 use crate::sync::lock;
 use crate::tlog::Proof;
@@ -66,10 +66,19 @@ pub(super) struct CachedImage {
     bytes: usize,
     /// When it was read from the registry. `None` if it comes from disk.
     read_at: Option<Instant>,
-    /// Whether a repository with votes could not be read. An approval from such a read is never fresh.
-    is_partial: bool,
+    pub(super) completeness: Completeness,
     /// When the registry last returned all votes.
     answered: Timestamp,
+}
+
+/// Whether a read reached all repositories that have votes on an image.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Completeness {
+    Complete,
+    /// A mirror has a quorum of its own, and its origin cannot be reached.
+    WithoutOrigin,
+    /// The image is refused, and a repository could not be read. A later approval from such a read is never fresh.
+    Partial,
 }
 
 /// The votes on an image.
@@ -109,7 +118,7 @@ impl CachedImage {
             proofs: log_proofs(parts),
             bytes,
             read_at: None,
-            is_partial: false,
+            completeness: Completeness::Complete,
             answered,
         }
     }
@@ -125,13 +134,12 @@ impl CachedImage {
 
     /// The verdict on the image as the release that `tag` is to leave.
     pub(super) fn verdict_on_leaving(&self, rules: &Rules, tag: &Tag) -> Verdict {
-        let leaving = crate::policy::Expected { purpose: Purpose::Leave(tag.clone()), ..Default::default() };
-        decide(&rules.policy, &self.candidate, &self.evidence, clock::now(), &leaving)
+        decide(&rules.policy, &self.candidate, &self.evidence, clock::now(), &Expected::leaving(tag))
     }
 
     fn freshness(&self, rules: &Rules, image: &Reference) -> Freshness {
         let is_approved = self.verdict(rules, image).is_ok_and(|verdict| verdict.approval().is_some());
-        let read_at = self.read_at.filter(|_| !(is_approved && self.is_partial));
+        let read_at = self.read_at.filter(|_| !(is_approved && self.completeness == Completeness::Partial));
         read_at.map_or(Freshness::Expired, |at| Freshness::of(is_approved, at.elapsed()))
     }
 }
@@ -436,11 +444,16 @@ impl VoteCache {
         }
         let file: BTreeSet<Digest> = kept.keys().copied().collect();
         let expected = expected(policy, repository, None, None, Purpose::Verify)?;
-        let Judged { gathered, verdict, failure } =
-            context.judge_with_kept(repository, &mut parts, &skipped, kept, &expected).await?;
+        let judged = context.judge_parts(repository.into(), &mut parts, &skipped, kept, &expected).await?;
+        let completeness = match judged.unread {
+            None => Completeness::Complete,
+            Some(_) if judged.is_without_origin() => Completeness::WithoutOrigin,
+            Some(_) => Completeness::Partial,
+        };
+        let Judged { gathered, verdict, .. } = judged;
         log_cache::add_proofs(&registry, policy, &verdict, &mut parts).await;
-        let (now, is_partial) = (clock::now(), failure.is_some());
-        let answered = answered_before.filter(|_| is_partial).unwrap_or(now);
+        let now = clock::now();
+        let answered = answered_before.filter(|_| completeness == Completeness::Partial).unwrap_or(now);
         let tags = match &image.target {
             // With a release log, the tag is kept once the log allows it: `remember_tag`.
             Target::Tag(tag) if !policy.is_anchored(repository) => [(tag.clone(), now)].into(),
@@ -454,7 +467,7 @@ impl VoteCache {
             self.write(Kept { about, parts }, needless).await;
         }
         let read = CachedImage::new(gathered.candidate, gathered.evidence, &parts, answered);
-        Ok(Arc::new(CachedImage { read_at: Some(Instant::now()), is_partial, ..read }))
+        Ok(Arc::new(CachedImage { read_at: Some(Instant::now()), completeness, ..read }))
     }
 
     /// Keeps the digest of a tag on disk, once the release logs allow it.

@@ -55,6 +55,11 @@ pub async fn checkout() -> Result<Option<Checkout>, String> {
     }))
 }
 
+/// The commit that is checked out in the current folder, if git reports one.
+pub(crate) async fn head() -> Option<Commit> {
+    line(&["rev-parse", "--verify", "HEAD^{commit}"]).await.ok()?.parse().ok()
+}
+
 /// The tracked files that differ from the commit, for messages. Empty if `git` fails.
 pub(super) async fn changed_files() -> Vec<String> {
     let text = run_git(&LIST_CHANGES).await.map(|status| status.text).unwrap_or_default();

@@ -12,12 +12,13 @@ use super::verify::refusal;
 use super::{Finished, Global, Judgement, shown};
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
-use crate::ops::pack::{Request, run};
+use crate::ops::pack::{Request, run_with_notes};
 use crate::page::{Base64, EmptyPage, PageData};
 use crate::policy::{Policy, Purpose};
 use crate::registry::Access;
 use crate::report::pack as report;
 use crate::report::style::Style;
+use crate::report::verdict::Note;
 use crate::terminal::Printer;
 use crate::{clock, files};
 
@@ -86,7 +87,8 @@ impl Arguments {
                 write("release page", path, page.as_bytes())
             }
         };
-        let report = run(&registry, &policy, &trusts, &request, keep).await?;
+        let note = |note: Note| printer.talk(&format!("note: {}", note.text()));
+        let report = run_with_notes(&registry, &policy, &trusts, &request, keep, note).await?;
         let style = Style { color: printer.colors() };
         let (text, json) = (report::text(&report, style), report::json(&report));
         Ok(match refusal(&report.verdict) {

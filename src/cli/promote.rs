@@ -17,10 +17,11 @@ use super::typed::{List, members, named, time, web_address};
 use super::verify::{outputs, refusal};
 use super::{Finished, Global, Judgement, PASSPHRASE};
 use crate::attestation::{Trust, Verifier};
+use crate::ci::git;
 use crate::error::Error;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{Digest, Reference, Repository, Tag};
-use crate::ops::promote::{Request, run};
+use crate::ops::promote::{ExtraOptions, Request, run_with_options};
 use crate::ops::record::{Recording, gate};
 use crate::ops::sign::Signing;
 use crate::policy::moves::{Allowances, Old};
@@ -38,7 +39,9 @@ use crate::sigstore::signing_config::Services;
 use crate::terminal::Printer;
 use crate::terminal::interrupt::Interrupt;
 
-/// Time limit in seconds for each check of the image, and for writing the tags.
+/// The most steps of a promotion that have the time limit [`LOOK`].
+const MAX_STEPS: u32 = 10;
+/// Time limit in seconds for each step, such as a check of the image, or writing the tags.
 const LOOK: u64 = 60;
 /// Time limit in seconds for copying an image to another repository.
 const COPYING: u64 = 600;
@@ -72,7 +75,8 @@ pub(super) struct Arguments {
     adopt: Vec<List<Digest>>,
     /// Wait this long for missing votes, such as `30m`
     ///
-    /// `quorate` does not wait if a builder disagrees. `--timeout` then limits each single check.
+    /// `quorate` also waits for the image's tag, and outlasts outages and rate limits. It does not wait if a builder
+    /// disagrees. `--timeout` limits each single step.
     #[arg(long, value_name = "TIME", value_parser = time, env = "QUORATE_WAIT")]
     wait: Option<Duration>,
     /// Afterwards, remove this tag of a single platform. May be repeated
@@ -137,7 +141,7 @@ impl Arguments {
     pub(super) fn limit(&self, given: Option<Duration>) -> Duration {
         let look = given.unwrap_or(Duration::from_secs(LOOK));
         let copying = self.to.as_ref().map(|_| given.unwrap_or(Duration::from_secs(COPYING)));
-        self.wait.unwrap_or_default() + copying.unwrap_or_default() + look * 5
+        self.wait.unwrap_or_default() + copying.unwrap_or_default() + look * MAX_STEPS
     }
 
     pub(super) async fn run(
@@ -195,9 +199,10 @@ impl Arguments {
             dry_run: self.dry_run,
             interrupt,
         };
+        let options = self.extra_options().await;
         let tell = |text: &str| printer.talk(text);
         let mut report = tokio::select! {
-            report = run(&registry, &policy, &trusts, &request, &tell) => report?,
+            report = run_with_options(&registry, &policy, &trusts, &request, &options, &tell) => report?,
             never = acknowledge(interrupt, printer) => match never {},
         };
         if let Some(text) = warning.filter(|_| report.record.is_some()) {
@@ -229,6 +234,11 @@ impl Arguments {
             Outcome::Refused => refusal(&report.verdict).or_else(|| tags_refused(&report)),
         };
         Ok(Finished { text, json, error, outputs, summary, page, ..Finished::default() })
+    }
+
+    async fn extra_options(&self) -> ExtraOptions {
+        // The checkout only tells which votes to wait for.
+        ExtraOptions { checkout: if self.wait.is_some() { git::head().await } else { None } }
     }
 
     fn old(&self) -> Result<BTreeMap<Tag, Old>, Error> {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use jiff::Timestamp;
 
-use super::context::Context;
+use super::context::{Context, Judged};
 use super::expected::expected;
 use super::gather::{Gathered, resolve};
 #[cfg(feature = "anchor-evm")]
@@ -20,7 +20,8 @@ use crate::clock;
 use crate::error::{Error, Kind};
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository};
-use crate::policy::{Agreement, Anchor, Policy, Purpose, Verdict, decide_strictest};
+use crate::policy::promotion::decide_strictest;
+use crate::policy::{Agreement, Anchor, Policy, Purpose, Verdict};
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::report::anchor::{Action, Anchored, Report, Shown};
@@ -193,19 +194,18 @@ impl Anchoring {
 }
 
 /// Makes sure that a release is in the logs of the policy before tags move. Adds it if keys are given, and
-/// otherwise checks that it is there.
-///
-/// The inner error means that a contract has not counted the release yet.
+/// otherwise checks that it is there. `other_commits` are the verdicts on further commits of the image that get an entry.
 ///
 /// # Errors
-/// If a log could not be written, or lacks the release.
+/// If a log could not be written, or lacks the release. The error is awaitable if a contract has not counted it yet.
 pub(super) async fn ensure_logged(
     context: &Context<'_>,
     verdict: &Verdict,
+    other_commits: &[Verdict],
     subject: &Descriptor,
     anchoring: Option<&Anchoring>,
     dry_run: bool,
-) -> Result<Result<Vec<Anchored>, Error>, Error> {
+) -> Result<Vec<Anchored>, Error> {
     let repository = &verdict.repository;
     let anchors = context.policy.anchors_of(repository);
     // Contracts are checked first: the log gets a release only when its tags can move.
@@ -214,17 +214,17 @@ pub(super) async fn ensure_logged(
         let source = Online { context, logs: &Logs::default() };
         let counted = match check_contracts(&source, context.policy, verdict.clone()).await {
             Ok(counted) => counted,
-            Err(error) if error.kind() == Kind::Undecided => return Ok(Err(error)),
+            Err(error) if error.kind() == Kind::Undecided => return Err(error.awaitable()),
             Err(error) => return Err(error),
         };
         if let Some(log) = counted.unavailable.first() {
-            return Ok(Err(unavailable_error(log)));
+            return Err(unavailable_error(log));
         }
         if let Some(refusal) = counted.verdict.refusals.first() {
             let why = format!("{} ({})", refusal.detail, refusal.reason);
             let error =
                 Error::request(why).hint("send the transaction that `quorate anchor transaction` prints");
-            return if refusal.reason == Reason::AnchorMissing { Ok(Err(error)) } else { Err(error) };
+            return Err(if refusal.reason == Reason::AnchorMissing { error.awaitable() } else { error });
         }
     }
     match anchoring.filter(|_| !anchors.is_empty()) {
@@ -241,12 +241,16 @@ pub(super) async fn ensure_logged(
                 let held = Held { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
                 Anchored { held, action: Action::Planned, proof: None, notes: Vec::new() }
             };
-            return Ok(Ok(anchors.iter().map(planned).collect()));
+            return Ok(anchors.iter().map(planned).collect());
         }
         Some(anchoring) => {
-            return anchoring.submit(&context.registry, context.policy, verdict, subject).await.map(Ok);
+            let mut anchored = Vec::new();
+            for verdict in other_commits.iter().chain([verdict]) {
+                anchored.extend(anchoring.submit(&context.registry, context.policy, verdict, subject).await?);
+            }
+            return Ok(anchored);
         }
-        None if anchors.is_empty() => return Ok(Ok(Vec::new())),
+        None if anchors.is_empty() => return Ok(Vec::new()),
         None => {}
     }
     let source = Online { context, logs: &Logs::default() };
@@ -260,12 +264,12 @@ pub(super) async fn ensure_logged(
         return Err(Error::request(format!("{} ({})", refusal.detail, refusal.reason)).hint(hint));
     }
     let there = |held| Anchored { held, action: Action::Already, proof: None, notes: Vec::new() };
-    Ok(Ok(found.held.into_iter().map(there).collect()))
+    Ok(found.held.into_iter().map(there).collect())
 }
 
 fn unavailable_error(log: &str) -> Error {
     let why = format!("`{log}` cannot be reached, and the policy requires this release there");
-    Error::undecided(why).hint("run the same command again when it is available")
+    Error::outage(why).hint("run the same command again when it is available")
 }
 
 /// The current log, or an empty one if the registry has none.
@@ -341,18 +345,18 @@ pub async fn submit(
     (image, evidence_from): (&Reference, &[Repository]),
     anchoring: &Anchoring,
 ) -> Result<(Verdict, Report), Error> {
-    let context = &Context::new(registry, policy, trusts, evidence_from);
+    let context = &Context::new(registry, policy, trusts, evidence_from).with_unlisted_votes();
     let expected = expected(policy, &image.repository, None, None, Purpose::Verify)?;
     let raw = resolve(registry, image).await?;
     let subject = Descriptor::of(&raw.media_type, &raw.bytes);
-    let (gathered, verdict) = context.judge((&image.repository).into(), raw, &expected).await?;
+    let Judged { gathered, verdict, .. } = context.judge((&image.repository).into(), raw, &expected).await?;
     if verdict.approval().is_none() {
         return Ok((verdict, Report::default()));
     }
     // Tag rules may need more votes than the quorum, so the log records the highest
     // quorum that the release meets.
     let Gathered { candidate, evidence, .. } = &gathered;
-    let verdict = decide_strictest(policy, candidate, evidence, clock::now(), &expected, |_| true);
+    let verdict = decide_strictest(policy, candidate, evidence, clock::now(), &expected);
     let anchored = anchoring.submit(registry, policy, &verdict, &subject).await?;
     Ok((verdict, Report { anchored, ..Report::default() }))
 }

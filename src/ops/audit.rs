@@ -16,7 +16,7 @@ use crate::oci::{Digest, Reference, Repository, Target};
 use crate::policy::Policy;
 use crate::registry::Registry;
 use crate::report::audit::{Audit, Image};
-use crate::report::verdict::Verified;
+use crate::report::verdict::{Note, Verified};
 
 /// The time limit for one image.
 const IMAGE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -273,6 +273,9 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
                 if let Some((index, _)) = self.parent(verified).filter(|_| is_part(verified)) {
                     found.1 =
                         format!("{}; it is the image of one platform: name the index, `{index}`", found.1);
+                }
+                if verified.notes.contains(&Note::OriginUnread) && found.0.is_yes() {
+                    Note::OriginUnread.text().clone_into(&mut found.1);
                 }
                 // An exemption may apply to the digest that the tag names.
                 let exempt = || unjudged(self.standing(image, Some(verified.verdict.digest)));

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, join_all, try_join, try_join_all};
+use futures_util::future::{join_all, try_join, try_join_all};
+use quorate_core::unread_votes::{self, UnreadVotes};
 
 use super::gather::{Gathered, assess, children, content, predicate_types, withheld};
 use crate::attestation::{Rejection, Trusts};
@@ -12,13 +13,11 @@ use crate::clock;
 use crate::error::Error;
 use crate::oci::pack::Parts;
 use crate::oci::{Digest, Repository, Slot, Store};
-use crate::policy::{
-    Expected, ImageRule, Outcome, Policy, Purpose, Status, Verdict, decide, decide_promotion,
-};
-use crate::registry::{RawManifest, Registry, Skipped};
+use crate::policy::{Expected, ImageRule, Outcome, Policy, Status, Verdict, decide};
+use crate::registry::{Collected, RawManifest, Referrers, Registry, Skipped};
 
-/// The time limit for reading votes in the other repositories that a rule names.
-const OTHER_NAMES_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time limit for the repositories in `names`, if the verdict does not depend on an answer of them.
+const ORIGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The registry client, policy and trust settings of a run.
 #[derive(Clone)]
@@ -28,6 +27,15 @@ pub(crate) struct Context<'a> {
     pub(crate) trusts: &'a Trusts,
     /// Further repositories from which votes are read.
     pub(crate) evidence_from: &'a [Repository],
+    vote_tags: ReadVoteTags,
+}
+
+/// When the tags of votes are read on a registry with the referrers API. A vote has such a tag if the registry did not
+/// list it at once.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReadVoteTags {
+    IfVotesAreMissing,
+    Always,
 }
 
 /// The repository that has an image, and the repository whose rule judges it. They differ before `promote --to` copies.
@@ -37,33 +45,24 @@ pub(crate) struct Location<'a> {
     pub(crate) judged_as: &'a Repository,
 }
 
-/// When the repositories that a rule lists in `names` are read.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum OtherNames {
-    Never,
-    IfVotesAreMissing,
-    Always,
-}
-
-/// The votes in the repositories that a rule lists in `names`.
-#[derive(Default)]
-struct OtherVotes {
-    bundles: Vec<Vec<u8>>,
-    /// The error of a repository that could not be read.
-    failure: Option<Error>,
-}
-
-/// A verdict on the votes that could be read.
+/// A verdict, and the votes that it rests on.
 pub(crate) struct Judged {
     pub(crate) gathered: Gathered,
     pub(crate) verdict: Verdict,
-    /// The error of a repository in `names` that could not be read.
-    pub(crate) failure: Option<Error>,
+    /// Why a repository in `names` could not be read, if the verdict stands without its votes.
+    pub(crate) unread: Option<UnreadVotes>,
 }
 
 impl<'a> From<&'a Repository> for Location<'a> {
     fn from(repository: &'a Repository) -> Self {
         Self { stored_in: repository, judged_as: repository }
+    }
+}
+
+impl Judged {
+    /// Whether a mirror approves the image with its own votes, and its origin cannot be reached.
+    pub(crate) fn is_without_origin(&self) -> bool {
+        self.unread.is_some() && self.verdict.approval().is_some()
     }
 }
 
@@ -74,7 +73,14 @@ impl<'a> Context<'a> {
         trusts: &'a Trusts,
         evidence_from: &'a [Repository],
     ) -> Self {
-        Self { registry: registry.clone(), policy, trusts, evidence_from }
+        let vote_tags = ReadVoteTags::IfVotesAreMissing;
+        Self { registry: registry.clone(), policy, trusts, evidence_from, vote_tags }
+    }
+
+    /// A context that also finds a dissent that the registry does not list yet. It is for commands whose result lasts, and
+    /// costs one request for each builder and platform.
+    pub(crate) fn with_unlisted_votes(self) -> Self {
+        Self { vote_tags: ReadVoteTags::Always, ..self }
     }
 
     /// A context whose requests have their own deadline and memory limit.
@@ -93,21 +99,20 @@ impl<'a> Context<'a> {
         location: Location<'_>,
         image: RawManifest,
         expected: &Expected,
-    ) -> Result<(Gathered, Verdict), Error> {
+    ) -> Result<Judged, Error> {
         let (mut parts, skipped) = self.fetch(location, image).await?;
-        self.judge_parts(location, &mut parts, skipped, expected).await
+        self.judge_parts(location, &mut parts, &skipped, BTreeMap::new(), expected).await
     }
 
-    /// Fetches an image and its votes, for a caller that judges it once for each tag.
+    /// Fetches an image and its votes, without the repositories in `names`, for a caller that approves nothing.
     pub(crate) async fn gather(
         &self,
         repository: &Repository,
         image: RawManifest,
     ) -> Result<Gathered, Error> {
         let (mut parts, skipped) = self.fetch(repository.into(), image).await?;
-        let expected = Expected::default();
         Ok(self
-            .complete(repository.into(), &mut parts, &skipped, &expected, OtherNames::Never)
+            .judge_own_votes(repository.into(), &mut parts, &skipped, &Expected::default())
             .await?
             .gathered)
     }
@@ -119,16 +124,13 @@ impl<'a> Context<'a> {
         location: Location<'_>,
         image: RawManifest,
     ) -> Result<(Parts, Vec<Rejection>), Error> {
-        let Self { registry, policy, .. } = self;
         let mut parts = Parts::of(&image.media_type, image.bytes);
-        let children = children(&parts, policy, location.judged_as);
-        let types = predicate_types(policy, location.judged_as);
-        let (slots, store) = (policy.slots(), Store::Repository(location.stored_in.clone()));
+        let children = children(&parts, self.policy, location.judged_as);
+        let store = Store::Repository(location.stored_in.clone());
         let places = self.places_of_votes(location.stored_in);
         let found = try_join_all(children.iter().map(|child| {
-            let attached = places.iter().map(|place| registry.collect(place, child.digest, &slots, &types));
-            let attached = try_join_all(attached);
-            try_join(content(registry, &store, &parts, child), async { Ok(attached.await?) })
+            let votes = places.iter().map(|place| self.collect_votes(location, place, child.digest));
+            try_join(content(&self.registry, &store, &parts, child), try_join_all(votes))
         }))
         .await?;
         let mut skipped = Vec::new();
@@ -140,7 +142,7 @@ impl<'a> Context<'a> {
                 for bundle in collected.bundles {
                     parts.add_bundle(bundle);
                 }
-                skipped.extend(rejections(collected.skipped, Some(child.digest)));
+                skipped.extend(to_rejections(collected.skipped, Some(child.digest)));
             }
         }
         Ok((parts, skipped))
@@ -148,50 +150,36 @@ impl<'a> Context<'a> {
 
     /// The second half of [`Self::judge`], for callers that add or remove bundles first.
     ///
-    /// If votes are missing, it adds the votes that the registry has but does not list. For an image that is to run, it
-    /// also reads the repositories in `names`: a pull-through cache passes on images, but not their votes.
+    /// It adds the votes in the repositories of `names` to `parts`: a mirror does not get later dissents, and a
+    /// pull-through cache gets no votes at all. The bundles in `kept` come from earlier reads, and are added too.
+    ///
+    /// # Errors
+    /// If a repository cannot be read, unless the verdict [stands](unread_votes::verdict_stands) without its votes.
     pub(crate) async fn judge_parts(
         &self,
         location: Location<'_>,
-        parts: &mut Parts,
-        skipped: Vec<Rejection>,
-        expected: &Expected,
-    ) -> Result<(Gathered, Verdict), Error> {
-        let names = if expected.purpose == Purpose::Verify {
-            OtherNames::IfVotesAreMissing
-        } else {
-            OtherNames::Never
-        };
-        let judged = self.complete(location, parts, &skipped, expected, names).await?;
-        Ok((judged.gathered, judged.verdict))
-    }
-
-    /// Like [`Self::judge_parts`], for an image that is to run. The bundles in `kept` come from earlier reads. They
-    /// count too, and are added to `parts`.
-    ///
-    /// A repository in `names` that cannot be read may have a new dissent. If an approval needs the kept bundles,
-    /// this returns the error of that repository. After a refusal, [`Judged::failure`] contains that error.
-    pub(crate) async fn judge_with_kept(
-        &self,
-        repository: &Repository,
         parts: &mut Parts,
         skipped: &[Rejection],
         kept: BTreeMap<Digest, Arc<[u8]>>,
         expected: &Expected,
     ) -> Result<Judged, Error> {
-        let has_all = |parts: &Parts| kept.keys().all(|bundle| parts.bundles.contains_key(bundle));
-        // The repository that had a kept vote also gets new dissents.
-        let names = if has_all(parts) { OtherNames::IfVotesAreMissing } else { OtherNames::Always };
-        let read = self.complete(repository.into(), parts, skipped, expected, names).await?;
-        if has_all(parts) {
-            return Ok(Judged { failure: None, ..read });
-        }
+        let own = self.judge_own_votes(location, parts, skipped, expected).await?;
+        let own_count = parts.bundles.len();
+        let needs_answer = kept.is_empty() && !unread_votes::may_stand(&own.verdict, location.stored_in);
+        let time_left = self.registry.time_left();
+        let context =
+            self.with_deadline(if needs_answer { time_left } else { time_left.min(ORIGIN_TIMEOUT) });
+        let unread = context.add_votes_of_other_names(location, parts).await?;
         parts.bundles.extend(kept);
-        let (gathered, verdict) = self.decide(repository, parts, skipped, expected);
-        match read.failure {
-            failure if verdict.approval().is_none() => Ok(Judged { gathered, verdict, failure }),
-            Some(error) if read.verdict.approval().is_none() => Err(error),
-            _ => Ok(Judged { gathered, verdict, failure: None }),
+        let all = (parts.bundles.len() > own_count).then(|| self.decide(location, parts, skipped, expected));
+        let verdict = &all.as_ref().unwrap_or(&own).verdict;
+        match unread {
+            Some(unread)
+                if !unread_votes::verdict_stands(verdict, &own.verdict, location.stored_in, &unread) =>
+            {
+                Err(unread.into_error())
+            }
+            unread => Ok(Judged { unread, ..all.unwrap_or(own) }),
         }
     }
 
@@ -203,54 +191,64 @@ impl<'a> Context<'a> {
     /// Verifies the bundles of `parts`, and decides.
     fn decide(
         &self,
-        repository: &Repository,
+        location: Location<'_>,
         parts: &Parts,
         skipped: &[Rejection],
         expected: &Expected,
-    ) -> (Gathered, Verdict) {
-        let gathered = assess(repository, parts, skipped.to_vec(), self.policy, self.trusts);
-        let decide = if matches!(expected.purpose, Purpose::Promote(_)) { decide_promotion } else { decide };
+    ) -> Judged {
+        let gathered = assess(location.judged_as, parts, skipped.to_vec(), self.policy, self.trusts);
         let verdict = decide(self.policy, &gathered.candidate, &gathered.evidence, clock::now(), expected);
-        (gathered, verdict)
+        Judged { gathered, verdict, unread: None }
     }
 
-    /// Decides. If that needs more votes, it adds them to `parts`, and decides again.
-    async fn complete(
+    /// Decides on the votes in `parts`. If votes are missing, it adds the unlisted votes, and decides again.
+    async fn judge_own_votes(
         &self,
         location: Location<'_>,
         parts: &mut Parts,
         skipped: &[Rejection],
         expected: &Expected,
-        names: OtherNames,
     ) -> Result<Judged, Error> {
         if let Some(error) = withheld(self.policy, location.judged_as, skipped) {
             return Err(error);
         }
-        let (gathered, verdict) = self.decide(location.judged_as, parts, skipped, expected);
-        let is_short = matches!(verdict.outcome, Outcome::Short);
-        let unlisted =
-            async { if is_short { self.unlisted_votes(location, &verdict).await } else { Ok(Vec::new()) } };
-        let elsewhere = async {
-            if names == OtherNames::Always || names == OtherNames::IfVotesAreMissing && is_short {
-                let images = children(parts, self.policy, location.judged_as);
-                let images: Vec<Digest> = images.iter().map(|child| child.digest).collect();
-                self.votes_under_other_names(location, &images).await
-            } else {
-                Ok(OtherVotes::default())
-            }
-        };
-        let (unlisted, elsewhere) = join(unlisted, elsewhere).await;
-        let (unlisted, OtherVotes { bundles, failure }) = (unlisted?, elsewhere?);
-        let known = parts.bundles.len();
-        for bundle in unlisted.into_iter().chain(bundles) {
+        let judged = self.decide(location, parts, skipped, expected);
+        if self.vote_tags == ReadVoteTags::Always || !lacks_votes(&judged.verdict) {
+            return Ok(judged);
+        }
+        let listed_count = parts.bundles.len();
+        for bundle in self.unlisted_votes(location, &judged.verdict).await? {
             parts.add_bundle(bundle);
         }
-        let (gathered, verdict) = if parts.bundles.len() == known {
-            (gathered, verdict)
+        Ok(if parts.bundles.len() == listed_count {
+            judged
         } else {
-            self.decide(location.judged_as, parts, skipped, expected)
+            self.decide(location, parts, skipped, expected)
+        })
+    }
+
+    /// The bundles that one repository has for the image of one platform.
+    async fn collect_votes(
+        &self,
+        location: Location<'_>,
+        place: &Repository,
+        image: Digest,
+    ) -> Result<Collected, Error> {
+        let Self { registry, policy, .. } = self;
+        let (slots, types) = (policy.slots(), predicate_types(policy, location.judged_as));
+        let referrers = registry.referrers(place, image).await?;
+        let reads_tags = self.vote_tags == ReadVoteTags::Always && referrers != Referrers::Unsupported;
+        let unlisted = async {
+            if reads_tags {
+                registry.unlisted(place, image, &slots, &types).await
+            } else {
+                Ok(Collected::default())
+            }
         };
-        Ok(Judged { gathered, verdict, failure })
+        let (mut collected, unlisted) =
+            try_join(registry.collect_listed(place, image, referrers, &slots, &types), unlisted).await?;
+        collected.bundles.extend(unlisted.bundles);
+        Ok(collected)
     }
 
     /// The bundles that the registry has but does not list, of the builders whose votes are not counted.
@@ -261,7 +259,9 @@ impl<'a> Context<'a> {
         let mut unlisted = Vec::new();
         for row in &verdict.platforms {
             let Some(image) = row.digest else { continue };
-            let missing = row.cells.iter().filter(|cell| cell.status != Status::Counted);
+            // A builder whose vote for another commit is counted may have an unlisted vote, too.
+            let is_short = matches!(verdict.outcome, Outcome::Short);
+            let missing = row.cells.iter().filter(|cell| !is_short || cell.status != Status::Counted);
             let builders =
                 missing.filter_map(|cell| policy.builders().iter().find(|b| b.name == cell.builder));
             let slots: Vec<Slot> = builders.flat_map(|builder| builder.slots.iter().cloned()).collect();
@@ -274,38 +274,49 @@ impl<'a> Context<'a> {
         Ok(try_join_all(unlisted).await?.into_iter().flat_map(|found| found.bundles).collect())
     }
 
-    /// The votes in the repositories that a rule lists in `names`. A repository that cannot be read adds no votes.
-    async fn votes_under_other_names(
+    /// Adds the votes in the repositories of `names` to `parts`. Returns the most severe failure to read one of them.
+    async fn add_votes_of_other_names(
         &self,
         location: Location<'_>,
-        images: &[Digest],
-    ) -> Result<OtherVotes, Error> {
-        let read = self.places_of_votes(location.stored_in);
+        parts: &mut Parts,
+    ) -> Result<Option<UnreadVotes>, Error> {
+        let already_read = self.places_of_votes(location.stored_in);
         let names = self.policy.rules(location.judged_as).into_iter().flat_map(ImageRule::names);
         let names: BTreeSet<&Repository> =
-            names.filter(|name| *name != location.judged_as && !read.contains(name)).collect();
-        let registry = &self.registry.with_deadline(OTHER_NAMES_TIMEOUT.min(self.registry.time_left()));
-        let (slots, types) = (&self.policy.slots(), &predicate_types(self.policy, location.judged_as));
-        let mut found = Vec::new();
-        for name in names {
-            found.extend(images.iter().map(|image| registry.collect(name, *image, slots, types)));
+            names.filter(|name| *name != location.judged_as && !already_read.contains(name)).collect();
+        if names.is_empty() {
+            return Ok(None);
         }
-        let (mut votes, mut skipped) = (OtherVotes::default(), Vec::new());
-        for result in join_all(found).await {
-            match result {
-                Ok(collected) => {
-                    votes.bundles.extend(collected.bundles);
-                    skipped.extend(rejections(collected.skipped, None));
-                }
-                Err(error) => votes.failure = Some(error.into()),
+        let mut reads = Vec::new();
+        for image in children(parts, self.policy, location.judged_as) {
+            for &name in &names {
+                reads.push(async move { (name, self.collect_votes(location, name, image.digest).await) });
             }
         }
-        withheld(self.policy, location.judged_as, &skipped).map_or(Ok(votes), Err)
+        let (mut skipped, mut failures) = (Vec::new(), Vec::new());
+        for (name, result) in join_all(reads).await {
+            match result {
+                Ok(collected) => {
+                    for bundle in collected.bundles {
+                        parts.add_bundle(bundle);
+                    }
+                    skipped.extend(to_rejections(collected.skipped, None));
+                }
+                Err(failure) => failures.push(UnreadVotes { repository: name.clone(), failure }),
+            }
+        }
+        let most_severe = failures.into_iter().min_by_key(|unread| unread.failure.is_outage());
+        withheld(self.policy, location.judged_as, &skipped).map_or(Ok(most_severe), Err)
     }
 }
 
+/// Whether more votes could approve the image: it has too few, or none for the commit that its tag needs.
+fn lacks_votes(verdict: &Verdict) -> bool {
+    matches!(verdict.outcome, Outcome::Short) || verdict.is_refused_for_its_tag()
+}
+
 /// Attached artifacts that cannot be votes, as a verdict lists them.
-fn rejections(skipped: Vec<Skipped>, manifest: Option<Digest>) -> impl Iterator<Item = Rejection> {
+fn to_rejections(skipped: Vec<Skipped>, manifest: Option<Digest>) -> impl Iterator<Item = Rejection> {
     skipped.into_iter().map(move |Skipped { digest, reason, detail }| Rejection {
         bundle: digest,
         reason,

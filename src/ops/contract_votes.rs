@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::context::Context;
+use super::context::{Context, Judged};
 use super::expected::expected;
 use super::gather::{Gathered, Proof, resolve};
 use super::log_check::{LogProblem, names};
@@ -148,7 +148,7 @@ pub async fn calls(
     let expected = expected(policy, repository, None, None, Purpose::Verify)?;
     let raw = resolve(registry, image).await?;
     let subject = Descriptor::of(&raw.media_type, &raw.bytes);
-    let (gathered, verdict) = context.judge((&image.repository).into(), raw, &expected).await?;
+    let Judged { gathered, verdict, .. } = context.judge((&image.repository).into(), raw, &expected).await?;
     if verdict.approval().is_none() {
         return Ok((verdict, Vec::new()));
     }

@@ -23,7 +23,6 @@ pub(crate) mod log_check;
 mod log_search;
 mod log_writer;
 pub mod monitor;
-mod newest_release;
 pub mod pack;
 pub(crate) mod parent_index;
 pub mod promote;
@@ -32,7 +31,6 @@ pub(crate) mod rebuild;
 pub mod record;
 pub mod sign;
 mod stop;
-mod tag_moves;
 pub mod verify;
 pub mod withdraw;
 

@@ -1,5 +1,6 @@
 //! `pack`: writes an offline bundle, which is one file with the manifests and votes of an image.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::context::Context;
@@ -10,11 +11,12 @@ use crate::attestation::{Commit, Trusts};
 use crate::error::Error;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::pack::Part;
-use crate::oci::{Digest, Manifest, Reference, Repository};
-use crate::policy::{Bar, Outcome, Policy, Purpose};
+use crate::oci::{Digest, Manifest, Reference, Repository, Target};
+use crate::policy::{Bar, Expected, Outcome, Policy, Purpose};
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::report::pack::{Packed, Report};
+use crate::report::verdict::Note;
 
 /// An offline bundle to make.
 #[derive(Debug)]
@@ -43,6 +45,18 @@ pub async fn run(
     request: &Request,
     keep: impl FnOnce(&[u8]) -> Result<(), Error>,
 ) -> Result<Report, Error> {
+    run_with_notes(registry, policy, trusts, request, keep, |_| {}).await
+}
+
+/// Like [`run`]. `note` receives the limits of the check.
+pub(crate) async fn run_with_notes(
+    registry: &Registry,
+    policy: &Policy,
+    trusts: &Trusts,
+    request: &Request,
+    keep: impl FnOnce(&[u8]) -> Result<(), Error>,
+    note: impl FnOnce(Note),
+) -> Result<Report, Error> {
     let repository = &request.image.repository;
     let expected = expected(
         policy,
@@ -51,7 +65,13 @@ pub async fn run(
         request.commit.clone(),
         Purpose::Verify,
     )?;
-    let context = &Context::new(registry, policy, trusts, &request.evidence_from);
+    // An offline bundle is verified by digest, so its tag can only be checked here.
+    let tag = match &request.image.target {
+        Target::Tag(tag) => Some(tag),
+        Target::Digest(_) => None,
+    };
+    let expected = Expected { tag: tag.cloned(), ..expected };
+    let context = &Context::new(registry, policy, trusts, &request.evidence_from).with_unlisted_votes();
     let image = resolve(registry, &request.image).await?;
     let (mut parts, mut skipped) = context.fetch(repository.into(), image).await?;
     // Bundles of unknown signers decide nothing, and could fill the file.
@@ -62,7 +82,12 @@ pub async fn run(
     parts.bundles.retain(is_from_known_signer);
     // A bundle that the registry withholds may have been a dissent.
     skipped.retain(|one| one.reason == Reason::BundleWithheld);
-    let (_, verdict) = context.judge_parts(repository.into(), &mut parts, skipped, &expected).await?;
+    let judged =
+        context.judge_parts(repository.into(), &mut parts, &skipped, BTreeMap::new(), &expected).await?;
+    if judged.is_without_origin() {
+        note(Note::OriginUnread);
+    }
+    let verdict = judged.verdict;
     not_lowered(policy, repository, &expected, &verdict)?;
     parts.bundles.retain(is_from_known_signer);
     if !matches!(verdict.outcome, Outcome::Met(_)) {
@@ -70,7 +95,7 @@ pub async fn run(
     }
     let logs = Logs::default();
     let source = Online { context, logs: &logs };
-    let LogCheck { verdict, .. } = check_logs(&source, policy, None, verdict).await?;
+    let LogCheck { verdict, .. } = check_logs(&source, policy, tag, verdict).await?;
     if verdict.approval().is_none() {
         return Ok(Report { verdict, packed: None });
     }

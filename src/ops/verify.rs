@@ -1,6 +1,6 @@
 //! `verify`: judges an image as a cluster does, without trust in the registry or the tag.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -185,7 +185,11 @@ async fn verify_once(
         (gathered, logs)
     } else {
         let (gathered, verdict) = if matches!(request.source, Source::Registry) {
-            context.judge_parts(repository.into(), &mut parts, skipped, &expected).await?
+            let judged = context
+                .judge_parts(repository.into(), &mut parts, &skipped, BTreeMap::new(), &expected)
+                .await?;
+            notes.extend(judged.is_without_origin().then_some(Note::OriginUnread));
+            (judged.gathered, judged.verdict)
         } else {
             let gathered = assess(repository, &parts, skipped, policy, trusts);
             let verdict = decide(policy, &gathered.candidate, &gathered.evidence, clock::now(), &expected);

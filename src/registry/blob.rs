@@ -30,6 +30,12 @@ impl Registry {
         if size.is_some_and(|size| size > limit) {
             return Err(Error::TooLarge { what: asked.to_string(), limit });
         }
+        let fits =
+            |bytes: &Vec<u8>| size.map_or(bytes.len() as u64 <= limit, |size| bytes.len() as u64 == size);
+        if let Some(bytes) = self.downloaded_blob(repository, digest).filter(fits) {
+            self.count_held(&bytes)?;
+            return Ok(Some(bytes));
+        }
         let answer = self.send(&host, Call { limit, follow: Follow::Anywhere, ..call }).await?;
         match answer.status {
             StatusCode::OK => {}
@@ -46,6 +52,7 @@ impl Registry {
             return Err(Error::SizeMismatch { asked, expected, found: length });
         }
         self.count_held(&answer.body)?;
+        self.keep_blob(repository, digest, &answer.body);
         Ok(Some(answer.body))
     }
 

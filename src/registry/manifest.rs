@@ -37,6 +37,7 @@ pub struct RawManifest {
 pub type Held = Mutex<BTreeMap<Digest, Arc<RawManifest>>>;
 
 /// The content of a manifest. Its digest is verified, its media type is not.
+#[derive(Clone)]
 pub(super) struct Fetched {
     pub(super) bytes: Vec<u8>,
     pub(super) digest: Digest,
@@ -130,6 +131,19 @@ impl Registry {
         limit: u64,
         fresh: bool,
     ) -> Result<Option<Fetched>, Error> {
+        if let Some(known) = self.downloaded_manifest(reference, limit).await? {
+            return Ok(Some(known));
+        }
+        self.download_manifest(reference, limit, fresh).await
+    }
+
+    /// Fetches a manifest from the registry, even if this run has downloaded it before.
+    pub(super) async fn download_manifest(
+        &self,
+        reference: &Reference,
+        limit: u64,
+        fresh: bool,
+    ) -> Result<Option<Fetched>, Error> {
         let repository = &reference.repository;
         let host = self.host(repository)?;
         let path = repository.path();
@@ -152,7 +166,10 @@ impl Registry {
         if let Some(expected) = [wanted, named].into_iter().flatten().find(|expected| *expected != found) {
             return Err(Error::DigestMismatch { asked, expected, found });
         }
-        Ok(Some(Fetched { content_type: answer.content_type(), bytes: answer.body, digest: found, asked }))
+        let fetched =
+            Fetched { content_type: answer.content_type(), bytes: answer.body, digest: found, asked };
+        self.keep_manifest(reference, &fetched);
+        Ok(Some(fetched))
     }
 
     /// Pushes a manifest or index by digest. It retries, because a repeated push does no harm.

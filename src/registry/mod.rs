@@ -4,6 +4,7 @@
 //! manifest, blob, presence, upload, tags, referrers   requests of the distribution specification
 //! bundles, relay                       bundles, attached and collected; blobs, copied between registries
 //! vote_tags, fallback, late_tags       the tags of bundles, for registries without the referrers API
+//! downloads, retention                 content that a run downloads once; manifests that outlive their tags
 //!        │ Call
 //! transport ─ retry                    limits, redirects, retries
 //!   ├─ host ─ auth ─ challenge, realm    authentication, with logins of `crate::credentials`
@@ -20,6 +21,7 @@ mod bundles;
 mod certificates;
 mod challenge;
 mod clients;
+mod downloads;
 mod error;
 mod fallback;
 mod host;
@@ -32,6 +34,7 @@ mod presence;
 mod realm;
 mod referrers;
 mod relay;
+mod retention;
 mod retry;
 mod run_error;
 pub mod tag_writer;
@@ -68,7 +71,7 @@ pub use host::Access;
 pub use manifest::{Held, RawManifest};
 pub use referrers::Referrers;
 pub(crate) use retry::retry_after;
-pub(crate) use run_error::is_too_much;
+pub(crate) use run_error::{is_too_much, requested_pause};
 pub use tags::Untagged;
 pub(crate) use transport::{Sink, is_distrusted};
 
@@ -116,6 +119,7 @@ pub struct Registry {
     shared: Arc<Shared>,
     deadline: Instant,
     held: Arc<HeldBytes>,
+    downloads: Option<Arc<Mutex<downloads::Downloads>>>,
 }
 
 /// Counts the bytes that were returned to the caller, who may hold all of them.
@@ -152,6 +156,7 @@ impl Registry {
         Ok(Self {
             deadline: Instant::now() + options.deadline,
             held: HeldBytes::at_most(MAX_HELD_BYTES),
+            downloads: None,
             shared: Arc::new(Shared {
                 clients: Arc::new(Clients::new(options.ca_file.as_deref(), connect_timeout)?),
                 credentials: options.credentials,
@@ -168,11 +173,7 @@ impl Registry {
     /// A client with its own deadline and memory limit. It shares connections and tokens with this client.
     #[must_use]
     pub fn with_deadline(&self, deadline: Duration) -> Self {
-        Self {
-            shared: self.shared.clone(),
-            deadline: Instant::now() + deadline,
-            held: HeldBytes::at_most(MAX_HELD_BYTES),
-        }
+        Self { deadline: Instant::now() + deadline, held: HeldBytes::at_most(MAX_HELD_BYTES), ..self.clone() }
     }
 
     /// A client for another run. It shares the connections, but not tokens, logins and knowledge about
@@ -193,7 +194,12 @@ impl Registry {
             hosts: Mutex::new(hosts),
             memory: Semaphore::new(transport::MEMORY_MIB),
         };
-        Self { shared: Arc::new(shared), deadline: self.deadline, held: HeldBytes::at_most(MAX_HELD_BYTES) }
+        Self {
+            shared: Arc::new(shared),
+            deadline: self.deadline,
+            held: HeldBytes::at_most(MAX_HELD_BYTES),
+            downloads: None,
+        }
     }
 
     /// A client with one of `parts` equal shares of the memory limit, for work on several images at a time.

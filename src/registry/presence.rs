@@ -22,7 +22,7 @@ impl Registry {
             200 => Ok(true),
             404 => Ok(false),
             // Only the response to a GET request contains the reason.
-            _ => match self.fetch_manifest_uncounted(reference, MAX_MANIFEST, true).await {
+            _ => match self.download_manifest(reference, MAX_MANIFEST, true).await {
                 Ok(found) => Ok(found.is_some()),
                 Err(Error::TooLarge { .. }) => Ok(true),
                 Err(error) => Err(error),

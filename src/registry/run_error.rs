@@ -1,6 +1,7 @@
 //! Converts errors of the registry client to errors of a run.
 
-use std::error::Error as _;
+use std::error::Error as StdError;
+use std::time::Duration;
 
 use super::error::Error;
 
@@ -17,4 +18,14 @@ impl From<Error> for crate::error::Error {
 pub(crate) fn is_too_much(error: &crate::error::Error) -> bool {
     let source = error.source().and_then(|source| source.downcast_ref());
     matches!(source, Some(Error::TooLarge { .. } | Error::TooMany { .. }))
+}
+
+/// The pause that a registry requires with `Retry-After`, if its rate limit caused the error.
+pub(crate) fn requested_pause(error: &crate::error::Error) -> Option<Duration> {
+    let mut causes =
+        std::iter::successors(error.source(), |&cause: &&(dyn StdError + 'static)| cause.source());
+    causes.find_map(|cause| match cause.downcast_ref() {
+        Some(Error::Throttled { retry_after, .. }) => *retry_after,
+        _ => None,
+    })
 }

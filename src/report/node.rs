@@ -29,7 +29,8 @@ pub fn is_allowed(answer: Answer, mode: Mode) -> bool {
 /// not answer, and cached votes decided.
 pub fn answered(image: &str, answer: Answer, why: &str, is_late: bool, mode: Mode) -> (String, Value) {
     let mut line = match answer {
-        Answer::Met(_) => "approved".to_owned(),
+        Answer::Met(_) if why.is_empty() => "approved".to_owned(),
+        Answer::Met(_) => format!("approved; {why}"),
         Answer::Exempt(_) => format!("exempt: {why}"),
         _ => why.to_owned(),
     };

@@ -55,6 +55,8 @@ pub struct Report {
     pub(crate) page_url: Option<String>,
     /// Version tags that still name the withdrawn release that a tag has left.
     pub(crate) still_withdrawn: Vec<Tag>,
+    /// Notes of the steps, such as a limit of the verdict.
+    pub(crate) remarks: Vec<String>,
 }
 
 /// The result for one tag.
@@ -274,7 +276,31 @@ impl Report {
             unfinished: None,
             page_url: None,
             still_withdrawn: Vec::new(),
+            remarks: Vec::new(),
         }
+    }
+
+    /// Adds the work of an earlier attempt of the same run, which this attempt found already done.
+    pub(crate) fn including(mut self, earlier: Option<Self>) -> Self {
+        let Some(earlier) = earlier else { return self };
+        for tag in &mut self.tags {
+            let Some(before) = earlier.tags.iter().find(|before| before.tag == tag.tag) else { continue };
+            if tag.action == Action::Unchanged
+                && before.before != tag.before
+                && before.action != Action::Elsewhere
+            {
+                tag.action = if before.before.is_some() { Action::Moved } else { Action::Created };
+                (tag.before, tag.before_version) = (before.before, before.before_version.clone());
+            }
+        }
+        if let Some(record @ Record::Attached { .. }) = earlier.record {
+            self.record = Some(record);
+        }
+        if let (Some(copied), Some(before)) = (&mut self.copied, earlier.copied) {
+            copied.images += before.images;
+            copied.attestations += before.attestations;
+        }
+        self
     }
 
     /// The outcome, from the verdict and the tags.
@@ -348,7 +374,13 @@ impl Report {
     /// Notes on tags that moved.
     pub fn notes(&self) -> Vec<String> {
         let Some(approval) = self.verdict.approval() else { return Vec::new() };
-        let mut notes = Vec::new();
+        let mut notes = self.remarks.clone();
+        for version in approval.pending_versions() {
+            notes.push(format!(
+                "{version} has the same image, but no quorum, so it got no tag; to wait for its votes, add \
+                 `--wait` and `--expect-commit`"
+            ));
+        }
         if let Some(line) = approval.missing_line() {
             notes.push(format!(
                 "the policy reads no version from the git tag of the votes; if the tag is for this image, add: {line}"
@@ -361,7 +393,9 @@ impl Report {
         }
         let newest = moved.iter().find(|tag| approval.permits(tag) == Some(TagKind::Newest));
         let version = self.tags.iter().find_map(|tag| Version::of_tag(&tag.tag));
-        if let (Some(newest), Some(version), None) = (newest, version, approval.version()) {
+        if let (Some(newest), Some(version), None) =
+            (newest, version, newest.and_then(|tag| approval.version_for(tag)))
+        {
             notes.push(format!(
                 "`{newest}` follows the order of commits, because too few votes state a git tag; for the order of \
                  versions, run `quorate attest` with `--ref refs/tags/v{version}`"
@@ -432,7 +466,7 @@ impl Report {
             (Action::Moved, _) => ("✓", format!("{} → {}", before.unwrap_or_default(), self.release(tag))),
             (Action::Unchanged, _) => ("=", "already names this release".to_owned()),
             (Action::Restored, _) => ("✗", format!("moved back to {}", before.unwrap_or_default())),
-            // The tag moved from a withdrawn release to a newer one.
+            // The tag moved to a newer release.
             (Action::Skipped, Some((_, detail))) if tag.after != tag.before => ("✓", detail),
             (Action::Skipped, Some((Reason::TagNotNewest, _))) if self.is_older_than(tag) => {
                 ("=", format!("{stays}, which is newer"))
@@ -449,7 +483,7 @@ impl Report {
 
     /// Whether the tag names a release with a higher version.
     fn is_older_than(&self, tag: &TagReport) -> bool {
-        let ours = self.verdict.approval().and_then(|approval| approval.version());
+        let ours = self.verdict.approval().and_then(|approval| approval.version_for(&tag.tag));
         tag.before_version.as_ref() > ours
     }
 

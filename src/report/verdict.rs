@@ -62,6 +62,8 @@ pub enum Note {
     Single,
     /// A release log could not be read, and the policy allows images without it.
     LogMissed,
+    /// A mirror has a quorum of its own, and a repository in `names` cannot be reached.
+    OriginUnread,
 }
 
 impl Note {
@@ -73,6 +75,7 @@ impl Note {
             Self::SomePlatforms => "some-platforms",
             Self::Single => "single",
             Self::LogMissed => "log-missed",
+            Self::OriginUnread => "origin-unread",
         }
     }
 
@@ -84,6 +87,9 @@ impl Note {
             Self::SomePlatforms => "only the given platforms were checked",
             Self::Single => "this is the image of one platform: no other platform was checked",
             Self::LogMissed => "a release log could not be read, and the policy allows images without it",
+            Self::OriginUnread => {
+                "only the votes in this mirror were checked: its origin cannot be reached, and may have a dissent"
+            }
         }
     }
 }

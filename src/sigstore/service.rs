@@ -1,6 +1,7 @@
 //! HTTP requests to token issuers, certificate authorities, logs, timestamp authorities and TUF repositories.
 
 use std::io::Read as _;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
 use backon::{BackoffBuilder as _, ExponentialBuilder};
@@ -12,6 +13,7 @@ use url::Url;
 use crate::credentials::Secret;
 use crate::error::Error;
 use crate::registry::{PRIVATE_CA_HINT, Registry, is_distrusted, retry_after};
+use crate::sync::lock;
 
 /// The time limit of one request. Rekor v2 responds when the entry is in a checkpoint, and requires a limit
 /// of at least 20 seconds (rekor-tiles).
@@ -31,6 +33,7 @@ const SHORT_RETRY_PERIOD: Duration = Duration::from_secs(2);
 pub struct Service {
     registry: Registry,
     retry_period: Duration,
+    deadline: Arc<Mutex<Instant>>,
 }
 
 /// A request body with its media types.
@@ -58,7 +61,8 @@ pub struct Answer {
 impl Service {
     /// Uses the clients of `registry`, which follow no redirect by themselves.
     pub fn new(registry: &Registry) -> Self {
-        Self { registry: registry.clone(), retry_period: BUSY_RETRY_PERIOD }
+        let deadline = Arc::new(Mutex::new(Instant::now() + registry.time_left()));
+        Self { registry: registry.clone(), retry_period: BUSY_RETRY_PERIOD, deadline }
     }
 
     /// Like [`Self::new`], with few retries: for a response that can be replaced, for example by a cached file.
@@ -106,7 +110,12 @@ impl Service {
 
     /// The time until the deadline of the run.
     pub fn time_left(&self) -> Duration {
-        self.registry.time_left()
+        lock(&self.deadline).saturating_duration_since(Instant::now())
+    }
+
+    /// Gives the next step a time limit of its own, which begins now.
+    pub(crate) fn restart_time_limit(&self, limit: Duration) {
+        *lock(&self.deadline) = Instant::now() + limit;
     }
 
     async fn send(&self, url: &Url, body: &Body) -> Result<Answer, Failure> {
@@ -334,7 +343,9 @@ impl Trouble {
             Self::Malformed => ("service-malformed", "a proxy or a portal may have answered; check the URL"),
             Self::TooLarge => ("service-too-large", "a proxy or a portal may have answered; check the URL"),
         };
-        Error::undecided(format!("{message} ({code})")).hint(hint)
+        let is_outage = matches!(self, Self::Unreachable | Self::Timeout | Self::Server);
+        let new_error = if is_outage { Error::outage } else { Error::undecided };
+        new_error(format!("{message} ({code})")).hint(hint)
     }
 }
 

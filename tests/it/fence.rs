@@ -115,7 +115,7 @@ fn only_the_tag_writer_writes_tags() {
         .flat_map(|folder| violations(folder, &["Approval {"]))
         .filter(|violation| {
             !violation.starts_with("crates/core/src/policy/decide.rs")
-                && !violation.starts_with("crates/core/src/policy/verdict.rs")
+                && !violation.starts_with("crates/core/src/policy/approval.rs")
         })
         .collect();
     assert!(makers.is_empty(), "{}", makers.join("\n"));

@@ -1,6 +1,6 @@
 //! Which release `latest` names after a promotion: never an older one than the newest valid release.
 
-use quorate_bed::{Fault, client, image};
+use quorate_bed::{Fault, RegistryOptions, client, image};
 use serde_json::Value;
 
 use crate::shop::{AMD64, Release, Run, Shop};
@@ -13,14 +13,14 @@ fn policy(shop: &Shop, lines: &str) {
     shop.write("quorate.toml", policy.replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
 }
 
-fn shop(lines: &str) -> Shop {
+pub(crate) fn shop(lines: &str) -> Shop {
     let shop = Shop::open();
     policy(&shop, lines);
     shop
 }
 
 /// A build of the commit for this sequence, with a vote of `github`. An empty `git_ref` is not stated.
-fn built(shop: &Shop, git_ref: &str, sequence: &str) -> Release {
+pub(crate) fn built(shop: &Shop, git_ref: &str, sequence: &str) -> Release {
     let (name, single) = (format!("git-{sequence}"), format!("git-{sequence}-amd64"));
     let image = shop.push(&single, "amd64", &name);
     let run = shop.quorate(&["assemble", &shop.at(&name), &shop.at(&single), "-o", "json"]).exits(0);
@@ -30,14 +30,14 @@ fn built(shop: &Shop, git_ref: &str, sequence: &str) -> Release {
     release
 }
 
-fn vote(shop: &Shop, release: &Release, builder: &str, git_ref: &str, sequence: &str) {
+pub(crate) fn vote(shop: &Shop, release: &Release, builder: &str, git_ref: &str, sequence: &str) {
     let commit = image::digest(sequence.as_bytes())[7..47].to_owned();
     let stated = if git_ref.is_empty() { vec![] } else { vec!["--ref", git_ref] };
     let more = [&["--sequence", sequence, "--commit", &commit][..], &stated].concat();
     shop.attest(release, builder, AMD64.1, &more).exits(0);
 }
 
-fn promote(shop: &Shop, release: &Release, more: &[&str]) -> Run {
+pub(crate) fn promote(shop: &Shop, release: &Release, more: &[&str]) -> Run {
     shop.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
 }
 
@@ -52,7 +52,7 @@ fn withdrawn(releases: &[&Release]) -> String {
 
 /// Makes `tag` name the index of another tag or digest. A `note` that is not empty becomes an annotation,
 /// which makes it another index of the same images.
-fn by_hand(shop: &Shop, other: &str, tag: &str, note: &str) {
+pub(crate) fn by_hand(shop: &Shop, other: &str, tag: &str, note: &str) {
     let mut bytes = client::manifest(&shop.host(), "acme/app", other).unwrap().body;
     if !note.is_empty() {
         let mut index: Value = serde_json::from_slice(&bytes).unwrap();
@@ -62,7 +62,7 @@ fn by_hand(shop: &Shop, other: &str, tag: &str, note: &str) {
     assert_eq!(client::put_manifest(&shop.host(), "acme/app", tag, INDEX, &bytes).unwrap(), 201);
 }
 
-fn tag<'a>(report: &'a Value, name: &str) -> &'a Value {
+pub(crate) fn tag<'a>(report: &'a Value, name: &str) -> &'a Value {
     report["tags"].as_array().unwrap().iter().find(|tag| tag["tag"] == name).unwrap()
 }
 
@@ -132,8 +132,7 @@ fn a_build_without_a_version_does_not_take_latest_from_a_release() {
         .map(|(at, sequence)| built(&shop, at, sequence));
     promote(&shop, &release, &["--tag", "1.5.0"]).exits(0);
     let stays = promote(&shop, &main, &[]).exits(0).json();
-    assert_eq!((&tag(&stays, "latest")["reason"], shop.named("latest")), (&"tag-not-newest".into(), None));
-    promote(&shop, &release, &[]).exits(0);
+    assert_eq!(tag(&stays, "latest")["reason"], "tag-not-newest");
     assert_eq!(shop.named("latest"), Some(release.digest));
 }
 
@@ -151,20 +150,18 @@ fn too_many_unknown_tags_block_latest_but_no_version() {
     }
     let found = promote(&shop, &old, &["--tag", "1.4.2,latest"]).exits(0).json();
     assert!(tag(&found, "latest")["detail"].as_str().unwrap().starts_with("`1.5.0` is"), "{found}");
-    assert_eq!(shop.named("latest"), None);
+    assert_eq!(shop.named("latest").as_ref(), Some(&good.digest));
 
     for major in 95..130 {
         by_hand(&shop, "junk", &format!("{major}.0.0"), "");
     }
-    // `latest` names nothing, an older release, and one that is withdrawn.
-    for (version, before) in [("1.4.3", None), ("v1.4.3", Some(&old)), ("1.4.3-2", Some(&bad))] {
-        if let Some(before) = before {
-            by_hand(&shop, &before.digest, "latest", "");
-        }
+    // `latest` names an older release, and one that is withdrawn.
+    for (version, before) in [("v1.4.3", &old), ("1.4.3-2", &bad)] {
+        by_hand(&shop, &before.digest, "latest", "");
         policy(&shop, &withdrawn(&[&bad]));
         let run = promote(&shop, &fix, &["--tag", &format!("{version},latest")]).exits(3);
         assert!(run.stderr.contains("129.0.0") && run.stderr.contains("90.0.0"), "{}", run.stderr);
-        let (report, digest) = (run.json(), before.map(|before| before.digest.clone()));
+        let (report, digest) = (run.json(), Some(before.digest.clone()));
         assert_eq!(
             (&report["outcome"], shop.named(version)),
             (&"undecided".into(), Some(fix.digest.clone()))
@@ -233,5 +230,71 @@ fn a_higher_quorum_applies_to_every_tag_that_moves() {
         vote(&shop, &good, "garnix", "refs/tags/v1.5.0", "20");
         promote(&shop, &old, &["--tag", "latest", option]).exits(0);
         assert_eq!(shop.named("latest"), Some(good.digest), "{option}");
+    }
+}
+
+#[test]
+fn latest_moves_on_to_a_newer_release_that_only_has_its_version_tag() {
+    for start in ["nothing", "an older release", "an image without votes"] {
+        let shop = shop("");
+        let [old, newer, fix] = [("1.4.2", "10"), ("1.5.0", "20"), ("1.4.3", "30")]
+            .map(|(version, sequence)| built(&shop, &format!("refs/tags/v{version}"), sequence));
+        let unvoted = shop.push("unvoted", "amd64", "from before the policy").manifest_digest;
+        match start {
+            "an older release" => drop(promote(&shop, &old, &[]).exits(0)),
+            "an image without votes" => drop(shop.push("latest", "amd64", "from before the policy")),
+            _ => {}
+        }
+        let before = shop.named("latest");
+        promote(&shop, &newer, &["--tag", "1.5.0"]).exits(0);
+        // The fix gets none of these tags, so nothing is written.
+        promote(&shop, &fix, &["--tag", "latest", "--adopt", &unvoted]).exits(1).says("tag-not-newest");
+        assert_eq!(shop.named("latest"), before, "{start}");
+        let report = promote(&shop, &fix, &["--tag", "1.4.3,latest", "--adopt", &unvoted]).exits(0).json();
+        assert_eq!(tag(&report, "latest")["after"], newer.digest.as_str(), "{start}");
+        assert_eq!(shop.named("latest"), Some(newer.digest), "{start}");
+    }
+}
+
+#[test]
+fn a_list_of_tags_that_fails_is_not_an_empty_list() {
+    for (status, code) in [(503, 3), (403, 3), (404, 0), (405, 0), (501, 0)] {
+        let shop = shop("");
+        let release = built(&shop, "refs/tags/v1.4.3", "10");
+        shop.bed.registry.fault(Fault::status(status).path("/tags/list"));
+        let report = promote(&shop, &release, &[]).exits(code).json();
+        assert_eq!(
+            tag(&report, "latest")["reason"].as_str(),
+            (code == 3).then_some("tag-unsettled"),
+            "{status}"
+        );
+        assert_eq!(
+            (shop.named("1.4.3").is_some(), shop.named("latest").is_some()),
+            (true, code == 0),
+            "{status}"
+        );
+    }
+}
+
+#[test]
+fn a_release_outlives_its_candidate_tags() {
+    // With only `latest`, the index must outlive its tags, too.
+    for tags in ["1.0.0,latest", "latest"] {
+        let shop = Shop::new(RegistryOptions::gitea());
+        // Other tools push only by tag, as earlier versions did.
+        let elsewhere = Shop::open();
+        let release = Release { reference: shop.at("git-1"), ..elsewhere.release("git-1", "hello") };
+        for architecture in ["amd64", "arm64"] {
+            shop.push(&format!("git-1-{architecture}"), architecture, "hello");
+        }
+        let index = client::manifest(&elsewhere.host(), "acme/app", "git-1").unwrap().body;
+        client::put_manifest(&shop.host(), "acme/app", "git-1", INDEX, &index).unwrap();
+        shop.attest_all(&release, &["github", "garnix"]);
+        promote(&shop, &release, &["--tag", tags]).exits(0);
+        for tag in ["git-1", "git-1-amd64", "git-1-arm64", "latest"] {
+            let path = format!("/v2/acme/app/manifests/{tag}");
+            assert_eq!(client::send(&shop.host(), "DELETE", &path, &[], &[]).unwrap().status, 202, "{tag}");
+        }
+        shop.quorate(&["verify", &format!("{}@{}", shop.repository(), release.digest)]).exits(0);
     }
 }

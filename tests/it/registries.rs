@@ -86,11 +86,11 @@ fn votes_behind_a_cache_are_read_where_the_rule_names_them() {
     let original = format!("\"{}\"", shop.repository());
     rule(&original);
     verify(&[]).exits(0);
-    // What is not found there is missing, whatever the reason.
-    shop.bed.registry.fault(Fault::new(say(403)));
-    verify(&[]).exits(1).says("--evidence-from REPOSITORY");
-    verify(&["--evidence-from", &shop.repository()]).exits(3);
-    shop.bed.registry.clear_faults();
+    for status in [403, 503] {
+        shop.bed.registry.fault(Fault::new(say(status)));
+        verify(&[]).exits(3).says(&format!("the votes in `{}`", shop.repository()));
+        shop.bed.registry.clear_faults();
+    }
     // No other repository is asked.
     rule(&format!("\"{cached}\""));
     shop.bed.registry.clear_log();

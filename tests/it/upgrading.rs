@@ -193,3 +193,15 @@ fn a_local_registry_is_asked_without_tls_again() {
 fn the_platforms_of_one_image_can_be_named() {
     assert_eq!(line("--platforms"), "--platforms linux/amd64");
 }
+
+#[test]
+fn a_date_tag_fits_any_version_again() {
+    let shop = Shop::open();
+    write_policy(&shop, "");
+    let release = push_and_attest(&shop, "10", "refs/tags/v1.4.2");
+    let promote = || shop.quorate(&["promote", &release, "--tag", "2026.01.05,1.4.2,latest"]);
+    promote().exits(1).says("tag-version");
+    write_policy(&shop, &line("tag = [{ name = \"20*\""));
+    promote().exits(0);
+    shop.quorate(&["verify", &shop.at("2026.01.05")]).exits(0);
+}

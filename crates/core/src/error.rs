@@ -11,6 +11,7 @@ pub struct Error {
     source: Option<Box<dyn StdError + Send + Sync>>,
     hint: Option<String>,
     is_outage: bool,
+    is_awaitable: bool,
 }
 
 /// The kind of an error, from which the exit code follows.
@@ -29,7 +30,14 @@ pub enum Kind {
 impl Error {
     /// An error of the given kind.
     pub fn new(kind: Kind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), source: None, hint: None, is_outage: false }
+        Self {
+            kind,
+            message: message.into(),
+            source: None,
+            hint: None,
+            is_outage: false,
+            is_awaitable: false,
+        }
     }
 
     /// A refusal.
@@ -70,6 +78,19 @@ impl Error {
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
+    }
+
+    /// Marks an error that can pass by itself although no service is down, such as a tag that is not visible yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn awaitable(self) -> Self {
+        Self { is_awaitable: true, ..self }
+    }
+
+    /// Whether a command that waits should try again after this error.
+    #[doc(hidden)]
+    pub fn is_awaitable(&self) -> bool {
+        self.is_awaitable || self.is_outage()
     }
 
     /// A copy of the error, for another object that it affects.

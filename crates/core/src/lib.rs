@@ -36,3 +36,5 @@ pub mod reason;
 #[doc(hidden)]
 pub mod text;
 pub mod tlog;
+#[doc(hidden)]
+pub mod unread_votes;

@@ -3,7 +3,8 @@
 use jiff::Timestamp;
 
 use crate::anchor::Names;
-use crate::anchor::log::{Held, proven};
+use crate::anchor::check::LogQuery;
+use crate::anchor::log::Held;
 use crate::attestation::{Rejection, Trusts};
 use crate::error::Error;
 use crate::gather::{Gathered, assess};
@@ -49,9 +50,8 @@ fn check_proofs(policy: &Policy, proofs: &[Proof], verdict: Verdict) -> Result<L
     if verdict.approval().is_none() {
         return Ok(LogCheck { verdict, held, unavailable });
     }
-    let names = names(policy, &verdict);
     for anchor in policy.anchors_of(&verdict.repository) {
-        match proofs.iter().find_map(|proof| proven(proof, verdict.digest, &names, anchor).ok()) {
+        match LogQuery::new(policy, anchor, &verdict).find_in_proofs(proofs) {
             Some(entry) => held.push(entry),
             None if anchor.may_be_missed => unavailable.push(anchor.key().name().to_owned()),
             None => {

@@ -160,7 +160,7 @@ codes! {
     TagUnverified = "tag-unverified", "The tag names an image that the policy does not approve.";
     TagFeed = "tag-feed", "The tag does not accept releases with this target, git ref or version.";
     TagUnexpected = "tag-unexpected", "The tag does not name the image that `--expect-old` states.";
-    TagNotNewest = "tag-not-newest", "The tag follows the newest release, and this release is older. The tag stays.";
+    TagNotNewest = "tag-not-newest", "The tag follows the newest release, and this release is older.";
     TagUnsettled = "tag-unsettled", "It could not be checked whether a newer release exists. The tag stays.";
     TagPrerelease = "tag-prerelease", "The tag follows the newest release and does not accept pre-releases. The tag stays.";
     TagVersion = "tag-version", "The votes do not state the version in the name of the tag.";

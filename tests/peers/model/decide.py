@@ -955,10 +955,10 @@ class Group:
         name, source, target, commit, sequence = self.group
         self.backings = [b for b in backings if b.st.joins(self.group)]
         self.order = (sequence, commit, name, source or "", target or "")
-        self.cells, self.have = {}, {}
+        self.cells, self.have, self.full = {}, {}, {}
         # By platform, who counts, with the git ref that is stated.
         self.ballots, self.n, self.distinct = {}, n, rule.distinct
-        short = not found
+        short = silent = not found
         # Whether full statements make the quorum.
         self.ordered = bool(found)
         objections, self.disputed = set(), set()
@@ -1004,7 +1004,7 @@ class Group:
                 if status:
                     cells[b.name] = status
                 if rule.hear_all and p in found and p in b.platforms and not b.compromised:
-                    short |= not any(s.heard or s.waived for s in own)
+                    silent |= not any(s.heard or s.waived for s in own)
             self.cells[p] = cells
             if p in found:
                 self.ballots[p] = [
@@ -1014,11 +1014,14 @@ class Group:
                 ]
                 self.have[p] = voices(counted, rule.distinct)
                 short |= self.have[p] < n
-                self.ordered &= voices(full, rule.distinct) >= n
+                self.full[p] = voices(full, rule.distinct)
+                self.ordered &= self.full[p] >= n
         # A group that nobody may speak in is none, and statements of other types make none.
         self.speaks = any(s.heard for s in said)
-        self.word = next((w for w in WORDS if w in objections), "short" if short else "met")
+        self.word = next((w for w in WORDS if w in objections), "short" if short or silent else "met")
         self.lacks = image.lacks(self.sequence)
+        # Whether only the number of votes decides.
+        self.undisputed = not (objections or silent or self.lacks)
         if self.lacks and self.word == "met":
             self.word = "refused"
 
@@ -1054,23 +1057,88 @@ class Group:
             or self.states(lambda ref: ref is not None and any(glob(r, ref) for r in tag.refs), n)
         )
 
-    def tags(self, rules, rule):
-        """The tags that the policy gives the release, and how each may move."""
-        given = {}
-        for tag in rule.tags:
-            fit = [v for v in self.versions(rule, self.enough(rule, tag)) if tag.takes(v)]
-            name = tag.gives(fit[-1] if fit else None)
-            of, t = ruled(rules, name) if name else (None, None)
-            if of is not rule or rule.bar(t) > self.n or not self.takes(t, self.enough(rule, t)):
-                continue
-            if not t.by_version or any(t.gives(v) == name for v in self.versions(rule, self.enough(rule, t))):
-                given[name] = t.kind
-        return given
+    def has_quorum(self, n: int) -> bool:
+        return self.undisputed and all(have >= n for have in self.have.values())
+
+    def stated_versions(self, rule: "Rule") -> list[Version]:
+        """The versions that at least one counted vote states."""
+        refs = {ref for said in self.ballots.values() for _, ref in said}
+        return [v for v in (version_of(ref, rule.git_tags) for ref in refs) if v]
+
+    def is_ordered(self, n: int) -> bool:
+        return all(have >= n for have in self.full.values())
 
     def holds(self, s, p):
         backs = isinstance(s.st, Provenance)
         mine = s in self.backings if backs else s.st.group == self.group
         return mine and s.st.platform == p
+
+
+class Commits:
+    """concepts.md, "One image for several commits": all groups of an image, and the best one for a tag."""
+
+    def __init__(self, rules: list["Rule"], rule: "Rule", groups: list[Group], commit: str | None) -> None:
+        self.rules, self.rule = rules, rule
+        self.all = [g for g in groups if g.speaks]
+        self.expected = [g for g in self.all if commit in (None, g.commit)]
+
+    def fits_default_rule(self, g: Group, tag: Tag, name: str) -> bool:
+        """policy.md, "Tags": without tag rules, a version tag names a stated version, or its line."""
+        n = min(g.n, self.rule.bar(tag))
+        approved = [other for other in self.all if other.has_quorum(n)]
+        if any(other.versions(self.rule, n) for other in approved):
+            versions = g.versions(self.rule, n)
+        elif any(other.stated_versions(self.rule) for other in approved):
+            versions = g.stated_versions(self.rule)
+        else:
+            return True
+        named = Version(name.removeprefix("v"))
+        is_line = len(named.numbers) < 3 and not named.early
+        return any(
+            v.order == named.order or is_line and v.numbers[: len(named.numbers)] == named.numbers
+            for v in versions
+        )
+
+    def mismatch(self, g: Group, tag: Tag, name: str, for_refs: int) -> str | None:
+        if not g.takes(tag, for_refs):
+            return "tag-feed"
+        if tag.by_version and not self.named_versions(g, tag, name):
+            return "tag-version"
+        if tag.name == "a version" and not self.fits_default_rule(g, tag, name):
+            return "tag-version"
+        return None
+
+    def named_versions(self, g: Group, tag: Tag, name: str) -> list[Version]:
+        versions = g.versions(self.rule, g.enough(self.rule, tag))
+        return [v for v in versions if not tag.by_version or tag.gives(v) == name]
+
+    def accepted(self, tag: Tag, name: str) -> list[Group]:
+        approved = [g for g in self.expected if g.has_quorum(g.enough(self.rule, tag))]
+        return [g for g in approved if not self.mismatch(g, tag, name, g.enough(self.rule, tag))]
+
+    def best(self, name: str) -> Group | None:
+        """The commit that decides for a tag."""
+        tag = self.rule.own(name, False) or self.rule.own(name, True)
+        positions = []
+        for g in self.accepted(tag, name) if tag else []:
+            versions = self.named_versions(g, tag, name)
+            taken = [v.order for v in versions if tag.takes(v)]
+            if taken or not versions:
+                leading = taken[-1:] if tag.kind == "newest" else []
+                positions.append(((leading, g.is_ordered(g.enough(self.rule, tag)), g.order), g))
+        return max(positions, key=lambda position: position[0], default=(None, None))[1]
+
+    def tags(self, n: int) -> dict[str, str]:
+        """The tags that the policy gives the release, and how each may move."""
+        given = {}
+        for tag in self.rule.tags:
+            for g in (g for g in self.expected if g.has_quorum(g.enough(self.rule, tag))):
+                versions = [v for v in g.versions(self.rule, g.enough(self.rule, tag)) if tag.takes(v)]
+                for name in filter(None, map(tag.gives, [*versions, None])):
+                    of, own = ruled(self.rules, name)
+                    if of is self.rule and self.rule.bar(own) <= n and self.accepted(own, name):
+                        given[name] = own.kind
+        return given
 
 
 def decide(case):
@@ -1094,13 +1162,14 @@ def decide(case):
     return max(answers, key=nearness)
 
 
-def they_withdrew(everywhere, rule, found, best):
+def they_withdrew(everywhere, rule, found, best, groups):
     """policy.md, "Withdrawn releases"."""
     configs = {config for _, config in found.values()}
     # Of all images of the policy, not of this repository alone.
     if any(configs & set(w["configs"]) for r in everywhere for w in r.withdrawn):
         return True
-    return best and best.word == "met" and any(w.get("commit") == best.commit for w in rule.withdrawn)
+    approved = {g.commit for g in groups if g.word == "met"}
+    return best and best.word == "met" and any(w.get("commit") in approved for w in rule.withdrawn)
 
 
 def decide_under(case, pol, rules, rule):
@@ -1123,9 +1192,11 @@ def decide_under(case, pol, rules, rule):
         proven.append(said)
         their_standing(pol, rule, expect, now, said)
         other = their_build(rule, case["repository"], expect, said)
-        if not other and full:
+        # Other commits than the expected one still show the versions and withdrawals of the image.
+        counts = not their_build(rule, case["repository"], {**expect, "commit": None}, said)
+        if counts and full:
             groups.setdefault(st.group, []).append(said)
-        elif not other and said.heard:
+        elif counts and said.heard:
             backings.append(said)
         said.foreign = other not in (None, "commit-unexpected")
         if st.platform and any(m == st.manifest and p != st.platform for p, (m, _) in found.items()):
@@ -1138,29 +1209,26 @@ def decide_under(case, pol, rules, rule):
     if expect["purpose"] == "verify" and raised <= rule.to_run:
         raised = 0
     judged = [Group(pol, rule, n, raised, image, said, backings) for said in groups.values()]
-    # "One group that is met is enough; of several, the highest sequence is reported. If none is met,
-    # the worst is, and of several that one in which most agree." policy.md, "Other types": those that
+    commits = Commits(rules, rule, judged, expect["commit"])
+    # One group that is met is enough. If several are, the one that decides most tags is reported, then the
+    # highest sequence. If none is met, the worst is, and of several that one in which most agree. policy.md, "Other types": those that
     # full statements meet go before those that others complete.
     order = ("short", "dissent", "equivocation", "refused", "met")
     tag = expect.get("tag") and ruled(rules, expect["tag"])[1]
 
     def misplaced(g):
         """policy.md, "Tags": `verify` of a tag that is named by a version, or takes builds of some kind."""
-        if not tag:
-            return None
-        if not g.takes(tag, min(n, rule.bar(tag))):
-            return "tag-feed"
-        versions = g.versions(rule, g.enough(rule, tag))
-        named = not tag.by_version or any(tag.gives(v) == expect["tag"] for v in versions)
-        return None if named else "tag-version"
+        return commits.mismatch(g, tag, expect["tag"], min(n, rule.bar(tag))) if tag else None
 
+    deciding = [commits.best(name) for name in expect["tags"]]
     rank = lambda g: (
         order.index(g.word),
         g.word == "met" and not misplaced(g),
+        deciding.count(g) if g.word == "met" else 0,
         g.ordered if g.word == "met" else sum(g.have.values()),
         g.order,
     )
-    best = max((g for g in judged if g.speaks), key=rank, default=None)
+    best = max(commits.expected, key=rank, default=None)
     platforms = {}
     required = () if image.alone else rule.required
     for p in {*required, *found, *((*best.disputed, *best.lacks) if best else ())}:
@@ -1172,14 +1240,14 @@ def decide_under(case, pol, rules, rule):
         platforms[p] = {"have": have, "need": n, "cells": cells}
     group = best and {"commit": best.commit, "sequence": best.sequence}
     word = "refused" if refusals else best.word if best else "short"
-    if they_withdrew(pol.rules, rule, found, best):
+    if they_withdrew(pol.rules, rule, found, best, commits.all):
         word = "refused"
     if word != "met":
         return answer(word, group, platforms, refusals + notes)
     versions = best.versions(rule)
     if misplaced(best):
         return answer("refused", group, platforms, [misplaced(best), *notes])
-    tags = {} if image.alone else best.tags(rules, rule)
+    tags = {} if image.alone else commits.tags(n)
     return answer("met", group, platforms, notes, versions[-1].text if versions else None, tags)
 
 

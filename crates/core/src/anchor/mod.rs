@@ -3,10 +3,13 @@
 //! ```text
 //! release    one release as a record, made from a verdict
 //! log        the records and checkpoints of a release log, as stored in a registry
+//! check      the rules by which a log confirms an image and its tag
 //! vote       builders' signatures that a smart contract can count
 //! contract   calls to that contract, and proofs of its state
 //! ```
 
+#[doc(hidden)]
+pub mod check;
 #[cfg(feature = "anchor-evm")]
 pub mod contract;
 pub mod log;

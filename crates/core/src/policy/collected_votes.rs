@@ -55,8 +55,7 @@ impl<'a> CollectedVotes<'a> {
     fn lacks_version(&self, git_ref: Option<&str>) -> Option<(Reason, String)> {
         let version = self.version?;
         let named = git_ref.and_then(|git_ref| self.rule.git_tags.version(git_ref));
-        let detail =
-            || format!("it names {}, but other votes name {version}", git_ref.unwrap_or("no git ref"));
+        let detail = || format!("it names {}, but the release is {version}", git_ref.unwrap_or("no git ref"));
         (named.as_ref() != Some(version)).then(|| (Reason::VersionMissing, shortened(detail())))
     }
 

@@ -1,18 +1,22 @@
 //! The decision: does the image have a quorum under the policy?
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
 use jiff::Timestamp;
 
+use super::approval::{Approval, ReportedCommit};
 use super::builder::Domains;
 use super::candidate::{Candidate, PlatformImage, Refusal};
 use super::collected_votes::CollectedVotes;
+use super::commits::CommitSet;
 use super::file::{ImageRule, Policy};
+use super::moves::explain_mismatch;
 use super::platforms::PlatformRules;
-use super::tag::{Bar, Feed, TagMatch, TagMismatch, TagRule, find_rule};
-use super::tally::{CountedVote, JudgedGroup, Rank, judge};
-use super::verdict::{Approval, Outcome, PendingVersion, PlatformRow, Verdict};
+use super::stated_facts::{JudgedCommit, StatedFacts, main_git_ref, unparsed_git_tag};
+use super::tag::Bar;
+use super::tally::{JudgedGroup, Rank, judge};
+use super::verdict::{Outcome, PlatformRow, Verdict};
 use super::version::Version;
 use super::vote::{Group, ProvenanceVote, Vote};
 use crate::attestation::Commit;
@@ -34,178 +38,149 @@ pub fn decide(
     now: Timestamp,
     expected: &Expected,
 ) -> Verdict {
-    decide_with(policy, candidate, evidence, now, expected, ExtraRequirements::default())
+    Question { policy, candidate, evidence, now, expected }.decide(ExtraRequirements::default())
 }
 
-/// Judges `candidate` for the tags that a promotion moves.
-///
-/// If the promotion moves all tags that the policy gives the release, the strictest environment that the
-/// release meets decides. The release also gets the tags of less strict environments.
-///
-/// If some counted votes name a version, but too few do, only votes that name it count. The other builders
-/// have yet to vote for the git tag.
+/// The arguments of [`decide`].
 #[doc(hidden)]
-pub fn decide_promotion(
-    policy: &Policy,
-    candidate: &Candidate,
-    evidence: &Evidence,
-    now: Timestamp,
-    expected: &Expected,
-) -> Verdict {
-    let awaited = |approval: &Approval| approval.awaited(expected.tags()).cloned();
-    let verdict = if expected.quorum.is_none() && expected.tags().is_empty() {
-        decide_strictest(policy, candidate, evidence, now, expected, |approval| awaited(approval).is_none())
-    } else {
-        decide(policy, candidate, evidence, now, expected)
-    };
-    match verdict.approval().and_then(awaited) {
-        Some(version) => {
-            let extra = ExtraRequirements { version: Some(&version), ..ExtraRequirements::default() };
-            decide_with(policy, candidate, evidence, now, expected, extra)
-        }
-        None => verdict,
-    }
-}
-
-/// The verdict for the strictest environment whose quorum the release meets, and whose approval is `fit`.
-#[doc(hidden)]
-pub fn decide_strictest(
-    policy: &Policy,
-    candidate: &Candidate,
-    evidence: &Evidence,
-    now: Timestamp,
-    expected: &Expected,
-    fit: impl Fn(&Approval) -> bool,
-) -> Verdict {
-    let verdict = decide(policy, candidate, evidence, now, expected);
-    let Some(approval) = verdict.approval() else { return verdict };
-    let stricter = approval.bars().into_iter().rev().filter(|bar| bar.quorum > approval.quorum());
-    let strictest = stricter.map(|bar| {
-        let extra = ExtraRequirements { bar: Some(bar), ..ExtraRequirements::default() };
-        decide_with(policy, candidate, evidence, now, expected, extra)
-    });
-    let strictest = { strictest }.find(|verdict| verdict.approval().is_some_and(&fit));
-    strictest.unwrap_or(verdict)
+#[derive(Clone, Copy)]
+pub struct Question<'a> {
+    pub policy: &'a Policy,
+    pub candidate: &'a Candidate,
+    pub evidence: &'a Evidence,
+    pub now: Timestamp,
+    pub expected: &'a Expected,
 }
 
 /// Requirements in addition to those of the policy and the caller.
 #[derive(Clone, Copy, Default)]
-struct ExtraRequirements<'a> {
+pub(super) struct ExtraRequirements<'a> {
     /// A higher quorum than the tags require.
-    bar: Option<&'a Bar>,
+    pub bar: Option<&'a Bar>,
     /// The version that a vote must name to count.
-    version: Option<&'a Version>,
+    pub version: Option<&'a Version>,
+    /// The commit that must have the quorum, or its first digits.
+    pub commit: Option<&'a str>,
+    /// The commit to report if it has the quorum, or its first digits.
+    pub preferred_commit: Option<&'a str>,
 }
 
-fn decide_with(
-    policy: &Policy,
-    candidate: &Candidate,
-    evidence: &Evidence,
-    now: Timestamp,
-    expected: &Expected,
-    extra: ExtraRequirements<'_>,
-) -> Verdict {
-    let under = |rule| judge_by_rule(rule, policy, candidate, evidence, now, expected, extra);
-    // `max_by_key` returns the last of several equal verdicts. Reversed, that is the first rule.
-    let verdicts = policy.rules_for(candidate.repository(), expected.tags()).into_iter().map(under);
-    verdicts.rev().max_by_key(Verdict::nearness).unwrap_or_else(|| {
-        let (_, mut refusals) = candidate.images(None);
-        let detail = format!("the policy has no rule for `{}`", candidate.repository());
-        refusals.insert(0, Refusal { reason: Reason::NoRule, detail });
-        verdict(policy, candidate, Outcome::Refused, refusals)
-    })
+impl Question<'_> {
+    pub(super) fn decide(&self, extra: ExtraRequirements<'_>) -> Verdict {
+        let Self { policy, candidate, expected, .. } = *self;
+        let rules = policy.rules_for(candidate.repository(), expected.tags());
+        let verdicts = rules.into_iter().map(|rule| self.decide_by_rule(rule, extra));
+        // `max_by_key` returns the last of several equal verdicts. Reversed, that is the first rule.
+        verdicts.rev().max_by_key(Verdict::nearness).unwrap_or_else(|| {
+            let (_, mut refusals) = candidate.images(None);
+            let detail = format!("the policy has no rule for `{}`", candidate.repository());
+            refusals.insert(0, Refusal { reason: Reason::NoRule, detail });
+            new_verdict(policy, candidate, Outcome::Refused, refusals)
+        })
+    }
+
+    fn decide_by_rule(&self, rule: &ImageRule, extra: ExtraRequirements<'_>) -> Verdict {
+        let Self { policy, candidate, expected, .. } = *self;
+        let (images, mut refusals) = candidate.images(Some(rule));
+        let platforms = PlatformRules::new(rule, candidate, &images, expected);
+        refusals.extend(platforms.refusals(&images));
+        refusals.extend(withdrawn_images(policy, candidate.digest(), &images));
+
+        let bar = required_quorum(rule, expected, extra.bar);
+        let need = bar.quorum.get() as usize;
+        let mut collected = self.collect_votes(rule, &images, extra.version);
+        let is_expected = |commit: &Commit| {
+            expected.commit.as_ref().is_none_or(|expected| expected == commit)
+                && extra.commit.is_none_or(|digits| commit.as_str().starts_with(digits))
+        };
+        let commits = judge_commits(&collected, &images, &platforms, need, expected, &is_expected);
+
+        // `--environment` may name the environment that the policy requires anyway.
+        let is_raised =
+            |raised: &NonZeroU32| expected.purpose != Purpose::Verify || *raised > rule.run.quorum;
+        let raised = expected.quorum.filter(is_raised);
+        let facts = StatedFacts { rule, images: &images, need, raised, raised_for_refs: raised };
+        let mut approved = facts.approved_commits(&commits);
+        let tag_check = expected.tag.as_ref().map(|tag| TagCheck::new(tag, facts, &commits, expected));
+        let reported = select_commit(&commits, &facts, &approved, tag_check.as_ref(), expected, extra);
+
+        let outcome = match reported.map(|commit| (commit, commit.votes.rank)) {
+            None | Some((_, Rank::Short)) => Outcome::Short,
+            Some((_, Rank::Dissent)) => Outcome::Dissent,
+            Some((_, Rank::Equivocation)) => Outcome::Equivocation,
+            Some((commit, Rank::PlatformMissing)) => {
+                refusals.extend(platforms.refusals_since(commit.group.sequence));
+                Outcome::Refused
+            }
+            Some((commit, Rank::Met)) => {
+                refusals.extend(withdrawn_commit(rule, &commits, &refusals));
+                refusals.extend(tag_check.and_then(|check| check.refusal(&commit.group)));
+                if !platforms.is_whole() {
+                    approved.rules.clear();
+                }
+                let is_promotion = matches!(expected.purpose, Purpose::Promote(_));
+                Outcome::Met(Approval {
+                    repository: candidate.repository().clone(),
+                    digest: candidate.digest(),
+                    policy: policy.digest(),
+                    bar: bar.clone(),
+                    reported: describe_commit(commit, &facts),
+                    approved,
+                    pending: if is_promotion {
+                        facts.pending_commits(&commits)
+                    } else {
+                        CommitSet::default()
+                    },
+                })
+            }
+        };
+        let outcome = if refusals.is_empty() { outcome } else { Outcome::Refused };
+
+        let mut verdict = new_verdict(policy, candidate, outcome, refusals);
+        verdict.environment = bar.environment;
+        verdict.distinct_by = rule.distinct_by.clone();
+        verdict.group = reported.map(|commit| commit.group.clone());
+        verdict.git_ref = reported.and_then(|commit| main_git_ref(&facts.stated_refs(&commit.votes)));
+        let judged = reported.map(|commit| (&commit.group, &commit.votes));
+        verdict.platforms =
+            platform_rows(policy, &collected, &images, &platforms, judged, need, &is_expected);
+        collected.ignore_other_builds(verdict.group.as_ref());
+        (verdict.waived, verdict.ignored) = collected.into_waived_and_ignored();
+        verdict
+    }
+
+    /// Sorts the statements into votes, and statements that are rejected, waived or ignored.
+    fn collect_votes<'a>(
+        &'a self,
+        rule: &'a ImageRule,
+        images: &'a BTreeMap<Platform, PlatformImage>,
+        version: Option<&'a Version>,
+    ) -> CollectedVotes<'a> {
+        let Self { policy, candidate, evidence, now, expected } = *self;
+        let mut collected = CollectedVotes::new(policy, rule, candidate, images, version);
+        for attestation in &evidence.attestations {
+            collected.add(attestation, now, &expected.purpose);
+        }
+        for attestation in &evidence.provenances {
+            collected.add_provenance(attestation, now, &expected.purpose);
+        }
+        for rejection in &evidence.rejections {
+            collected.add_rejection(rejection);
+        }
+        collected.reject_ambiguous_provenances();
+        collected
+    }
 }
 
-fn judge_by_rule(
-    rule: &ImageRule,
-    policy: &Policy,
-    candidate: &Candidate,
-    evidence: &Evidence,
-    now: Timestamp,
-    expected: &Expected,
-    extra: ExtraRequirements<'_>,
-) -> Verdict {
-    let (images, mut refusals) = candidate.images(Some(rule));
-    let platforms = PlatformRules::new(rule, candidate, &images, expected);
-    refusals.extend(platforms.refusals(&images));
+/// The highest of the quorums that the rule, the caller and `stricter` require.
+fn required_quorum(rule: &ImageRule, expected: &Expected, stricter: Option<&Bar>) -> Bar {
     let least = rule.bar(&expected.purpose);
-    let bar = extra.bar.filter(|bar| bar.quorum > least.quorum).unwrap_or(least);
+    let bar = stricter.filter(|bar| bar.quorum > least.quorum).unwrap_or(least);
     let quorum = expected.quorum.map_or(bar.quorum, |raised| raised.max(bar.quorum));
-    let need = quorum.get() as usize;
     // The environment of the caller is only reported if it determines the quorum.
     let named = expected.environment.as_ref();
     let named = named.filter(|_| quorum > bar.quorum || expected.purpose == Purpose::Verify);
-    let environment = named.or(bar.environment.as_ref());
-
-    refusals.extend(withdrawn_images(policy, candidate.digest(), &images));
-
-    let mut collected = CollectedVotes::new(policy, rule, candidate, &images, extra.version);
-    for attestation in &evidence.attestations {
-        collected.add(attestation, now, &expected.purpose);
-    }
-    for attestation in &evidence.provenances {
-        collected.add_provenance(attestation, now, &expected.purpose);
-    }
-    for rejection in &evidence.rejections {
-        collected.add_rejection(rejection);
-    }
-    collected.reject_ambiguous_provenances();
-
-    let is_expected = |commit: &Commit| expected.commit.as_ref().is_none_or(|expected| expected == commit);
-    let requested = images.iter().filter(|(platform, _)| expected.includes(platform));
-    let requested: BTreeMap<Platform, PlatformImage> =
-        requested.map(|(at, image)| (at.clone(), image.clone())).collect();
-    // `--environment` may name the environment that the policy requires anyway.
-    let is_raised = |raised: &NonZeroU32| expected.purpose != Purpose::Verify || *raised > least.quorum;
-    let facts = StatedFacts { rule, images: &images, need, raised: expected.quorum.filter(is_raised) };
-    let tag_refusal = |group: &Group, judged: &JudgedGroup<'_>| {
-        let facts = StatedFacts { images: &requested, ..facts };
-        expected.tag.as_ref().and_then(|tag| facts.tag_refusal(tag, group, judged))
-    };
-    let judged = select_group(&collected, &images, &platforms, need, expected, &is_expected, &tag_refusal);
-    if let Some((group, _)) = judged.as_ref().filter(|(_, judged)| judged.rank == Rank::PlatformMissing) {
-        refusals.extend(platforms.refusals_since(group.sequence));
-    }
-    if let Some((group, judged)) = judged.as_ref().filter(|(_, judged)| judged.rank == Rank::Met) {
-        refusals.extend(withdrawn_commit(rule, &group.commit, &refusals));
-        refusals.extend(tag_refusal(group, judged));
-    }
-    let outcome = match &judged {
-        _ if !refusals.is_empty() => Outcome::Refused,
-        Some((group, judged)) => match judged.rank {
-            Rank::Equivocation => Outcome::Equivocation,
-            Rank::Dissent => Outcome::Dissent,
-            Rank::Short => Outcome::Short,
-            Rank::PlatformMissing => Outcome::Refused,
-            Rank::Met => Outcome::Met(Approval {
-                repository: candidate.repository().clone(),
-                digest: candidate.digest(),
-                policy: policy.digest(),
-                commit: group.commit.clone(),
-                sequence: group.sequence,
-                ordered: facts.have_quorum(judged, need, |vote| vote.ordered),
-                bar: Bar { quorum, environment: environment.cloned() },
-                tag_matches: if platforms.is_whole() { facts.tag_matches(group, judged) } else { Vec::new() },
-                versions: facts.confirmed_versions(judged, need),
-                pending_version: facts.pending_version(group, judged),
-                unparsed_git_tag: unparsed_git_tag(&facts.confirmed_refs(judged, need)),
-                git_ref: main_git_ref(&facts.confirmed_refs(judged, need)),
-                counted: judged.counted_votes(&images).map(|vote| vote.input.clone()).collect(),
-            }),
-        },
-        None => Outcome::Short,
-    };
-
-    let mut verdict = verdict(policy, candidate, outcome, refusals);
-    verdict.environment = environment.cloned();
-    verdict.distinct_by = rule.distinct_by.clone();
-    verdict.group = judged.as_ref().map(|(group, _)| group.clone());
-    verdict.git_ref = judged.as_ref().and_then(|(_, judged)| main_git_ref(&facts.stated_refs(judged)));
-    let judged = judged.as_ref().map(|(group, judged)| (group, judged));
-    verdict.platforms = platform_rows(policy, &collected, &images, &platforms, judged, need, &is_expected);
-    collected.ignore_other_builds(verdict.group.as_ref());
-    (verdict.waived, verdict.ignored) = collected.into_waived_and_ignored();
-    verdict
+    Bar { quorum, environment: named.or(bar.environment.as_ref()).cloned() }
 }
 
 /// How each builder counts for each platform.
@@ -254,16 +229,15 @@ fn platform_rows(
     rows
 }
 
-/// Judges each group of votes by itself, and returns the one to report.
-fn select_group<'a>(
+/// Judges the votes for each commit by themselves. The commits are sorted by sequence.
+fn judge_commits<'a>(
     collected: &'a CollectedVotes<'_>,
     images: &BTreeMap<Platform, PlatformImage>,
     platforms: &PlatformRules<'_>,
     need: usize,
     expected: &Expected,
     is_expected: &dyn Fn(&Commit) -> bool,
-    tag_refusal: &dyn Fn(&Group, &JudgedGroup<'_>) -> Option<Refusal>,
-) -> Option<(Group, JudgedGroup<'a>)> {
+) -> Vec<JudgedCommit<'a>> {
     let mut groups: BTreeMap<Group, Vec<&Vote<'_>>> = BTreeMap::new();
     for vote in &collected.votes {
         groups.entry(vote.group()).or_default().push(vote);
@@ -272,167 +246,98 @@ fn select_group<'a>(
     for provenance in &collected.provenances {
         provenances.entry(&provenance.statement.commit).or_default().push(provenance);
     }
-    let distinct_by = &collected.rule.distinct_by;
-    let nearness = |group: &Group, judged: &JudgedGroup<'_>| {
-        let met = judged.rank == Rank::Met;
-        // One image can be a build of two commits, of which the tag takes only one.
-        let tag_fits = met && tag_refusal(group, judged).is_none();
-        let ordered = met && judged.has_quorum(images, need, distinct_by, &|vote| vote.ordered);
-        (judged.rank, tag_fits, ordered, judged.agreeing())
-    };
-    groups
-        .into_iter()
-        .filter(|(group, _)| is_expected(&group.commit))
-        .map(|(group, votes)| {
-            let provenances = provenances.get(&group.commit).into_iter().flatten().copied();
-            let provenances: Vec<&ProvenanceVote<'_>> =
-                provenances.filter(|provenance| provenance.statement.joins(&group)).collect();
-            let is_requested = |platform: &Platform| expected.includes(platform);
-            let mut judged = judge(&votes, &provenances, images, need, collected.rule, &is_requested);
-            if judged.rank == Rank::Met && !collected.all_builders_voted(&group, &judged, expected) {
-                judged.rank = Rank::Short;
-            }
+    let mut commits = Vec::new();
+    for (group, votes) in groups {
+        let provenances = provenances.get(&group.commit).into_iter().flatten().copied();
+        let provenances: Vec<&ProvenanceVote<'_>> =
+            provenances.filter(|provenance| provenance.statement.joins(&group)).collect();
+        let is_requested = |platform: &Platform| expected.includes(platform);
+        let mut votes = judge(&votes, &provenances, images, need, collected.rule, &is_requested);
+        let has_all_builders = collected.all_builders_voted(&group, &votes, expected);
+        let has_all_platforms = platforms.missing_since(group.sequence).next().is_none();
+        let is_undisputed =
+            matches!(votes.rank, Rank::Met | Rank::Short) && has_all_builders && has_all_platforms;
+        votes.rank = match votes.rank {
+            Rank::Met if !has_all_builders => Rank::Short,
             // Only a quorum proves the sequence. A single builder could state any.
-            if judged.rank == Rank::Met && platforms.missing_since(group.sequence).next().is_some() {
-                judged.rank = Rank::PlatformMissing;
-            }
-            (group, judged)
-        })
-        // Groups sort by sequence, so of several groups with a quorum the newest is reported. A group that
-        // only needs full votes comes before one that also needs provenances. Without a quorum, the group
-        // closest to it is reported.
-        .map(|(group, judged)| (nearness(&group, &judged), group, judged))
-        .max_by(|(one, group, _), (other, next, _)| (one, group).cmp(&(other, next)))
-        .map(|(_, group, judged)| (group, judged))
-}
-
-/// Finds the facts about a release, such as its versions, that enough counted votes state.
-#[derive(Clone, Copy)]
-struct StatedFacts<'a> {
-    rule: &'a ImageRule,
-    images: &'a BTreeMap<Platform, PlatformImage>,
-    /// The quorum of the release.
-    need: usize,
-    /// The quorum that the caller requires, if it is higher.
-    raised: Option<NonZeroU32>,
-}
-
-impl StatedFacts<'_> {
-    /// Whether `n` operators state a fact, for every platform.
-    fn have_quorum(
-        &self,
-        judged: &JudgedGroup<'_>,
-        n: usize,
-        states: impl Fn(&CountedVote<'_>) -> bool,
-    ) -> bool {
-        judged.has_quorum(self.images, n, &self.rule.distinct_by, &states)
-    }
-
-    /// The versions that `n` operators state.
-    fn confirmed_versions(&self, judged: &JudgedGroup<'_>, n: usize) -> Vec<Version> {
-        let stated: BTreeSet<Version> =
-            judged.counted_votes(self.images).filter_map(|b| self.version(b)).collect();
-        let is_confirmed = |version: &Version| {
-            self.have_quorum(judged, n, |vote| self.version(vote).as_ref() == Some(version))
+            Rank::Met if !has_all_platforms => Rank::PlatformMissing,
+            rank => rank,
         };
-        stated.into_iter().filter(is_confirmed).collect()
+        commits.push(JudgedCommit { is_expected: is_expected(&group.commit), group, votes, is_undisputed });
     }
-
-    fn version(&self, vote: &CountedVote<'_>) -> Option<Version> {
-        vote.git_ref.and_then(|git_ref| self.rule.git_tags.version(git_ref))
-    }
-
-    /// The git refs that at least one vote states, sorted by version. Refs without a version come first.
-    fn stated_refs<'a>(&self, judged: &'a JudgedGroup<'_>) -> BTreeSet<(Option<Version>, &'a str)> {
-        judged
-            .counted_votes(self.images)
-            .filter_map(|vote| Some((self.version(vote), vote.git_ref?)))
-            .collect()
-    }
-
-    /// The git refs that `n` operators state.
-    fn confirmed_refs<'a>(
-        &self,
-        judged: &'a JudgedGroup<'_>,
-        n: usize,
-    ) -> BTreeSet<(Option<Version>, &'a str)> {
-        let is_confirmed = |git_ref: &str| self.have_quorum(judged, n, |vote| vote.git_ref == Some(git_ref));
-        self.stated_refs(judged).into_iter().filter(|(_, git_ref)| is_confirmed(git_ref)).collect()
-    }
-
-    /// Compares the release with each tag rule of the image.
-    fn tag_matches(&self, group: &Group, judged: &JudgedGroup<'_>) -> Vec<TagMatch> {
-        self.rule.tag_rules().iter().map(|tag| self.tag_match(tag, group, judged)).collect()
-    }
-
-    /// Compares the release with one tag rule. The quorum of this rule applies, which may be lower than that
-    /// of other tags of the release.
-    fn tag_match(&self, tag: &TagRule, group: &Group, judged: &JudgedGroup<'_>) -> TagMatch {
-        let quorum = self.raised.map_or(tag.bar.quorum, |raised| raised.max(tag.bar.quorum));
-        let n = self.need.min(quorum.get() as usize);
-        let refs = || self.have_quorum(judged, n, |vote| tag.feed.takes(vote.git_ref));
-        let feed_matches = tag.feed.takes_target(group.target.as_deref()) && (tag.feed.is_open() || refs());
-        TagMatch { rule: tag.clone(), feed_matches, versions: self.confirmed_versions(judged, n) }
-    }
-
-    /// A version that some votes name, but too few, if it is higher than the confirmed versions.
-    fn pending_version(&self, group: &Group, judged: &JudgedGroup<'_>) -> Option<PendingVersion> {
-        let (Some(version), git_ref) = self.stated_refs(judged).pop_last()? else { return None };
-        if self.confirmed_versions(judged, self.need).last() >= Some(&version) {
-            return None;
-        }
-        let tag_match = |tag: &TagRule| TagMatch {
-            rule: tag.clone(),
-            feed_matches: tag.feed.takes_target(group.target.as_deref()) && tag.feed.takes(Some(git_ref)),
-            versions: vec![version.clone()],
-        };
-        let tag_matches = self.rule.tag_rules().iter().map(tag_match).collect();
-        Some(PendingVersion { version, tag_matches })
-    }
-
-    /// Why the policy does not allow the tag in the verified reference to name this release.
-    fn tag_refusal(&self, tag: &Tag, group: &Group, judged: &JudgedGroup<'_>) -> Option<Refusal> {
-        let own = find_rule(self.rule.tag_rules(), |rule| rule, tag)?;
-        // The quorum that applied when the tag was moved is enough here.
-        let feed_matches = Self { raised: None, ..*self }.tag_match(own, group, judged).feed_matches;
-        let tag_match = TagMatch { feed_matches, ..self.tag_match(own, group, judged) };
-        let (reason, detail) = match tag_match.newness(tag, group.sequence) {
-            Err(TagMismatch::Feed) => (Reason::TagFeed, feed_differs(tag, &tag_match.rule.feed)),
-            Err(TagMismatch::Version) => (Reason::TagVersion, version_differs(tag, &tag_match.versions)),
-            // `latest` may have been moved to a pre-release by hand.
-            Ok(_) | Err(TagMismatch::Prerelease) => return None,
-        };
-        Some(Refusal { reason, detail })
-    }
+    commits
 }
 
-/// The detail if a tag only takes other builds.
-pub(super) fn feed_differs(tag: &Tag, feed: &Feed) -> String {
-    format!("`{tag}` only takes releases of {feed}, and too few votes state that")
-}
-
-/// The detail if a tag's name contains another version than the release has.
-pub(super) fn version_differs(tag: &Tag, versions: &[Version]) -> String {
-    let stated: Vec<String> = versions.iter().map(ToString::to_string).collect();
-    let stated = if stated.is_empty() { "no version".to_owned() } else { stated.join(", ") };
-    format!("`{tag}` needs a release of the version in its name, and the votes state {stated}")
-}
-
-/// The git ref that represents the release: the one with the highest version. Pre-releases come last.
-fn main_git_ref(refs: &BTreeSet<(Option<Version>, &str)>) -> Option<String> {
-    let is_whole =
-        |version: &Option<Version>| version.as_ref().is_some_and(|version| !version.is_prerelease());
-    refs.iter()
-        .max_by_key(|(version, _)| (is_whole(version), version))
-        .map(|(_, git_ref)| (*git_ref).to_owned())
-}
-
-/// A git tag that the policy reads no version from.
-fn unparsed_git_tag(refs: &BTreeSet<(Option<Version>, &str)>) -> Option<String> {
-    let tag = |(version, git_ref): &&(Option<Version>, &str)| {
-        version.is_none() && git_ref.starts_with("refs/tags/")
+/// The commit whose votes the verdict reports.
+///
+/// If several commits have the quorum, it is the preferred commit, or else the commit that decides most of the tags, or
+/// else the newest. Commits that only need full votes come before commits that also need provenances. Without a quorum,
+/// the commit that comes closest is reported.
+fn select_commit<'c, 'v>(
+    commits: &'c [JudgedCommit<'v>],
+    facts: &StatedFacts<'_>,
+    approved: &CommitSet,
+    tag_check: Option<&TagCheck<'_>>,
+    expected: &Expected,
+    extra: ExtraRequirements<'_>,
+) -> Option<&'c JudgedCommit<'v>> {
+    let tags: Vec<Tag> = match &expected.purpose {
+        Purpose::Verify => Vec::new(),
+        Purpose::Promote(tags) if tags.is_empty() => Vec::from_iter(approved.derived_tags()),
+        Purpose::Promote(_) | Purpose::Leave(_) => expected.tags().to_vec(),
     };
-    refs.iter().find(tag).map(|(_, git_ref)| (*git_ref).to_owned())
+    let deciding: Vec<&Group> =
+        tags.iter().filter_map(|tag| Some(approved.best_expected(tag).ok()?.group)).collect();
+    let merit = |JudgedCommit { group, votes, .. }: &JudgedCommit<'_>| {
+        (
+            tag_check.is_none_or(|check| check.refusal(group).is_none()),
+            extra.preferred_commit.is_some_and(|digits| group.commit.as_str().starts_with(digits)),
+            deciding.iter().filter(|deciding| **deciding == group).count(),
+            facts.have_quorum(votes, facts.need, |vote| vote.ordered),
+        )
+    };
+    // `max_by_key` returns the last of several equal commits, which is the newest.
+    commits.iter().filter(|commit| commit.is_expected).max_by_key(|commit| {
+        let rank = commit.votes.rank;
+        (rank, (rank == Rank::Met).then(|| merit(commit)), commit.votes.agreeing())
+    })
+}
+
+fn describe_commit(commit: &JudgedCommit<'_>, facts: &StatedFacts<'_>) -> ReportedCommit {
+    let JudgedCommit { group, votes, .. } = commit;
+    let refs = facts.confirmed_refs(votes);
+    ReportedCommit {
+        group: group.clone(),
+        ordered: facts.have_quorum(votes, facts.need, |vote| vote.ordered),
+        version: facts.confirmed_versions(votes, facts.need).pop(),
+        git_ref: main_git_ref(&refs),
+        unparsed_git_tag: unparsed_git_tag(&refs),
+        counted: votes.counted_votes(facts.images).map(|vote| vote.input.clone()).collect(),
+    }
+}
+
+/// Checks whether the policy allows the tag in a verified reference to name the image.
+struct TagCheck<'a> {
+    tag: &'a Tag,
+    commits: CommitSet,
+}
+
+impl<'a> TagCheck<'a> {
+    fn new(tag: &'a Tag, facts: StatedFacts<'_>, commits: &[JudgedCommit<'_>], expected: &Expected) -> Self {
+        let mut images = facts.images.clone();
+        images.retain(|platform, _| expected.includes(platform));
+        // For git refs, the quorum that applied when the tag was moved is enough.
+        let facts = StatedFacts { images: &images, raised_for_refs: None, ..facts };
+        Self { tag, commits: facts.approved_commits(commits) }
+    }
+
+    /// Why the tag cannot name this commit. A pre-release is not refused: `latest` may have been moved to it by hand.
+    fn refusal(&self, group: &Group) -> Option<Refusal> {
+        self.commits
+            .position_of(group, self.tag)
+            .err()
+            .and_then(|why| explain_mismatch(why, self.tag, &self.commits))
+    }
 }
 
 /// Refusals for images that the policy withdraws, in any of its image rules and repositories.
@@ -461,16 +366,21 @@ fn withdrawn_images(
     refused
 }
 
-/// The refusal for a withdrawn commit, unless the release is already refused as withdrawn.
-fn withdrawn_commit(rule: &ImageRule, commit: &Commit, refusals: &[Refusal]) -> Option<Refusal> {
+/// The refusal if the policy withdraws an approved commit, unless the image is already refused as withdrawn. Its other
+/// commits do not help: they give the same image.
+fn withdrawn_commit(rule: &ImageRule, commits: &[JudgedCommit<'_>], refusals: &[Refusal]) -> Option<Refusal> {
     if refusals.iter().any(|refusal| refusal.reason == Reason::Withdrawn) {
         return None;
     }
-    let withdrawn = rule.withdrawn.iter().find(|one| one.commit.as_ref() == Some(commit))?;
-    Some(Refusal { reason: Reason::Withdrawn, detail: format!("commit {commit}: {}", withdrawn.reason) })
+    commits.iter().filter(|commit| commit.votes.rank == Rank::Met).find_map(
+        |JudgedCommit { group, .. }| {
+            let detail = format!("commit {}: {}", group.commit, rule.withdrawal_of(&group.commit)?.reason);
+            Some(Refusal { reason: Reason::Withdrawn, detail })
+        },
+    )
 }
 
-fn verdict(policy: &Policy, candidate: &Candidate, outcome: Outcome, refusals: Vec<Refusal>) -> Verdict {
+fn new_verdict(policy: &Policy, candidate: &Candidate, outcome: Outcome, refusals: Vec<Refusal>) -> Verdict {
     Verdict {
         repository: candidate.repository().clone(),
         digest: candidate.digest(),

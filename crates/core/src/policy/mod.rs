@@ -12,24 +12,34 @@
 //!    │                 votes are grouped by build: commit, sequence, source, target
 //! Tally                how many operators agree, for each platform            (tally, distinct_builders)
 //!    │
-//!    │                 the newest group with a quorum wins, or else the closest one
-//! Verdict              `met` contains an Approval, which permits tags to move (verdict, moves)
+//! CommitSet            the commits with a quorum, and their position for a tag (stated_facts, commits)
+//!    │
+//! Verdict              `met` contains an Approval, which permits tags to move (verdict, approval)
+//!    │
+//! TagPlan              what a promotion does with each tag                    (promotion, moves, plan)
 //! ```
 
+mod approval;
 pub mod builder;
 pub mod candidate;
 #[doc(hidden)]
 pub mod collected_votes;
+mod commits;
 pub mod consent;
 pub mod decide;
 mod distinct_builders;
 pub mod file;
 pub(crate) mod moment;
 pub mod moves;
+#[doc(hidden)]
+pub mod plan;
 mod platforms;
+#[doc(hidden)]
+pub mod promotion;
 pub mod question;
 #[doc(hidden)]
 pub mod rebuild;
+mod stated_facts;
 pub mod tag;
 mod tally;
 pub mod verdict;
@@ -42,15 +52,17 @@ mod model;
 #[cfg(test)]
 mod props;
 #[cfg(test)]
+pub(crate) mod samples;
+#[cfg(test)]
 mod vectors;
 
 pub use builder::{Builder, Domain, Domains};
 pub use candidate::{Candidate, Refusal};
 pub use decide::decide;
-#[doc(hidden)]
-pub use decide::{decide_promotion, decide_strictest};
 pub use file::{Agreement, Anchor, Contract, ImageRule, Policy, PolicyError, TrustRule, TrustSource, Waiver};
 pub use question::{Evidence, Expected, Purpose};
 pub use tag::{Bar, Feed, Glob, TagKind, TagRule};
 pub use verdict::{Approval, Cell, Outcome, PlatformRow, Status, Verdict};
 pub use weak::{WeakSpot, weak_spots};
+#[doc(hidden)]
+pub use {approval::SearchScope, decide::Question};

@@ -2,10 +2,11 @@
 
 use jiff::Timestamp;
 
-use super::candidate::Candidate;
-use super::decide::{decide, feed_differs, version_differs};
+use super::candidate::{Candidate, Refusal};
+use super::commits::{CommitSet, Position};
+use super::decide::decide;
 use super::file::Policy;
-use super::question::{Evidence, Expected, Purpose};
+use super::question::{Evidence, Expected};
 use super::tag::{TagKind, TagMismatch};
 use super::verdict::{Approval, Verdict};
 use super::version::Version;
@@ -33,6 +34,12 @@ pub enum Before {
     },
     /// The tag names a release that the policy has withdrawn. It may move to any other release.
     Withdrawn {
+        /// The digest that the tag names.
+        digest: Digest,
+    },
+    /// The tag names a release that it does not accept, such as a release of another line. It may move to any other
+    /// release.
+    Misplaced {
         /// The digest that the tag names.
         digest: Digest,
     },
@@ -106,7 +113,7 @@ impl Before {
         now: Timestamp,
         tag: &Tag,
     ) -> (Self, Verdict) {
-        let leaving = Expected { purpose: Purpose::Leave(tag.clone()), ..Expected::default() };
+        let leaving = Expected::leaving(tag);
         let verdict = decide(policy, candidate, evidence, now, &leaving);
         let deleted = verdict.refusals.iter().filter(|refusal| refusal.reason == Reason::ChildAbsent).count();
         let found = if deleted == 0 || deleted < verdict.refusals.len() {
@@ -126,19 +133,26 @@ impl Before {
             return Self::Withdrawn { digest };
         }
         let Some(approval) = verdict.approval() else { return Self::Other { digest } };
-        if !approval.is_placed(tag) {
-            return Self::Other { digest };
-        }
-        let version = approval.version_for(tag).cloned();
-        Self::Release { digest, sequence: approval.sequence(), commit: approval.commit().clone(), version }
+        let (group, version) = match approval.position(tag) {
+            Ok(position) if position.is_comparable() => (position.group, position.version.cloned()),
+            Err(TagMismatch::Feed | TagMismatch::Version) => return Self::Misplaced { digest },
+            // `verify` accepts a pre-release that was tagged by hand. It counts as a build without a version.
+            Err(TagMismatch::Prerelease | TagMismatch::NoRule) if approval.is_ordered() => {
+                (&approval.reported.group, None)
+            }
+            _ => return Self::Other { digest },
+        };
+        Self::Release { digest, sequence: group.sequence, commit: group.commit.clone(), version }
     }
 
     /// The digest that the tag names, if it is not the approved one.
-    fn digest(&self) -> Option<Digest> {
+    #[doc(hidden)]
+    pub fn digest(&self) -> Option<Digest> {
         match self {
             Self::Absent | Self::Same => None,
             Self::Release { digest, .. }
             | Self::Withdrawn { digest }
+            | Self::Misplaced { digest }
             | Self::Deleted { digest }
             | Self::Other { digest } => Some(*digest),
         }
@@ -165,108 +179,151 @@ pub fn plan(
         Old::Absent => None,
         Old::Is(digest) => Some(digest),
     };
+    let position = approval.position(tag);
     // This also applies if the tag already names the release. `verify` would refuse that tag.
-    if let Some(feed) = approval.is_not_fed(tag) {
-        return Err((Reason::TagFeed, feed_differs(tag, feed)));
+    if let Some(refusal) = position.err().and_then(|why| explain_mismatch(why, tag, &approval.approved)) {
+        return Err((refusal.reason, refusal.detail));
     }
-    let tag_mismatch = approval.tag_mismatch(tag);
-    if tag_mismatch == Some(TagMismatch::Version) {
-        return Err((Reason::TagVersion, version_differs(tag, approval.versions_for(tag))));
+    if *before == Before::Same {
+        return Ok(Move::Keep);
     }
-    match (kind, before) {
-        (_, Before::Same) => Ok(Move::Keep),
-        _ if before.digest() != expected => {
-            let shown = |digest: Option<Digest>| digest.map_or("nothing".to_owned(), |d| d.to_string());
-            let (now, expected) = (shown(before.digest()), shown(expected));
-            Err((Reason::TagUnexpected, format!("`{tag}` names {now}, but was expected to name {expected}")))
-        }
-        _ if tag_mismatch == Some(TagMismatch::Prerelease) => {
+    if before.digest() != expected {
+        let describe = |digest: Option<Digest>| digest.map_or("nothing".to_owned(), |d| d.to_string());
+        let (now, expected) = (describe(before.digest()), describe(expected));
+        return Err((
+            Reason::TagUnexpected,
+            format!("`{tag}` names {now}, but was expected to name {expected}"),
+        ));
+    }
+    let ours = match position {
+        Ok(position) => position,
+        Err(TagMismatch::NoRule) => approval.reported_position(kind),
+        Err(_) => {
             let version = approval.version().map(ToString::to_string).unwrap_or_default();
-            Err((Reason::TagPrerelease, format!("this release is {version}")))
+            return Err((Reason::TagPrerelease, format!("this release is {version}")));
         }
-        (_, Before::Absent) => Ok(Move::Create),
-        (TagKind::Immutable, other) => {
-            let digest = other.digest().map(|digest| digest.to_string()).unwrap_or_default();
-            Err((Reason::TagImmutable, format!("`{tag}` names {digest}")))
+    };
+    let Some(digest) = before.digest() else { return Ok(Move::Create) };
+    match before {
+        _ if kind == TagKind::Immutable => Err((Reason::TagImmutable, format!("`{tag}` names {digest}"))),
+        Before::Other { .. } if allow.adopt == Some(digest) => Ok(Move::Adopt),
+        Before::Other { .. } => Err((Reason::TagUnverified, format!("`{tag}` names {digest}"))),
+        Before::Release { sequence, commit, version, .. } => {
+            let theirs = TaggedRelease { digest, sequence: *sequence, commit, version: version.as_ref() };
+            let order = match kind {
+                TagKind::Newest => check_newest(tag, &ours, &theirs),
+                _ => check_forward(tag, &ours, &theirs),
+            };
+            order
+                .map(|()| Move::Replace)
+                .or_else(|why| if allow.rollback { Ok(Move::Rollback) } else { Err(why) })
         }
-        (_, Before::Withdrawn { .. } | Before::Deleted { .. }) => Ok(Move::Replace),
-        (TagKind::Newest, Before::Release { digest, sequence, commit, version }) => {
-            let ours = approval.version_for(tag);
-            let by_version = ours.cmp(&version.as_ref());
-            let older = by_version.is_lt() || by_version.is_eq() && approval.sequence() < *sequence;
-            if by_version.is_eq() && !approval.is_ordered() && approval.commit() != commit {
-                // Neither release is known to be newer.
-                let detail =
-                    format!("`{tag}` names {digest}; too few votes state the sequence of this release");
-                if allow.rollback { Ok(Move::Rollback) } else { Err((Reason::TagUnordered, detail)) }
-            } else if !older {
-                Ok(Move::Replace)
-            } else if allow.rollback {
-                Ok(Move::Rollback)
-            } else {
-                let named = |version: Option<&Version>, sequence: u64| match version {
-                    Some(version) => version.to_string(),
-                    None => format!("a release of sequence {sequence} without a version"),
-                };
-                let (theirs, ours) = (named(version.as_ref(), *sequence), named(ours, approval.sequence()));
-                Err((Reason::TagNotNewest, format!("`{tag}` names {theirs}, and this is {ours}")))
-            }
-        }
-        (TagKind::Forward, Before::Release { digest, sequence, commit, .. }) => {
-            let newer = approval.is_ordered() && approval.sequence() > *sequence;
-            let forward = newer || approval.commit() == commit;
-            if forward {
-                Ok(Move::Replace)
-            } else if allow.rollback {
-                Ok(Move::Rollback)
-            } else if !approval.is_ordered() {
-                Err((
-                    Reason::TagUnordered,
-                    format!(
-                        "`{tag}` names {digest} of sequence {sequence}; too few votes state the sequence of this release"
-                    ),
-                ))
-            } else {
-                let ours = approval.sequence();
-                Err((
-                    Reason::TagBackwards,
-                    format!("`{tag}` names {digest} of sequence {sequence}; this release has {ours}"),
-                ))
-            }
-        }
-        (TagKind::Forward | TagKind::Newest, Before::Other { digest }) => {
-            if allow.adopt == Some(*digest) {
-                Ok(Move::Adopt)
-            } else {
-                Err((Reason::TagUnverified, format!("`{tag}` names {digest}")))
-            }
-        }
+        _ => Ok(Move::Replace),
     }
+}
+
+/// The release that a tag names before it moves.
+struct TaggedRelease<'a> {
+    digest: Digest,
+    sequence: u64,
+    commit: &'a Commit,
+    version: Option<&'a Version>,
+}
+
+/// Checks that our release is not older, by version and then by sequence.
+fn check_newest(tag: &Tag, ours: &Position<'_>, theirs: &TaggedRelease<'_>) -> Result<(), (Reason, String)> {
+    if ours.version == theirs.version && !ours.ordered && ours.group.commit != *theirs.commit {
+        // Neither release is known to be newer.
+        let detail =
+            format!("`{tag}` names {}; too few votes state the sequence of this release", theirs.digest);
+        return Err((Reason::TagUnordered, detail));
+    }
+    let (ours, theirs) = ((ours.version, ours.group.sequence), (theirs.version, theirs.sequence));
+    if ours >= theirs {
+        return Ok(());
+    }
+    let describe = |(version, sequence): (Option<&Version>, u64)| match version {
+        Some(version) => version.to_string(),
+        None => format!("a release of sequence {sequence} without a version"),
+    };
+    Err((Reason::TagNotNewest, format!("`{tag}` names {}, and this is {}", describe(theirs), describe(ours))))
+}
+
+/// Checks that our release has a higher sequence, or is another build of the same commit.
+fn check_forward(tag: &Tag, ours: &Position<'_>, theirs: &TaggedRelease<'_>) -> Result<(), (Reason, String)> {
+    let TaggedRelease { digest, sequence, commit, .. } = *theirs;
+    if ours.ordered && ours.group.sequence > sequence || ours.group.commit == *commit {
+        return Ok(());
+    }
+    let current = format!("`{tag}` names {digest} of sequence {sequence}");
+    Err(if ours.ordered {
+        (Reason::TagBackwards, format!("{current}; this release has {}", ours.group.sequence))
+    } else {
+        (Reason::TagUnordered, format!("{current}; too few votes state the sequence of this release"))
+    })
+}
+
+/// The refusal if `verify` does not accept `tag` for an image because of this mismatch.
+pub(super) fn explain_mismatch(mismatch: TagMismatch, tag: &Tag, commits: &CommitSet) -> Option<Refusal> {
+    let (reason, detail) = match mismatch {
+        TagMismatch::Feed => {
+            let feed = &commits.rule(tag)?.feed;
+            (Reason::TagFeed, format!("`{tag}` only takes releases of {feed}, and too few votes state that"))
+        }
+        TagMismatch::Version => {
+            let stated: Vec<String> = commits.versions_for(tag).iter().map(ToString::to_string).collect();
+            let stated = if stated.is_empty() { "no version".to_owned() } else { stated.join(", ") };
+            let detail =
+                format!("`{tag}` needs a release of the version in its name, and the votes state {stated}");
+            (Reason::TagVersion, detail)
+        }
+        TagMismatch::NoRule | TagMismatch::Prerelease => return None,
+    };
+    Some(Refusal { reason, detail })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::policy::Bar;
-    use crate::policy::tag::{TagMatch, default_rules};
+    use crate::policy::approval::ReportedCommit;
+    use crate::policy::commits::{CommitFacts, RuleFacts};
+    use crate::policy::tag::default_rules;
     use crate::policy::version::GitTags;
+    use crate::policy::vote::Group;
+
+    /// An approval of one commit, under the default tag rules.
+    fn approval_of(version: &str, sequence: u64, ordered: bool) -> Approval {
+        let repository: crate::oci::Repository = "ghcr.io/acme/app".parse().unwrap();
+        let commit = "a".repeat(40).parse().unwrap();
+        let group = Group { sequence, commit, name: repository.clone(), source: None, target: None };
+        let bar = Bar { quorum: std::num::NonZeroU32::MIN, environment: None };
+        let versions: Vec<Version> = Version::parse(version).into_iter().collect();
+        let rules = default_rules(&bar, &GitTags::default());
+        let facts =
+            RuleFacts { feed_matches: true, ordered, versions: versions.clone(), nameable_versions: None };
+        let by_rule = vec![Some(facts); rules.len()];
+        let commits = vec![CommitFacts { group: group.clone(), is_expected: true, versions, by_rule }];
+        Approval {
+            repository,
+            digest: Digest::of(format!("{version} {sequence}").as_bytes()),
+            policy: Digest::of(b"policy"),
+            bar,
+            reported: ReportedCommit {
+                group,
+                ordered,
+                version: Version::parse(version),
+                git_ref: None,
+                unparsed_git_tag: None,
+                counted: std::collections::BTreeSet::new(),
+            },
+            approved: CommitSet { rules, commits },
+            pending: CommitSet::default(),
+        }
+    }
 
     fn approval() -> Approval {
-        Approval {
-            repository: "ghcr.io/acme/app".parse().unwrap(),
-            digest: Digest::of(b"new"),
-            policy: Digest::of(b"policy"),
-            commit: "a".repeat(40).parse().unwrap(),
-            sequence: 10,
-            ordered: true,
-            bar: Bar { quorum: std::num::NonZeroU32::MIN, environment: None },
-            tag_matches: Vec::new(),
-            versions: Vec::new(),
-            pending_version: None,
-            unparsed_git_tag: None,
-            git_ref: None,
-            counted: std::collections::BTreeSet::new(),
-        }
+        approval_of("", 10, true)
     }
 
     fn moved(kind: TagKind, before: &Before, allow: &Allowances) -> Result<Move, Reason> {
@@ -304,18 +361,13 @@ mod tests {
         let tag = tag.parse().unwrap();
         let mut before = Before::Absent;
         for (version, sequence) in order {
-            let versions: Vec<Version> = Version::parse(version).into_iter().collect();
-            let bar = Bar { quorum: std::num::NonZeroU32::MIN, environment: None };
-            let tag_match = |rule| TagMatch { rule, feed_matches: true, versions: versions.clone() };
-            let tag_matches = default_rules(&bar, &GitTags::default()).into_iter().map(tag_match).collect();
-            let digest = Digest::of(format!("{version} {sequence}").as_bytes());
-            let approval = Approval { digest, sequence: *sequence, versions, tag_matches, ..approval() };
+            let approval = approval_of(version, *sequence, true);
             match plan(&approval, &tag, TagKind::Newest, &before, Old::Any, &Allowances::default()) {
                 Ok(_) => {
                     before = Before::Release {
-                        digest,
+                        digest: approval.digest(),
                         sequence: *sequence,
-                        commit: approval.commit.clone(),
+                        commit: approval.commit().clone(),
                         version: approval.version_for(&tag).cloned(),
                     }
                 }
@@ -361,7 +413,7 @@ mod tests {
 
     #[test]
     fn a_release_without_a_confirmed_sequence_does_not_move_a_forward_tag() {
-        let approval = Approval { ordered: false, ..approval() };
+        let approval = approval_of("", 10, false);
         let moved = |kind, before: &Before, allow: &Allowances| {
             let tag = "latest".parse().unwrap();
             plan(&approval, &tag, kind, before, Old::Any, allow).map_err(|(reason, _)| reason)

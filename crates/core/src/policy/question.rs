@@ -38,6 +38,12 @@ pub struct Expected {
 }
 
 impl Expected {
+    /// The question about a release that `tag` names, or could name: where does it stand for this tag?
+    #[doc(hidden)]
+    pub fn leaving(tag: &Tag) -> Self {
+        Self { purpose: Purpose::Leave(tag.clone()), ..Self::default() }
+    }
+
     /// The tags that the release has or will have, as far as the caller names them.
     pub(super) fn tags(&self) -> &[Tag] {
         match &self.purpose {

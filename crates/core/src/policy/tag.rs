@@ -6,7 +6,6 @@ use std::num::NonZeroU32;
 
 use semver::VersionReq;
 
-use super::verdict::Newness;
 use super::version::{GitTags, Template, Version};
 pub use crate::glob::Glob;
 use crate::oci::Tag;
@@ -65,32 +64,17 @@ pub struct Feed {
     pub prereleases: bool,
 }
 
-/// A tag rule, with the facts about a release that count for it.
-#[derive(Debug, Clone)]
-pub(super) struct TagMatch {
-    pub rule: TagRule,
-    /// Whether the tags take builds of the release's target and git ref.
-    pub feed_matches: bool,
-    /// The versions of the release that the quorum of the rule states.
-    pub versions: Vec<Version>,
-}
-
-/// Why a tag cannot name a release.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// Why a tag cannot name a release. A later variant comes closer to a match.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TagMismatch {
+    /// The policy has no rule for the tag.
+    NoRule,
     /// The tag takes builds of other targets, git refs or versions.
     Feed,
     /// The tag's name contains another version.
     Version,
     /// The tag does not take pre-releases.
     Prerelease,
-}
-
-impl TagMatch {
-    /// Compares the release with `tag`, as [`TagRule::newness`] does.
-    pub(super) fn newness(&self, tag: &Tag, sequence: u64) -> Result<Newness, TagMismatch> {
-        self.rule.newness(tag, self.feed_matches, &self.versions, sequence)
-    }
 }
 
 impl TagRule {
@@ -104,40 +88,48 @@ impl TagRule {
         matches(&self.tags) && !self.excluded.iter().any(matches)
     }
 
-    /// The position of a release among those that `tag` takes: by version if it counts, then by sequence.
-    /// `feed_matches` tells whether the tag takes builds of the release's target and git ref.
+    /// The highest of the `versions` of a commit that counts for `tag`, if the tag accepts the commit. For `1.4`, only
+    /// versions of this line count. `feed_matches` tells whether the tag takes builds of the commit's target and git ref.
     ///
     /// `promote`, `verify` and the release log all use this to decide which tags a release may have.
-    pub(super) fn newness(
+    pub(super) fn accepted_version<'a>(
         &self,
         tag: &Tag,
         feed_matches: bool,
-        versions: &[Version],
-        sequence: u64,
-    ) -> Result<Newness, TagMismatch> {
+        versions: &'a [Version],
+    ) -> Result<Option<&'a Version>, TagMismatch> {
         if !feed_matches {
             return Err(TagMismatch::Feed);
         }
-        if let Pattern::Named(template) = &self.tags
-            && !template.names(tag, versions)
-        {
-            return Err(TagMismatch::Version);
+        let mut versions: Vec<&Version> = versions.iter().collect();
+        if let Pattern::Named(template) = &self.tags {
+            versions.retain(|version| template.name(version).as_deref() == Some(tag.as_str()));
+            if versions.is_empty() {
+                return Err(TagMismatch::Version);
+            }
         }
-        let is_newest = self.kind == TagKind::Newest;
-        let is_early = !versions.is_empty() && versions.iter().all(Version::is_prerelease);
-        if is_newest && is_early && !self.feed.prereleases {
+        let is_prerelease = !versions.is_empty() && versions.iter().all(|version| version.is_prerelease());
+        if is_prerelease && !self.takes_prereleases() {
             return Err(TagMismatch::Prerelease);
         }
-        Ok((self.version(versions).filter(|_| is_newest).cloned(), sequence))
+        Ok(self.highest_version(versions))
     }
 
-    /// The highest version of a release that this rule takes.
-    pub(super) fn version<'a>(&self, versions: &'a [Version]) -> Option<&'a Version> {
-        let whole = |version: &&Version| {
-            self.kind != TagKind::Newest || self.feed.prereleases || !version.is_prerelease()
-        };
-        let ranged = |version: &&Version| self.feed.has(version);
-        versions.iter().filter(whole).filter(ranged).max()
+    /// The highest of these versions that the rule takes.
+    pub(super) fn highest_version<'a>(
+        &self,
+        versions: impl IntoIterator<Item = &'a Version>,
+    ) -> Option<&'a Version> {
+        versions.into_iter().filter(|version| self.takes_version(version)).max()
+    }
+
+    /// Whether the rule takes a release of this version.
+    pub(super) fn takes_version(&self, version: &Version) -> bool {
+        (!version.is_prerelease() || self.takes_prereleases()) && self.feed.has(version)
+    }
+
+    fn takes_prereleases(&self) -> bool {
+        self.kind != TagKind::Newest || self.feed.prereleases
     }
 
     /// The version in the name of a tag, if the name contains a whole one.
@@ -302,11 +294,16 @@ pub(super) fn default_rules(bar: &Bar, git_tags: &GitTags) -> Vec<TagRule> {
 /// Whether a release may have `tag` if the policy has no tag rules. A commit hash is not a version.
 #[doc(hidden)]
 pub fn is_version(tag: &Tag) -> bool {
-    let hash = tag.as_str().split('-').next().unwrap_or_default();
-    let is_hash = (7..=64).contains(&hash.len())
-        && hash.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
-        && hash.bytes().any(|b| b.is_ascii_alphabetic());
-    Pattern::Version.matches(tag.as_str(), false) && !is_hash
+    let first_word = tag.as_str().split('-').next().unwrap_or_default();
+    Pattern::Version.matches(tag.as_str(), false) && !is_commit_hash(first_word)
+}
+
+/// Whether a word is a commit hash, or as many of its first digits as git prints. Decimal digits without a letter may be
+/// a date or a build number.
+pub(super) fn is_commit_hash(word: &str) -> bool {
+    (7..=64).contains(&word.len())
+        && word.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
+        && word.bytes().any(|b| b.is_ascii_alphabetic())
 }
 
 /// The first of `rules` that applies to `tag`. A tag such as `1.4` is the line of a release. It only counts

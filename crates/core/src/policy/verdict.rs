@@ -1,20 +1,15 @@
 //! The verdict, which text, JSON, Markdown and exit codes present in different ways.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroU32;
 
-use jiff::Timestamp;
-
-use crate::attestation::summary::Input;
-use crate::attestation::{Commit, Content, Summary, Verifier};
-use crate::oci::{Digest, Platform, Repository, System, Tag};
+use crate::attestation::Content;
+use crate::oci::{Digest, Platform, Repository, System};
 use crate::reason::Reason;
 
+pub use super::approval::Approval;
 use super::builder::Domains;
 use super::candidate::Refusal;
-use super::tag::{self, Bar, Feed, Pattern, TagKind, TagMatch, TagMismatch};
-use super::version::{GitTags, Version};
+use super::version::Version;
 use super::vote::Group;
 
 /// The result of a decision, with the reason for each builder and platform.
@@ -72,40 +67,6 @@ pub enum Outcome {
     Short,
     /// The quorum agrees. The [`Approval`] permits tags to move.
     Met(Approval),
-}
-
-/// Permission to move the tags of the policy to one digest. Only [`decide`](super::decide()) creates it.
-#[derive(Debug, Clone)]
-pub struct Approval {
-    pub(super) repository: Repository,
-    pub(super) digest: Digest,
-    pub(super) policy: Digest,
-    pub(super) commit: Commit,
-    pub(super) sequence: u64,
-    /// Whether the quorum states the sequence, for every platform.
-    pub(super) ordered: bool,
-    pub(super) bar: Bar,
-    /// The tag rules, each with the facts that count for it.
-    pub(super) tag_matches: Vec<TagMatch>,
-    /// The versions that the quorum states, for every platform. A commit can have several git tags.
-    pub(super) versions: Vec<Version>,
-    /// A higher version that some votes name, but too few.
-    pub(super) pending_version: Option<PendingVersion>,
-    /// A git tag that the quorum states, but that the policy reads no version from.
-    pub(super) unparsed_git_tag: Option<String>,
-    /// The git ref that the quorum states. If there are several, it is the one with the highest version, and
-    /// pre-releases come last.
-    pub(super) git_ref: Option<String>,
-    /// The statements that were counted.
-    pub(super) counted: BTreeSet<Input>,
-}
-
-/// A version that some votes name, but too few.
-#[derive(Debug, Clone)]
-pub(super) struct PendingVersion {
-    pub version: Version,
-    /// How the tag rules would match if enough votes named the version.
-    pub tag_matches: Vec<TagMatch>,
 }
 
 /// Sorts the releases that a tag may name: by version, then by sequence.
@@ -242,203 +203,19 @@ impl Verdict {
         matches!(self.outcome, Outcome::Short) && present.all(may_reach_quorum)
     }
 
+    /// Whether the image is refused only because its tag needs another commit, which more votes could approve.
+    #[doc(hidden)]
+    pub fn is_refused_for_its_tag(&self) -> bool {
+        let is_about_the_tag =
+            |refusal: &Refusal| matches!(refusal.reason, Reason::TagFeed | Reason::TagVersion);
+        !self.refusals.is_empty() && self.refusals.iter().all(is_about_the_tag)
+    }
+
     /// How well the image matches the rule it was judged by. The verdict with the highest value is reported
     /// if several rules apply.
     pub(super) fn nearness(&self) -> (bool, bool, bool, usize) {
         let is_refused = matches!(self.outcome, Outcome::Refused);
         let agreeing = self.platforms.iter().map(|row| row.have).sum();
         (self.approval().is_some(), self.group.is_some(), !is_refused, agreeing)
-    }
-}
-
-impl Approval {
-    /// The repository whose tags may move.
-    pub fn repository(&self) -> &Repository {
-        &self.repository
-    }
-
-    /// The digest that the tags may name.
-    pub fn digest(&self) -> Digest {
-        self.digest
-    }
-
-    /// The digest of the policy that was applied.
-    pub fn policy(&self) -> Digest {
-        self.policy
-    }
-
-    /// The commit that was built.
-    pub fn commit(&self) -> &Commit {
-        &self.commit
-    }
-
-    /// The release order of the build.
-    pub fn sequence(&self) -> u64 {
-        self.sequence
-    }
-
-    /// The requirements of the tags that such a release can have.
-    pub fn bars(&self) -> BTreeSet<&Bar> {
-        self.tag_matches.iter().map(|tag_match| &tag_match.rule.bar).collect()
-    }
-
-    /// Whether the quorum confirms the sequence. Provenances state none.
-    pub fn is_ordered(&self) -> bool {
-        self.ordered
-    }
-
-    /// How many operators had to agree.
-    pub fn quorum(&self) -> NonZeroU32 {
-        self.bar.quorum
-    }
-
-    /// The environment whose quorum was met, if the rule has environments.
-    pub fn environment(&self) -> Option<&str> {
-        self.bar.environment.as_deref()
-    }
-
-    /// A summary attestation of this approval, for verifiers that can only check one signature.
-    pub fn summary(&self, verifier: &Verifier, time: Timestamp) -> Summary {
-        Summary {
-            name: self.repository.clone(),
-            index: self.digest,
-            verifier: verifier.clone(),
-            time,
-            policy: self.policy,
-            quorum: self.bar.quorum.get(),
-            inputs: self.counted.clone(),
-        }
-    }
-
-    /// How `tag` may move. `None` if the policy does not allow the release to have it, or requires a higher
-    /// quorum.
-    pub fn permits(&self, tag: &Tag) -> Option<TagKind> {
-        let rule = &self.tag_match(tag)?.rule;
-        let fits = matches!(self.tag_mismatch(tag), None | Some(TagMismatch::Prerelease));
-        (fits && rule.bar.quorum <= self.bar.quorum).then_some(rule.kind)
-    }
-
-    /// The builds that `tag` takes, if this release is none of them.
-    pub fn is_not_fed(&self, tag: &Tag) -> Option<&Feed> {
-        self.tag_match(tag).filter(|tag_match| !tag_match.feed_matches).map(|tag_match| &tag_match.rule.feed)
-    }
-
-    /// Why the policy does not allow `tag` to name the release.
-    pub(super) fn tag_mismatch(&self, tag: &Tag) -> Option<TagMismatch> {
-        self.tag_match(tag)?.newness(tag, self.sequence).err()
-    }
-
-    /// The git ref that the quorum states, for every platform. If there are several, it is the one with the
-    /// highest version.
-    pub fn git_ref(&self) -> Option<&str> {
-        self.git_ref.as_deref()
-    }
-
-    /// The version of the release: the highest one that the quorum states in its git tags.
-    pub fn version(&self) -> Option<&Version> {
-        self.versions.iter().max()
-    }
-
-    /// The versions that count for `tag`.
-    pub(super) fn versions_for(&self, tag: &Tag) -> &[Version] {
-        self.tag_match(tag).map_or(&[], |tag_match| &tag_match.versions)
-    }
-
-    /// Whether the release can be compared with others for `tag`, by version or sequence.
-    #[doc(hidden)]
-    pub fn is_placed(&self, tag: &Tag) -> bool {
-        self.is_ordered() || self.version_for(tag).is_some()
-    }
-
-    /// The version that counts for `tag`.
-    pub(super) fn version_for(&self, tag: &Tag) -> Option<&Version> {
-        self.tag_match(tag).and_then(|tag_match| tag_match.rule.version(&tag_match.versions))
-    }
-
-    /// The position of the release among those that `tag` takes: by version if it counts, then by sequence.
-    /// `None` if the tag does not take the release.
-    pub fn newness(&self, tag: &Tag) -> Option<Newness> {
-        self.tag_match(tag)?.newness(tag, self.sequence).ok()
-    }
-
-    /// A higher version that some votes name, but too few, if these tags must wait for it. An empty list
-    /// stands for all tags that the policy gives the release.
-    pub(super) fn awaited(&self, tags: &[Tag]) -> Option<&Version> {
-        let PendingVersion { version, tag_matches } = self.pending_version.as_ref()?;
-        let would_fit = |tag: &Tag| {
-            let tag_match = tag::find_rule(tag_matches, |tag_match| &tag_match.rule, tag);
-            tag_match.is_some_and(|tag_match| tag_match.newness(tag, self.sequence).is_ok())
-        };
-        let is_awaited = |tag: &Tag| self.tag_mismatch(tag).is_some() && would_fit(tag);
-        (tags.is_empty() || tags.iter().any(is_awaited)).then_some(version)
-    }
-
-    /// The tags that the policy gives this release without being asked: those with a fixed name, and those
-    /// named by its version.
-    pub fn tags(&self) -> Vec<Tag> {
-        let own = |tag_match: &TagMatch| tag_match.rule.gives(tag_match.rule.version(&tag_match.versions));
-        let mut tags: Vec<Tag> = self.tag_matches.iter().filter_map(own).collect();
-        tags.sort();
-        tags.dedup();
-        // Another rule may own the name, and not take this release.
-        tags.retain(|tag| self.permits(tag).is_some());
-        tags
-    }
-
-    /// The `listed` tags whose names contain a higher version than this release, and that may name a release
-    /// that `tag` takes. The highest version comes first.
-    pub fn newer(&self, tag: &Tag, listed: &BTreeSet<Tag>) -> Vec<Tag> {
-        self.rivals(tag, listed, false)
-    }
-
-    /// The `listed` tags that may name a newer release that `tag` takes. The highest version comes first.
-    /// With `all`, tags without a version in their names are included.
-    #[doc(hidden)]
-    pub fn rivals(&self, tag: &Tag, listed: &BTreeSet<Tag>, all: bool) -> Vec<Tag> {
-        let Some(TagMatch { rule, .. }) = self.tag_match(tag) else { return Vec::new() };
-        let ours = self.version_for(tag).filter(|_| rule.kind == TagKind::Newest);
-        let mut rivals: Vec<(Option<Version>, &Tag)> = Vec::new();
-        for other in listed.iter().filter(|other| *other != tag) {
-            let Some(TagMatch { rule: named, .. }) = self.tag_match(other) else { continue };
-            let is_held = matches!(named.tags, Pattern::Named(_));
-            let version = named.hint(other);
-            let is_rival = match &version {
-                _ if named.feed.is_apart_from(&rule.feed) => false,
-                None => all,
-                Some(version) if ours.is_some_and(|ours| !version.may_exceed(ours)) => false,
-                // `2` takes releases of another line than `1`.
-                Some(version) if rule.gives(Some(version)).is_some_and(|own| own != *tag) => false,
-                // A tag that is not named by a template may have any release.
-                Some(_) if all && !is_held => true,
-                // Build numbers such as `1532` are not versions, unless the policy uses them as versions.
-                Some(_) if !is_held && Version::of_tag(other).is_none_or(|version| version.is_number()) => {
-                    false
-                }
-                Some(version) => version.is_line() || rule.version(std::slice::from_ref(version)).is_some(),
-            };
-            if is_rival {
-                rivals.push((version, other));
-            }
-        }
-        // Few tags have no version in their names. They come first.
-        rivals.sort_by_key(|(version, tag)| (version.is_some(), Reverse(version.clone()), Reverse(*tag)));
-        rivals.into_iter().map(|(_, tag)| tag.clone()).collect()
-    }
-
-    /// Whether `tag` is the line of a release, such as `1.4` or `1`, and never moves because the policy has
-    /// no tag rules.
-    pub fn is_line(&self, tag: &Tag) -> bool {
-        let plain = self.tag_match(tag).is_some_and(|tag_match| tag_match.rule.tags == Pattern::Version);
-        plain && Version::of_tag(tag).is_some_and(|version| version.is_line())
-    }
-
-    /// The `git_tags` line that the policy needs, if the quorum states a git tag that no version is read
-    /// from.
-    pub fn missing_line(&self) -> Option<String> {
-        self.unparsed_git_tag.as_deref().filter(|_| self.versions.is_empty()).and_then(GitTags::suggestion)
-    }
-
-    fn tag_match(&self, tag: &Tag) -> Option<&TagMatch> {
-        tag::find_rule(&self.tag_matches, |tag_match| &tag_match.rule, tag)
     }
 }

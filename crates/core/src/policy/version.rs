@@ -140,6 +140,35 @@ impl PartialEq for Version {
 
 impl Eq for Version {}
 
+/// Words with which a suffix names a pre-release, as in `1.5.0-rc.1`. Other suffixes name a variant, as in `1.5.0-alpine`.
+const PRERELEASE_WORDS: [&str; 5] = ["alpha", "beta", "pre", "preview", "rc"];
+
+/// Whether a tag that begins like a version may name a commit with these versions, if the policy has no tag rules.
+///
+/// The tag must name one of the versions or its line, with an optional `v` and suffix. Commit hashes, dates and build
+/// numbers name no version, and fit any commit.
+pub(super) fn fits_version_tag(tag: &Tag, versions: &[Version]) -> bool {
+    let name = tag.as_str().strip_prefix('v').unwrap_or(tag.as_str());
+    let end_of_numbers = name.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(name.len());
+    let (numbers, rest) = name.split_at(end_of_numbers);
+    if !numbers.contains('.') && name.len() == tag.as_str().len() {
+        let major_digits = versions.iter().filter_map(|version| version.number(0)).map(str::len);
+        let is_longer_than_a_major = numbers.len() > major_digits.max().unwrap_or(0).max(2);
+        if is_longer_than_a_major || rest.starts_with(|c: char| c.is_ascii_alphabetic()) {
+            return true;
+        }
+    }
+    let suffix_starts = name.match_indices(['-', '_']).map(|(at, _)| at);
+    suffix_starts.chain([end_of_numbers, name.len()]).any(|at| {
+        let (named, suffix) = name.split_at(at);
+        let word = suffix.trim_start_matches(['-', '_']).split(|c: char| !c.is_ascii_alphabetic()).next();
+        let is_prerelease =
+            PRERELEASE_WORDS.iter().any(|known| word.is_some_and(|word| word.eq_ignore_ascii_case(known)));
+        !is_prerelease
+            && Version::parse(named).is_some_and(|named| versions.iter().any(|version| named.covers(version)))
+    })
+}
+
 /// How an image's git tags contain the version.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GitTags(Option<(String, String)>);
@@ -240,11 +269,6 @@ impl Template {
             .collect()
     }
 
-    /// Whether `tag` is the name for one of these versions.
-    pub(super) fn names(&self, tag: &Tag, versions: &[Version]) -> bool {
-        versions.iter().any(|version| self.name(version).as_deref() == Some(tag.as_str()))
-    }
-
     /// How specific the template is. `{version}` is the least specific placeholder.
     pub(super) fn specificity(&self) -> usize {
         let text: usize =
@@ -338,6 +362,25 @@ impl fmt::Display for Template {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_version_tag_names_a_version_or_its_line() {
+        for (version, fitting, other) in [
+            (
+                "1.4.2",
+                "1.4.2 v1.4.2 1.4 1 v1 1.4.2-alpine 1.4-alpine3.20 1-slim 1.4.2_k3s2 1.4.2-2 1.4.2jre",
+                "1.4.3 1.4.20 1.5 2 v2 v1532 14 1.4.2.1 1.4.3-alpine 2-slim 1.4.2-rc.1 1.4.2rc1 1.4.2-Beta 1..4 1.",
+            ),
+            ("1.5.0-rc.1", "1.5.0-rc.1 1.5.0-rc.1-alpine 1.5", "1.5.0 1.5.0-rc.10 1.5.0-rc.2 1.5.0-alpine"),
+            ("1.4.2", "1532 20260105 20260105-amd64 91bcabc 3f6a5c2d-arm64", "2026.01.05"),
+            ("2026.03.16", "2026.03.16 2026.03 2026 20260316", "2025 2026.04"),
+        ] {
+            let fits =
+                |tag: &str| fits_version_tag(&tag.parse().unwrap(), &[Version::parse(version).unwrap()]);
+            assert_eq!(fitting.split(' ').find(|tag| !fits(tag)), None, "{version}");
+            assert_eq!(other.split(' ').find(|tag| fits(tag)), None, "{version}");
+        }
+    }
 
     fn version(text: &str) -> Version {
         Version::parse(text).unwrap()

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use super::tag::{self, FileTag, FileWithdrawn, Withdrawn};
 use super::{PolicyError, name, rule};
 use crate::attestation::source::source;
-use crate::attestation::{Content, Provenance};
+use crate::attestation::{Commit, Content, Provenance};
 use crate::nix::NarHash;
 use crate::oci::pattern::RepositoryPattern;
 use crate::oci::{Config, Digest, Platform, Repository, System, Tag};
@@ -247,7 +247,13 @@ impl ImageRule {
             return None;
         }
         let stated = git_ref.and_then(|git_ref| self.git_tags.version(git_ref));
-        rule.newness(tag, feed_matches, stated.as_slice(), sequence).ok()
+        let version = rule.accepted_version(tag, feed_matches, stated.as_slice()).ok()?;
+        Some((version.filter(|_| rule.kind == TagKind::Newest).cloned(), sequence))
+    }
+
+    /// The entry that withdraws all builds of a commit.
+    pub(crate) fn withdrawal_of(&self, commit: &Commit) -> Option<&Withdrawn> {
+        self.withdrawn.iter().find(|withdrawn| withdrawn.commit.as_ref() == Some(commit))
     }
 
     /// Whether a vote may name this git ref. A `*` in the policy matches any characters.

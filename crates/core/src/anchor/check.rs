@@ -1,0 +1,374 @@
+//! The rules of release logs: a release must be in the log, and a tag must name the newest release in it.
+//!
+//! These rules can turn an approval into a refusal, but never a refusal into an approval.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use super::log::{Held, Log, proven, seen};
+use super::{Names, Release};
+use crate::error::Error;
+use crate::oci::{Digest, Tag};
+use crate::offline::names;
+use crate::policy::moves::{self, Allowances, Before, Old};
+use crate::policy::verdict::Newness;
+use crate::policy::{Anchor, Approval, ImageRule, Outcome, Policy, Refusal, TagKind, Verdict};
+use crate::reason::Reason;
+use crate::tlog::Proof;
+
+/// The most newer releases of a log that are judged for one tag.
+pub const MAX_NEWER_RELEASES_JUDGED: usize = 32;
+
+/// An approved image that is looked up in one release log.
+pub struct LogQuery<'a> {
+    policy: &'a Policy,
+    anchor: &'a Anchor,
+    verdict: &'a Verdict,
+    names: Names,
+}
+
+/// A tag that only the whole log can confirm. A proof does not show which release a tag should name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TagToConfirm<'a> {
+    /// The tag moves, so it must name the newest release.
+    Mutable(&'a Tag),
+    /// The tag is named after a version that the votes do not state.
+    OtherVersion(&'a Tag),
+}
+
+/// An entry of a log that may be newer than the image that a tag names.
+#[derive(Debug)]
+pub struct NewerEntry<'a> {
+    pub release: &'a Release,
+    /// The position of the release, as the log states it.
+    newness: Newness,
+}
+
+/// Whether a tag would move to a newer release.
+enum WouldMove {
+    Yes,
+    No,
+    /// The registry returned less than the log recorded, such as too few votes.
+    Unknown,
+}
+
+/// Whether `unreachable = "pass"` accepts an image after this failure to read a release log or a contract. Only an outage
+/// does: any other failure may hide a release.
+pub fn passes_unread(may_be_missed: bool, failure: &Error) -> bool {
+    may_be_missed && failure.is_outage()
+}
+
+impl<'a> LogQuery<'a> {
+    pub fn new(policy: &'a Policy, anchor: &'a Anchor, verdict: &'a Verdict) -> Self {
+        Self { policy, anchor, verdict, names: names(policy, verdict) }
+    }
+
+    /// How the log must confirm the tag of a request. `None` if the votes confirm it.
+    pub fn tag_to_confirm<'t>(&self, tag: &'t Tag) -> Option<TagToConfirm<'t>> {
+        let rules = self.rules_for(tag);
+        if rules.iter().find_map(|rule| rule.tag(tag))? != TagKind::Immutable {
+            return Some(TagToConfirm::Mutable(tag));
+        }
+        let (named, _) = rules.iter().find_map(|rule| rule.versions_of(tag, None))?;
+        let mut stated = self.verdict.approval().into_iter().flat_map(Approval::versions);
+        (!stated.any(|stated| named.covers(stated))).then_some(TagToConfirm::OtherVersion(tag))
+    }
+
+    /// The entry of the image, as one of these proofs shows it.
+    pub fn find_in_proofs(&self, proofs: &[Proof]) -> Option<Held> {
+        proofs.iter().find_map(|proof| proven(proof, self.verdict.digest, &self.names, self.anchor).ok())
+    }
+
+    /// The entry of the image in the log.
+    ///
+    /// # Errors
+    /// If the checkpoint of the log is not trusted.
+    pub fn find_in_log(&self, log: &Log) -> Result<Option<Held>, Refusal> {
+        log.find(self.verdict.digest, &self.names, self.anchor).map_err(|why| self.invalid_log(&why))
+    }
+
+    /// The refusal of an image that neither the log nor a proof has.
+    pub fn missing_in(&self, log: &Log) -> Refusal {
+        let (key, count) = (self.anchor.key(), log.releases().len());
+        let detail = format!("the log `{key}` has {count} releases, but not this one");
+        Refusal { reason: Reason::AnchorMissing, detail }
+    }
+
+    /// Refuses the image if the log has another result of the same build.
+    pub fn check_contradictions(&self, log: &Log, entry: &Held) -> Result<(), Refusal> {
+        let agree = self.policy.agreement(&self.verdict.repository);
+        let recorded = usize::try_from(entry.index).ok().and_then(|index| log.releases().get(index));
+        let voted = Release::of(self.verdict);
+        let Some(other) = recorded.into_iter().chain(&voted).find_map(|own| log.contradiction(own, agree))
+        else {
+            return Ok(());
+        };
+        let detail = format!(
+            "the log `{}` has two results of one build: this release is entry {}, the other is entry {other}",
+            self.anchor.key(),
+            entry.index
+        );
+        Err(Refusal { reason: Reason::AnchorContradiction, detail })
+    }
+
+    /// Whether the log has no release in the repository of the image. Such a repository counts as a mirror, and has the
+    /// releases of its source.
+    pub fn is_mirror(&self, log: &Log) -> bool {
+        !log.releases()
+            .iter()
+            .any(|release| release.is_of(&self.names) && release.is_at(&self.verdict.repository))
+    }
+
+    /// Refuses a tag if witnesses last saw the log too long ago to tell which release the tag should name.
+    pub fn check_age(&self, log: &Log, tag: &Tag, now: Timestamp) -> Result<(), Refusal> {
+        let checkpoint = log.last().ok_or_else(|| self.invalid_log("it has no checkpoint"))?;
+        let seen = seen(checkpoint, self.anchor).map_err(|why| self.invalid_log(&why))?;
+        let (key, max_age) = (self.anchor.key(), self.anchor.max_age);
+        if now.duration_since(seen) <= max_age {
+            return Ok(());
+        }
+        let detail = format!(
+            "witnesses last saw the log `{key}` at {seen}, more than {max_age:#} ago: it cannot tell whether `{tag}` \
+             should name another release"
+        );
+        Err(Refusal { reason: Reason::AnchorStale, detail })
+    }
+
+    /// Refuses an immutable tag if the log has another release of the version that the tag is named after.
+    pub fn check_version_tag(&self, log: &Log, tag: &Tag) -> Result<(), Refusal> {
+        let rules = self.rules_for(tag);
+        let has_the_version = |release: &&Release| {
+            let versions = rules.iter().find_map(|rule| rule.versions_of(tag, release.git_ref()));
+            versions.is_some_and(|(named, stated)| stated.is_some_and(|stated| named.covers(&stated)))
+        };
+        let releases = log.releases().iter().filter(|release| release.is_of(&self.names));
+        let releases: Vec<&Release> = releases.filter(has_the_version).collect();
+        let is_among_them = releases.iter().any(|release| release.has(self.verdict.digest));
+        let Some(other) = releases.first().filter(|_| !is_among_them) else { return Ok(()) };
+        let detail =
+            format!("`{tag}` should name {}, according to the log `{}`", other.index(), self.anchor.key());
+        Err(Refusal { reason: Reason::TagVersion, detail })
+    }
+
+    /// The releases in the log that `tag` takes, that are not withdrawn, and that are newer than the image of `verdict`.
+    /// The newest comes first.
+    ///
+    /// The position of the image comes from its votes, because the writer of the log may be dishonest.
+    pub fn newer_entries<'l>(
+        &self,
+        log: &'l Log,
+        tag: &Tag,
+        verdict: &Verdict,
+        now: Timestamp,
+    ) -> Vec<NewerEntry<'l>> {
+        let rules = self.rules_for(tag);
+        let own = [self.verdict, verdict]
+            .map(|verdict| verdict.approval()?.newness(tag))
+            .into_iter()
+            .max()
+            .flatten();
+        // Releases in other repositories, such as staging, do not count here.
+        let is_mirror = self.is_mirror(log);
+        let mut by_image: BTreeMap<Digest, NewerEntry<'l>> = BTreeMap::new();
+        for release in log.settled(self.anchor, now) {
+            let is_here =
+                release.is_of(&self.names) && (is_mirror || release.is_at(&self.verdict.repository));
+            if !is_here || release.has(self.verdict.digest) || self.is_withdrawn(release, &rules) {
+                continue;
+            }
+            let (build, quorum) = ((release.target(), release.git_ref()), release.quorum().into());
+            let newness = rules.iter().find_map(|rule| rule.newness(tag, build, release.sequence(), quorum));
+            let best_so_far = by_image.get(&release.index()).map(|entry| &entry.newness).or(own.as_ref());
+            if let Some(newness) = newness.filter(|newness| Some(newness) > best_so_far) {
+                by_image.insert(release.index(), NewerEntry { release, newness });
+            }
+        }
+        let mut entries = Vec::from_iter(by_image.into_values());
+        entries.sort_by(|one, other| other.newness.cmp(&one.newness));
+        entries
+    }
+
+    /// Refuses `tag` if it should have moved to the release of a newer entry.
+    ///
+    /// `current` and `newer` are the verdicts on both images for this tag. `newer` is `None` if the registry does not have
+    /// the image.
+    ///
+    /// # Errors
+    /// If the registry returns less of the newer release than the log recorded.
+    pub fn refuse_if_outdated(
+        &self,
+        tag: &Tag,
+        entry: &NewerEntry<'_>,
+        current: &Verdict,
+        newer: Option<&Verdict>,
+    ) -> Result<Option<Refusal>, Error> {
+        let (key, release) = (self.anchor.key(), entry.release);
+        let git_ref = release.git_ref().map(|git_ref| format!(" ({git_ref})")).unwrap_or_default();
+        let name = format!("{}{git_ref}", release.index());
+        match newer.map_or(WouldMove::Unknown, |newer| would_move(tag, entry, current, newer)) {
+            WouldMove::No => Ok(None),
+            WouldMove::Yes => {
+                let detail = format!("`{tag}` should name {name}, according to the log `{key}`");
+                Ok(Some(Refusal { reason: Reason::TagOutdated, detail }))
+            }
+            WouldMove::Unknown => {
+                let configs: Vec<String> =
+                    release.images().values().map(|image| format!("\"{}\"", image.config)).collect();
+                Err(Error::undecided(format!(
+                    "`{tag}` may be out of date: the log `{key}` has a newer release, {name}, and the registry does \
+                     not return it with all its votes"
+                ))
+                .hint(format!(
+                    "if that release is no longer valid, withdraw it in the policy:\n[[image.withdrawn]]\n\
+                     configs = [{}]\nreason = \"…\"",
+                    configs.join(", ")
+                )))
+            }
+        }
+    }
+
+    /// The error if the log has more newer entries than are judged, and none of the judged entries refuses the tag.
+    pub fn too_many_newer(&self, tag: &Tag, count: usize) -> Error {
+        Error::undecided(format!(
+            "the log `{}` has {count} releases that are newer than the image that `{tag}` names, and the policy \
+             approves none of the first {MAX_NEWER_RELEASES_JUDGED}",
+            self.anchor.key()
+        ))
+        .hint("move the tag to the newest release, or withdraw newer releases: `quorate policy withdraw`")
+    }
+
+    fn is_withdrawn(&self, release: &Release, rules: &[&ImageRule]) -> bool {
+        let images = release.images().values().flat_map(|image| [image.config, image.manifest]);
+        rules.iter().any(|rule| rule.withdrawal_of(release.commit()).is_some())
+            || images.chain([release.index()]).any(|digest| self.policy.withdrawal(&digest).is_some())
+    }
+
+    fn rules_for(&self, tag: &Tag) -> Vec<&'a ImageRule> {
+        self.policy.rules_for(&self.verdict.repository, std::slice::from_ref(tag))
+    }
+
+    fn invalid_log(&self, why: &str) -> Refusal {
+        Refusal { reason: Reason::AnchorInvalid, detail: format!("the log `{}`: {why}", self.anchor.key()) }
+    }
+}
+
+/// Whether `tag` would move from the current release to the release of a newer entry, and not back.
+fn would_move(tag: &Tag, entry: &NewerEntry<'_>, current: &Verdict, other: &Verdict) -> WouldMove {
+    let Some(newer) = other.approval() else {
+        // A registry can withhold votes and manifests. It cannot forge a dissent, or the content of the index.
+        let is_hidden = |refusal: &Refusal| refusal.reason == Reason::ChildAbsent;
+        let recorded = (entry.release.commit(), entry.release.sequence());
+        let is_about_the_entry =
+            other.group.as_ref().is_some_and(|group| (&group.commit, group.sequence) == recorded);
+        return match other.outcome {
+            Outcome::Short => WouldMove::Unknown,
+            // One builder can sign a dissent about a build that never happened.
+            Outcome::Dissent | Outcome::Equivocation if !is_about_the_entry => WouldMove::Unknown,
+            Outcome::Refused if other.refusals.iter().any(is_hidden) => WouldMove::Unknown,
+            _ => WouldMove::No,
+        };
+    };
+    if let Some(kind) = newer.permits(tag) {
+        let replaces = |approval, before: &Verdict| {
+            moves::plan(approval, tag, kind, &Before::of(before, tag), Old::Any, &Allowances::default())
+                .is_ok()
+        };
+        // If the current release may not have the tag at all, any release that may have it replaces it.
+        let own = current.approval().filter(|own| own.permits(tag).is_some());
+        if own.is_none_or(|own| replaces(newer, current) && !replaces(own, other)) {
+            return WouldMove::Yes;
+        }
+    }
+    if newer.newness(tag).as_ref() < Some(&entry.newness) { WouldMove::Unknown } else { WouldMove::No }
+}
+
+#[cfg(test)]
+mod tests {
+    use data_encoding::BASE64;
+
+    use super::*;
+    use crate::policy::Expected;
+    use crate::policy::samples::{SampleImage, sample_policy, sample_time};
+
+    /// A verifier key (C2SP signed-note) of this name.
+    fn verifier_key(name: &str, kind: u8) -> String {
+        // The base point of Ed25519 is a valid public key.
+        let key = [&[kind, 0x58][..], &[0x66; 31]].concat();
+        let hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat()).hex();
+        format!("{name}+{}+{}", &hash[..8], BASE64.encode(&key))
+    }
+
+    fn policy_with_log(tag_rules: &str) -> Policy {
+        let (log, witness) = (verifier_key("ghcr.io/acme/app", 1), verifier_key("one.test", 4));
+        let log = format!("log {log}\nwitness one {witness} http://127.0.0.1:9/\nquorum one\n");
+        sample_policy(&format!("quorum = 2\n{tag_rules}\n[[anchor]]\nlog = \"log\"\nmax_age = \"7d\""), &log)
+    }
+
+    fn log_of(policy: &Policy, releases: &[(&str, &str)]) -> Log {
+        let mut log = Log::default();
+        for (image, commit) in releases {
+            log.add(
+                Release::of(&SampleImage::new(image, &[commit]).verdict(policy, &Expected::default()))
+                    .unwrap(),
+            );
+        }
+        log
+    }
+
+    #[test]
+    fn a_mutable_tag_must_name_the_newest_release_that_it_accepts() {
+        let policy = policy_with_log(
+            r#"tag = [{ name = "latest", rule = "newest" }, { name = "{major}.{minor}", rule = "newest" }]"#,
+        );
+        let (v142, v150, v143) = ("1 v1.4.2 v1.4.2", "2 v1.5.0 v1.5.0", "4 v1.4.3 v1.4.3");
+        let log = log_of(&policy, &[("tagged", v142), ("fix", v143)]);
+        // The commits of the tagged image, the votes that the registry returns for the fix, and the result.
+        for (tag, commits, fix, expected) in [
+            ("latest", vec![v142], vec![v143], "tag-outdated"),
+            ("latest", vec![v142], vec![v143, "5 main main"], "tag-outdated"),
+            ("latest", vec![v142, v150, "3 main main"], vec![v143], "approved"),
+            ("1.4", vec![v142, v150], vec![v143], "tag-outdated"),
+            ("1.5", vec![v142, v150], vec![v143], "approved"),
+            ("latest", vec![v142], vec!["4 v1.4.3"], "undecided"),
+            ("latest", vec![v142], vec!["5 main main"], "undecided"),
+        ] {
+            let tag: Tag = tag.parse().unwrap();
+            let leaving = Expected::leaving(&tag);
+            let current = SampleImage::new("tagged", &commits).verdict(&policy, &leaving);
+            let newer = SampleImage::new("fix", &fix).verdict(&policy, &leaving);
+            let query = LogQuery::new(&policy, &policy.anchors()[0], &current);
+            assert_eq!(query.tag_to_confirm(&tag), Some(TagToConfirm::Mutable(&tag)));
+            let entries = query.newer_entries(&log, &tag, &current, sample_time());
+            let result =
+                entries.first().map(|entry| query.refuse_if_outdated(&tag, entry, &current, Some(&newer)));
+            let found = match result {
+                None | Some(Ok(None)) => "approved",
+                Some(Ok(Some(refusal))) => refusal.reason.code(),
+                Some(Err(_)) => "undecided",
+            };
+            assert_eq!(found, expected, "{tag} {commits:?} {fix:?}");
+        }
+    }
+
+    #[test]
+    fn a_version_tag_that_no_vote_confirms_must_not_belong_to_another_entry() {
+        let policy = policy_with_log(r#"tag = [{ name = "v*", rule = "immutable" }]"#);
+        let log = log_of(&policy, &[("tagged", "1 v1.0.0 v1.0.0"), ("other", "2 v1.1.0 v1.1.0")]);
+        let verdict = SampleImage::new("tagged", &["1 v1.0.0 v1.0.0", "3 main main"])
+            .verdict(&policy, &Expected::default());
+        let query = LogQuery::new(&policy, &policy.anchors()[0], &verdict);
+        let [own, taken, free] = ["v1.0.0", "v1.1.0", "v1.2.0"].map(|tag| tag.parse::<Tag>().unwrap());
+        assert_eq!(query.tag_to_confirm(&own), None);
+        assert_eq!(query.tag_to_confirm(&taken), Some(TagToConfirm::OtherVersion(&taken)));
+        assert_eq!(query.check_version_tag(&log, &taken).unwrap_err().reason, Reason::TagVersion);
+        assert_eq!(query.check_version_tag(&log, &free), Ok(()));
+    }
+
+    #[test]
+    fn only_an_outage_passes_and_only_if_the_policy_allows_it() {
+        assert!(passes_unread(true, &Error::outage("503")));
+        assert!(!passes_unread(true, &Error::undecided("another chain")));
+        assert!(!passes_unread(false, &Error::outage("503")));
+    }
+}

@@ -1,0 +1,85 @@
+//! Policies and releases for tests, from short descriptions.
+
+use jiff::Timestamp;
+
+use super::vectors::{Pushed, commit, descriptor, index, key, nar_hash, platform};
+use super::{Candidate, Evidence, Expected, Policy, Question};
+use crate::attestation::{Attestation, Build, Claim, Content, Remarks, Statement};
+use crate::oci::{Digest, media_type};
+
+const REPOSITORY: &str = "ghcr.io/acme/app";
+const BUILDERS: [&str; 3] = ["github", "garnix", "basement"];
+
+/// A policy for `linux/amd64` with three builders. `lines` complete its `[[image]]`, and `other_file` is the content of
+/// any file that is not a key.
+pub(crate) fn sample_policy(lines: &str, other_file: &str) -> Policy {
+    let builders = BUILDERS
+        .map(|name| format!("[[builder]]\nname = \"{name}\"\noperator = \"{name}\"\nkey = \"{name}.pub\"\n"));
+    let image = format!("[[image]]\nrepository = \"{REPOSITORY}\"\nplatforms = [\"linux/amd64\"]\n");
+    let read = |path: &str| {
+        Ok(path.strip_suffix(".pub").map_or(other_file.to_owned(), |name| key(name).to_pem()).into_bytes())
+    };
+    Policy::parse(&format!("version = 1\n{image}{lines}\n{}", builders.concat()), read).unwrap()
+}
+
+/// An image with votes.
+pub(crate) struct SampleImage {
+    pub candidate: Candidate,
+    pub evidence: Evidence,
+}
+
+impl SampleImage {
+    /// Each commit is written as a hex digit, followed by the git ref of each builder's vote: `a v1.5.0 main`. The digit
+    /// is repeated to give the commit, and is also its sequence. Refs that begin with `v` are git tags.
+    pub(crate) fn new(name: &str, commits: &[impl AsRef<str>]) -> Self {
+        let image = Pushed::new(name, 1, "linux/amd64");
+        let mut entry = descriptor(media_type::MANIFEST, &image.manifest);
+        entry["platform"] = platform("linux/amd64");
+        let mut candidate = Candidate::read(REPOSITORY.parse().unwrap(), media_type::INDEX, index(&[entry]));
+        let child = candidate.manifests()[0].clone();
+        candidate.add_manifest(&child, Some(image.manifest.clone()));
+        candidate.add_config(&child, Some(&image.config));
+        let mut evidence = Evidence::default();
+        for line in commits {
+            let (digit, refs) = line.as_ref().split_once(' ').unwrap();
+            for (builder, git_ref) in BUILDERS.into_iter().zip(refs.split(' ')) {
+                let kind = if git_ref.starts_with('v') { "tags" } else { "heads" };
+                let build = Build {
+                    commit: commit(digit.parse().unwrap()),
+                    system: "x86_64-linux".parse().unwrap(),
+                    content: Content { nar_hash: nar_hash(name), config_digest: image.config_digest() },
+                    builder: builder.to_owned(),
+                    sequence: u64::from_str_radix(digit, 16).unwrap(),
+                    source_uri: None,
+                    git_ref: Some(format!("refs/{kind}/{git_ref}")),
+                    target: None,
+                    remarks: Remarks::default(),
+                };
+                let name = REPOSITORY.parse().unwrap();
+                let statement = Statement { name, subject: image.digest(), claim: Claim::Build, build };
+                let bundle = Digest::of(format!("{statement:?}").as_bytes());
+                let vote = Attestation::unproven(statement, key(builder).into(), vec![sample_time()], bundle);
+                evidence.attestations.push(vote);
+            }
+        }
+        Self { candidate, evidence }
+    }
+
+    pub(crate) fn question<'a>(&'a self, policy: &'a Policy, expected: &'a Expected) -> Question<'a> {
+        Question {
+            policy,
+            candidate: &self.candidate,
+            evidence: &self.evidence,
+            now: sample_time(),
+            expected,
+        }
+    }
+
+    pub(crate) fn verdict(&self, policy: &Policy, expected: &Expected) -> super::Verdict {
+        super::decide(policy, &self.candidate, &self.evidence, sample_time(), expected)
+    }
+}
+
+pub(crate) fn sample_time() -> Timestamp {
+    "2026-01-01T12:00:00Z".parse().unwrap()
+}

@@ -1,0 +1,174 @@
+//! The second step of a promotion: reads the images that the tags name now, and the newer releases that should have them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures_util::future::{join, try_join_all};
+
+use super::newer_release::{NewerRelease, Search, TagList};
+use super::{ApprovedImage, Promotion};
+use crate::clock;
+use crate::error::Error;
+use crate::oci::{Digest, Tag};
+use crate::ops::gather::Gathered;
+use crate::policy::moves::Before;
+use crate::policy::plan::{CurrentTag, TagOptions, TagStep, needed_searches, plan_tags};
+use crate::policy::{Expected, TagKind};
+use crate::registry::{Held, RawManifest};
+use crate::report::verdict::in_brief;
+
+/// A tag, and the image that it names before the promotion.
+pub(super) struct TaggedImage {
+    pub(super) current: CurrentTag,
+    pub(super) manifest: Option<Arc<RawManifest>>,
+    /// Why the policy does not approve this image.
+    pub(super) why_unapproved: Option<String>,
+}
+
+/// The tags of a promotion, as the registry returned them.
+pub(super) struct CurrentTags {
+    pub(super) tags: Vec<TaggedImage>,
+    /// All tags of the repository, if a step may need them.
+    pub(super) list: Option<TagList>,
+    /// The newest valid release for each tag that needs a search. `None` if it is the promoted release.
+    pub(super) searches: BTreeMap<Tag, Result<Option<NewerRelease>, Error>>,
+}
+
+impl CurrentTags {
+    /// The input of the plan.
+    pub(super) fn for_plan(&self) -> Vec<CurrentTag> {
+        self.tags.iter().map(|tagged| tagged.current.clone()).collect()
+    }
+}
+
+impl Promotion<'_> {
+    /// Reads the tags of the request while the image is judged, which saves round trips. `None` if the tags are not known
+    /// yet, or if the verdict can take long.
+    pub(super) async fn read_named_tags_early(
+        &self,
+        image: &RawManifest,
+    ) -> Option<Result<CurrentTags, Error>> {
+        if self.named_tags.is_empty() || self.request.wait.is_some() || self.request.to.is_some() {
+            return None;
+        }
+        Some(self.read_tags_and_list(image.clone(), &self.named_tags).await)
+    }
+
+    /// Reads the tags of the release, unless they were read `early`, and searches for newer releases.
+    pub(super) async fn read_tags(
+        &self,
+        image: &ApprovedImage,
+        early: Option<Result<CurrentTags, Error>>,
+    ) -> Result<CurrentTags, Error> {
+        let mut tags = match early {
+            Some(tags) => tags?,
+            None => self.read_tags_and_list(image.manifest(), &self.release_tags(image)).await?,
+        };
+        self.search_newer_releases(image, &mut tags, &self.request.tag_options()).await;
+        Ok(tags)
+    }
+
+    /// The tags of the request, or else the tags that the policy gives the release.
+    fn release_tags(&self, ApprovedImage { approval, .. }: &ApprovedImage) -> Vec<(Tag, TagKind)> {
+        if !self.named_tags.is_empty() {
+            return self.named_tags.clone();
+        }
+        approval.tags().into_iter().filter_map(|tag| approval.permits(&tag).map(|kind| (tag, kind))).collect()
+    }
+
+    async fn read_tags_and_list(
+        &self,
+        image: RawManifest,
+        tags: &[(Tag, TagKind)],
+    ) -> Result<CurrentTags, Error> {
+        let may_search =
+            !self.request.allow.rollback && tags.iter().any(|(_, kind)| *kind == TagKind::Newest);
+        let list = async { if may_search { Some(self.list_tags().await) } else { None } };
+        let (tags, list) = join(self.read_tagged_images(image, tags), list).await;
+        Ok(CurrentTags { tags: tags?, list, searches: BTreeMap::new() })
+    }
+
+    /// Reads the images that these tags name. An image with several tags is fetched once.
+    pub(super) async fn read_tagged_images(
+        &self,
+        promoted: RawManifest,
+        tags: &[(Tag, TagKind)],
+    ) -> Result<Vec<TaggedImage>, Error> {
+        let (context, repository) = (&self.step_context(), self.request.destination());
+        let promoted_digest = promoted.digest;
+        let held = &Held::new(BTreeMap::from([(promoted_digest, Arc::new(promoted))]));
+        let mut reads = Vec::new();
+        for (tag, _) in tags {
+            let reference = repository.at_tag(tag.clone());
+            reads.push(async move { context.registry.manifest_once(&reference, held).await });
+        }
+        let manifests = try_join_all(reads).await?;
+
+        let (mut seen, mut reads) = (BTreeSet::from([promoted_digest]), Vec::new());
+        for ((tag, kind), manifest) in tags.iter().zip(&manifests) {
+            let may_move = *kind != TagKind::Immutable;
+            let Some(manifest) = manifest.as_deref().filter(|old| may_move && seen.insert(old.digest)) else {
+                continue;
+            };
+            reads.push(async move {
+                let judged =
+                    context.judge(repository.into(), manifest.clone(), &Expected::leaving(tag)).await?;
+                Ok::<_, Error>((manifest.digest, judged.gathered))
+            });
+        }
+        let old_images: BTreeMap<Digest, Gathered> = try_join_all(reads).await?.into_iter().collect();
+
+        let judge_tag = |((tag, kind), manifest): (&(Tag, TagKind), Option<Arc<RawManifest>>)| {
+            let digest = manifest.as_ref().map(|manifest| manifest.digest);
+            let old =
+                digest.and_then(|digest| old_images.get(&digest)).filter(|_| *kind != TagKind::Immutable);
+            let (before, why_unapproved) = match (digest, old) {
+                (None, _) => (Before::Absent, None),
+                (Some(digest), _) if digest == promoted_digest => (Before::Same, None),
+                (Some(digest), None) => (Before::Other { digest }, None),
+                (Some(_), Some(Gathered { candidate, evidence, .. })) => {
+                    let (before, verdict) =
+                        Before::find(context.policy, candidate, evidence, clock::now(), tag);
+                    (before, Some(in_brief(&verdict)).filter(|why| !why.is_empty()))
+                }
+            };
+            TaggedImage {
+                current: CurrentTag { tag: tag.clone(), kind: *kind, before },
+                manifest,
+                why_unapproved,
+            }
+        };
+        Ok(tags.iter().zip(manifests).map(judge_tag).collect())
+    }
+
+    /// Adds the results of the searches that the plan needs.
+    async fn search_newer_releases(
+        &self,
+        image: &ApprovedImage,
+        tags: &mut CurrentTags,
+        options: &TagOptions,
+    ) {
+        let current = tags.for_plan();
+        let approval = &image.approval;
+        // A tag that the release can take names no newer release.
+        let steps = plan_tags(approval, &current, &BTreeMap::new(), options).steps;
+        let taken = current.iter().zip(steps).filter(|(_, step)| !matches!(step, TagStep::Skip(_)));
+        let ignored = &taken.map(|(current, _)| current.tag.clone()).collect();
+        for (CurrentTag { tag, before, .. }, scope) in needed_searches(approval, &current, options) {
+            let list = match &tags.list {
+                Some(list) => list,
+                None => tags.list.insert(self.list_tags().await),
+            };
+            let search = Search { promotion: self, approval, tag, scope, before: before.digest(), ignored };
+            tags.searches.insert(tag.clone(), search.run(list).await);
+        }
+    }
+}
+
+impl ApprovedImage {
+    pub(super) fn manifest(&self) -> RawManifest {
+        let Self { candidate, .. } = self;
+        let (bytes, media_type) = (candidate.bytes().to_vec(), candidate.media_type().to_owned());
+        RawManifest { bytes, digest: candidate.digest(), media_type }
+    }
+}

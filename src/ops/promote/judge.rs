@@ -1,0 +1,81 @@
+//! The first step of a promotion: the verdict. A release from another repository is judged there, copied, and judged again
+//! at the destination.
+
+use std::sync::Arc;
+
+use serde_json::json;
+
+use super::{ApprovedImage, EarlyEnd, Promotion};
+use crate::attestation::Commit;
+use crate::clock;
+use crate::error::Error;
+use crate::files::journal::Journal;
+use crate::oci::Repository;
+use crate::ops::context::{Judged, Location};
+use crate::ops::copy;
+use crate::ops::expected::not_lowered;
+use crate::ops::gather::resolve;
+use crate::policy::promotion::{UnapprovedCommit, decide_promotion};
+use crate::policy::{Evidence, Expected, Question, Verdict};
+use crate::registry::RawManifest;
+use crate::report::promote::Report;
+use crate::report::verdict::Note;
+
+/// An approved release, with the report so far.
+pub(super) struct JudgedRelease {
+    pub(super) image: Arc<ApprovedImage>,
+    pub(super) evidence: Evidence,
+    pub(super) report: Report,
+}
+
+impl Promotion<'_> {
+    pub(super) async fn judge(
+        &self,
+        image: &RawManifest,
+        journal: &mut Journal,
+    ) -> Result<JudgedRelease, EarlyEnd> {
+        let (source, destination) = (&self.request.image.repository, self.request.destination());
+        let (mut judged, mut copied) = (self.judge_in(source, image.clone()).await?, None);
+        if source != destination && judged.verdict.approval().is_some() && !self.request.dry_run {
+            journal.note("copying", json!({ "from": source.to_string() }))?;
+            let context = self.context.with_deadline(self.request.copying);
+            copied = Some(copy::copy_release(&context, source, destination, &judged.gathered).await?);
+            let copy = resolve(&self.step_context().registry, &destination.at_digest(image.digest)).await?;
+            judged = self.judge_in(destination, copy).await?;
+        }
+        not_lowered(self.context.policy, destination, &self.expected, &judged.verdict)?;
+        journal.note("judged", json!({ "verdict": judged.verdict.outcome.as_str() }))?;
+        let remarks =
+            Vec::from_iter(judged.is_without_origin().then(|| Note::OriginUnread.text().to_owned()));
+        let Judged { gathered, verdict, .. } = judged;
+        let named = !self.request.tags.is_empty();
+        let report = Report { named, copied, remarks, ..Report::new(verdict, self.request.dry_run) };
+        let Some(approval) = report.verdict.approval().cloned() else {
+            return Err(EarlyEnd::Reported(Box::new(report)));
+        };
+        let image = Arc::new(ApprovedImage { approval, candidate: gathered.candidate });
+        Ok(JudgedRelease { image, evidence: gathered.evidence, report })
+    }
+
+    /// Judges the image with the votes in one repository, by the rule of the destination.
+    async fn judge_in(&self, repository: &Repository, image: RawManifest) -> Result<Judged, Error> {
+        let location = Location { stored_in: repository, judged_as: self.request.destination() };
+        let judged = self.step_context().judge(location, image, &self.expected).await?;
+        let (candidate, evidence) = (&judged.gathered.candidate, &judged.gathered.evidence);
+        let (policy, expected) = (self.context.policy, &self.expected);
+        let question = Question { policy, candidate, evidence, now: clock::now(), expected };
+        let unapproved =
+            if self.request.wait.is_some() { UnapprovedCommit::Await } else { UnapprovedCommit::Ignore };
+        let verdict = decide_promotion(&question, &self.commit_hints, unapproved);
+        Ok(Judged { verdict, ..judged })
+    }
+
+    /// The verdict on one commit of an approved release, for its entry in a release log.
+    pub(super) fn judge_commit(&self, release: &JudgedRelease, commit: &Commit) -> Verdict {
+        let expected = &Expected { commit: Some(commit.clone()), ..self.expected.clone() };
+        let (candidate, evidence) = (&release.image.candidate, &release.evidence);
+        let question =
+            Question { policy: self.context.policy, candidate, evidence, now: clock::now(), expected };
+        decide_promotion(&question, &self.commit_hints, UnapprovedCommit::Ignore)
+    }
+}

@@ -1,0 +1,210 @@
+//! `promote`: moves tags to a release that a quorum agrees on.
+//!
+//! [`Promotion::promote`] lists the steps. Repeating them is always safe, so `--wait` repeats all of them.
+//!
+//! | file | job |
+//! |---|---|
+//! | `request` | the inputs |
+//! | `judge` | the verdict, and the copy to another repository |
+//! | `current_tags`, `newer_release` | the images that the tags name now, and newer releases that should have them |
+//! | `steps` | the steps after the verdict, and the state that they pass on |
+//! | `tag_writes` | writes tags, reads them back, and restores them after a failure |
+//! | `untag`, `wait` | the options of these names |
+
+mod current_tags;
+mod judge;
+mod newer_release;
+mod request;
+mod steps;
+mod tag_writes;
+mod untag;
+mod wait;
+
+use futures_util::future::join;
+use serde_json::json;
+
+pub(crate) use request::ExtraOptions;
+pub use request::Request;
+
+use self::wait::Wait;
+use super::context::Context;
+use super::expected::expected;
+use crate::attestation::Trusts;
+use crate::error::Error;
+use crate::files::journal::{About, Earlier, Journal};
+use crate::image::images::absent;
+use crate::oci::Tag;
+use crate::policy::promotion::CommitHints;
+use crate::policy::{Approval, Candidate, Expected, Policy, Purpose, TagKind};
+use crate::registry::{RawManifest, Registry};
+use crate::report::promote::Report;
+
+/// A receiver of progress messages and notes.
+type Progress<'a> = &'a (dyn Fn(&str) + Sync);
+
+/// A request, and the settings that all its steps share.
+struct Promotion<'a> {
+    request: &'a Request<'a>,
+    context: Context<'a>,
+    expected: Expected,
+    commit_hints: CommitHints,
+    /// The tags of the request, and how each may move. Empty if the policy derives them from the votes.
+    named_tags: Vec<(Tag, TagKind)>,
+    progress: Progress<'a>,
+}
+
+/// An image that tags may move to.
+struct ApprovedImage {
+    approval: Approval,
+    candidate: Candidate,
+}
+
+/// Why a promotion ends before its last step.
+enum EarlyEnd {
+    /// No decision was reached.
+    Undecided(Error),
+    /// The report has the refusal or the failure.
+    Reported(Box<Report>),
+}
+
+impl From<Error> for EarlyEnd {
+    fn from(error: Error) -> Self {
+        Self::Undecided(error)
+    }
+}
+
+/// Promotes the image. `tell` receives progress messages and notes.
+///
+/// # Errors
+/// When no decision was reached. Failures after the decision are in the report.
+pub async fn run(
+    registry: &Registry,
+    policy: &Policy,
+    trusts: &Trusts,
+    request: &Request<'_>,
+    tell: &(dyn Fn(&str) + Sync),
+) -> Result<Report, Error> {
+    run_with_options(registry, policy, trusts, request, &ExtraOptions::default(), tell).await
+}
+
+/// Like [`run`], with the options that were added to the command later.
+pub(crate) async fn run_with_options(
+    registry: &Registry,
+    policy: &Policy,
+    trusts: &Trusts,
+    request: &Request<'_>,
+    options: &ExtraOptions,
+    progress: Progress<'_>,
+) -> Result<Report, Error> {
+    let purpose = Purpose::Promote(request.tags.clone());
+    let promotion = Promotion {
+        request,
+        named_tags: request.named_tags(policy)?,
+        expected: expected(
+            policy,
+            request.destination(),
+            request.raised.as_ref(),
+            request.commit.clone(),
+            purpose,
+        )?,
+        context: Context::new(&registry.keeping_downloads(), policy, trusts, &request.evidence_from)
+            .with_unlisted_votes(),
+        commit_hints: request.commit_hints(options),
+        progress,
+    };
+    let mut wait = Wait::new(request, progress);
+    let image = promotion.wait_for_image(&mut wait).await?;
+    let mut journal = promotion.open_journal(&image)?;
+    let mut report = promotion.promote_until_done(&image, &mut wait, &mut journal).await?;
+    if let Err(error) = journal.note("end", json!({ "outcome": report.outcome().as_str() })) {
+        report.unfinished.get_or_insert(error);
+    }
+    Ok(report)
+}
+
+impl Promotion<'_> {
+    /// One attempt to promote the image.
+    async fn promote(&self, image: &RawManifest, journal: &mut Journal) -> Result<Report, EarlyEnd> {
+        let (judged, named_tags) = join(self.judge(image, journal), self.read_named_tags_early(image)).await;
+        let judged = judged?;
+        let tags = self.read_tags(&judged.image, named_tags).await?;
+        let planned = self.plan(judged, tags, journal)?;
+        let recorded = self.record(planned, journal).await?;
+        let written = self.write(recorded, journal).await;
+        let confirmed = self.read_back(written, journal).await?;
+        Ok(self.report(confirmed).await)
+    }
+
+    /// Repeats [`Self::promote`] while more votes or the end of an outage can change the result.
+    async fn promote_until_done(
+        &self,
+        image: &RawManifest,
+        wait: &mut Wait<'_>,
+        journal: &mut Journal,
+    ) -> Result<Report, Error> {
+        let mut earlier: Option<Report> = None;
+        loop {
+            match Box::pin(self.promote(image, journal)).await.map(Box::new) {
+                Ok(report) | Err(EarlyEnd::Reported(report)) => {
+                    let report = report.including(earlier.take());
+                    if !wait.pause_after_report(&report).await {
+                        return Ok(report);
+                    }
+                    earlier = Some(report);
+                }
+                Err(EarlyEnd::Undecided(error)) if wait.pause_after_error(&error).await => {}
+                // An earlier attempt may have written tags, and only its report shows them.
+                Err(EarlyEnd::Undecided(error)) => {
+                    return match earlier.filter(|report| report.unfinished.is_some()) {
+                        Some(report) => Ok(Report { unfinished: Some(error), ..report }),
+                        None => Err(error),
+                    };
+                }
+            }
+        }
+    }
+
+    /// The image of the request. Its tag is resolved once, as soon as the registry shows it.
+    async fn wait_for_image(&self, wait: &mut Wait<'_>) -> Result<RawManifest, Error> {
+        let reference = &self.request.image;
+        loop {
+            let error = match self.step_context().registry.manifest(reference).await {
+                Ok(Some(image)) => return Ok(image),
+                Ok(None) => absent(reference).awaitable(),
+                Err(error) => error.into(),
+            };
+            if !wait.pause_after_error(&error).await {
+                return Err(error);
+            }
+        }
+    }
+
+    fn open_journal(&self, image: &RawManifest) -> Result<Journal, Error> {
+        let Some(path) = self.request.journal.as_ref().filter(|_| !self.request.dry_run) else {
+            return Ok(Journal::default());
+        };
+        let (repository, policy) = (self.request.destination(), self.context.policy.digest());
+        let (journal, earlier) = Journal::open(path, About { repository, digest: image.digest, policy })?;
+        if !earlier.is_empty() {
+            (self.progress)(&describe_interrupted_run(&earlier));
+        }
+        Ok(journal)
+    }
+
+    /// A context with the time limit of one step. The limit begins now.
+    fn step_context(&self) -> Context<'_> {
+        self.context.with_deadline(self.request.look)
+    }
+}
+
+/// Describes the images that the tags named before an interrupted run.
+fn describe_interrupted_run(earlier: &Earlier) -> String {
+    let tags = earlier.iter().map(|(tag, before)| {
+        let before = before.map_or("nothing".to_owned(), |before| before.to_string());
+        format!("`{tag}` named {before}")
+    });
+    format!(
+        "the journal shows that an earlier run was cut short; before it, {}",
+        Vec::from_iter(tags).join(", ")
+    )
+}

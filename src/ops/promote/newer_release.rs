@@ -1,0 +1,224 @@
+//! The newest valid release that a tag should name, found by the list of tags.
+//!
+//! A tag in the list is a hint, and anyone with push access can create one. Its image counts
+//! only if the policy approves it, and only that approval moves another tag to it.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use super::{ApprovedImage, Promotion};
+use crate::clock;
+use crate::error::Error;
+use crate::oci::{Digest, Tag};
+use crate::ops::context::{Context, Judged};
+use crate::ops::gather::Gathered;
+use crate::ops::log_check::{Logs, Online, check_logs};
+use crate::policy::moves::Before;
+use crate::policy::{Approval, Expected, Outcome, Purpose, SearchScope, decide};
+use crate::registry::tag_writer::is_of_evidence;
+use crate::registry::{self, is_too_much};
+use crate::report::verdict::in_brief;
+
+/// The search is given up after this many tags. Tags of withdrawn releases do not count.
+const MAX_TAGS: usize = 32;
+/// The most tags that a message lists.
+const MAX_SHOWN: usize = 100;
+
+/// The list of all tags in a repository.
+pub(super) enum TagList {
+    Read(BTreeSet<Tag>),
+    /// The registry has no such list.
+    Unsupported,
+    Failed(Error),
+}
+
+/// A valid release that is newer than the promoted one, and approved for the tag that should name it.
+pub(super) struct NewerRelease {
+    /// The tag under which the release was found.
+    pub(super) tag: Tag,
+    pub(super) image: Arc<ApprovedImage>,
+}
+
+/// A search for a newer release than the approved one.
+pub(super) struct Search<'a> {
+    pub(super) promotion: &'a Promotion<'a>,
+    pub(super) approval: &'a Approval,
+    /// The tag that should name the newest release.
+    pub(super) tag: &'a Tag,
+    pub(super) scope: SearchScope,
+    /// The digest that the tag names now. It is not a newer release.
+    pub(super) before: Option<Digest>,
+    /// Tags that are known to name no newer release.
+    pub(super) ignored: &'a BTreeSet<Tag>,
+}
+
+/// The image under another tag.
+enum RivalImage {
+    /// A release that is withdrawn, known already, or deleted.
+    Irrelevant,
+    /// No release by the policy.
+    Unapproved,
+    Release(Box<(Approval, Gathered)>),
+}
+
+impl Promotion<'_> {
+    pub(super) async fn list_tags(&self) -> TagList {
+        use registry::Error::{Refused, Server};
+        match self.step_context().registry.tags(self.request.destination()).await {
+            // The first release of `--to` is planned before its repository exists.
+            Ok(tags) => TagList::Read(tags.unwrap_or_default()),
+            Err(Refused { reply, .. } | Server { reply, .. }) if matches!(reply.status, 405 | 501) => {
+                TagList::Unsupported
+            }
+            Err(error) => TagList::Failed(error.into()),
+        }
+    }
+}
+
+impl Search<'_> {
+    /// The newest valid release under the listed tags, if it is newer than the approved one.
+    ///
+    /// # Errors
+    /// If that is not known, or if the newest release does not meet the requirements of this promotion.
+    pub(super) async fn run(&self, list: &TagList) -> Result<Option<NewerRelease>, Error> {
+        let Self { tag, approval, .. } = *self;
+        let unlisted = || {
+            Error::undecided(format!(
+                "`{tag}` stays: the tags of `{}` cannot be listed",
+                approval.repository()
+            ))
+            .hint(format!(
+                "run the same command again, with a login that can list tags; if this release is the newest, \
+                     `--tag {tag} --allow-rollback` moves the tag without the list"
+            ))
+        };
+        match list {
+            TagList::Read(listed) => {
+                let newest = self.find_newest(listed).await?;
+                newest.map(|(found_by, gathered)| self.approve(found_by, gathered)).transpose()
+            }
+            TagList::Unsupported if self.scope == SearchScope::HigherVersions => Ok(None),
+            TagList::Unsupported => Err(unlisted()),
+            TagList::Failed(error) => Err(unlisted().because(error.repeated())),
+        }
+    }
+
+    async fn find_newest(&self, listed: &BTreeSet<Tag>) -> Result<Option<(Tag, Gathered)>, Error> {
+        let Self { approval, tag, scope, .. } = *self;
+        let context = &self.promotion.step_context();
+        // Whether each image that was read is unapproved.
+        let mut known: BTreeMap<Digest, bool> =
+            self.before.into_iter().chain([approval.digest()]).map(|digest| (digest, false)).collect();
+        let (mut best, mut newest) = (approval.clone(), None);
+        let (mut releases, mut unapproved) = (0, Vec::new());
+        let mut rivals = VecDeque::from(approval.rivals(tag, listed, scope));
+        rivals.retain(|rival| !is_of_evidence(rival) && !self.ignored.contains(rival));
+        while let Some(rival) = rivals.pop_front() {
+            match self.read_rival(context, &rival, &mut known).await? {
+                RivalImage::Irrelevant => continue,
+                RivalImage::Unapproved => unapproved.push(rival),
+                RivalImage::Release(release) => {
+                    let (release, gathered) = *release;
+                    releases += 1;
+                    if release.is_newer_than(&best, tag) {
+                        rivals = release.rivals(tag, &rivals.into_iter().collect(), scope).into();
+                        (best, newest) = (release, Some((rival, gathered)));
+                    }
+                }
+            }
+            if releases + unapproved.len() >= MAX_TAGS && !rivals.is_empty() {
+                if releases == 0 || best.newness(tag).is_some_and(|(version, _)| version.is_some()) {
+                    unapproved.extend(rivals);
+                    return Err(too_many_rivals(tag, &unapproved));
+                }
+                // Without versions, the names of tags tell which releases are newer.
+                break;
+            }
+        }
+        Ok(newest)
+    }
+
+    /// Reads a tag that anyone with push access may have created.
+    async fn read_rival(
+        &self,
+        context: &Context<'_>,
+        rival: &Tag,
+        known: &mut BTreeMap<Digest, bool>,
+    ) -> Result<RivalImage, Error> {
+        let (tag, repository) = (self.tag, self.approval.repository());
+        // It has memory of its own: anyone may have pushed a large image.
+        let context = &context.with_own_memory();
+        let read = async {
+            // Some registries still list a tag whose image was deleted.
+            let Some(image) = context.registry.manifest(&repository.at_tag(rival.clone())).await? else {
+                return Ok::<_, Error>(RivalImage::Irrelevant);
+            };
+            let digest = image.digest;
+            if let Some(is_unapproved) = known.get(&digest) {
+                return Ok(if *is_unapproved { RivalImage::Unapproved } else { RivalImage::Irrelevant });
+            }
+            let Judged { gathered, verdict, .. } =
+                context.judge(repository.into(), image, &Expected::leaving(tag)).await?;
+            let is_withdrawn = matches!(Before::of(&verdict, tag), Before::Withdrawn { .. });
+            // Anyone can push a tag: a release is in the logs that the policy names.
+            let source = Online { context, logs: &Logs::default() };
+            let image = match check_logs(&source, context.policy, None, verdict).await?.verdict.outcome {
+                Outcome::Met(approval) => RivalImage::Release(Box::new((approval, gathered))),
+                _ if is_withdrawn => RivalImage::Irrelevant,
+                _ => RivalImage::Unapproved,
+            };
+            known.insert(digest, matches!(image, RivalImage::Unapproved));
+            Ok(image)
+        };
+        match read.await {
+            // No release is that large.
+            Err(error) if is_too_much(&error) => Ok(RivalImage::Unapproved),
+            Err(error) => {
+                Err(Error::undecided(format!("`{tag}` stays: `{rival}` looks newer, and cannot be read"))
+                    .because(error)
+                    .hint("run the same command again"))
+            }
+            image => image,
+        }
+    }
+
+    /// Judges the newest release for the tag. The quorum that the caller requires, and `max_age`, apply to every tag that
+    /// moves.
+    fn approve(
+        &self,
+        found_by: Tag,
+        Gathered { candidate, evidence, .. }: Gathered,
+    ) -> Result<NewerRelease, Error> {
+        let Self { promotion, tag, .. } = *self;
+        let purpose = Purpose::Promote(vec![tag.clone()]);
+        let expected = Expected { commit: None, purpose, ..promotion.expected.clone() };
+        let verdict = decide(promotion.context.policy, &candidate, &evidence, clock::now(), &expected);
+        if let Some(approval) = verdict.approval().filter(|newer| newer.is_newer_than(self.approval, tag)) {
+            let image = Arc::new(ApprovedImage { approval: approval.clone(), candidate });
+            return Ok(NewerRelease { tag: found_by, image });
+        }
+        let why = Some(in_brief(&verdict)).filter(|why| !why.is_empty());
+        Err(Error::undecided(format!("`{found_by}` is the newest valid release, and `{tag}` could not move to it"))
+            .because(why.unwrap_or_else(|| "only an older commit of its image has enough votes".to_owned()))
+            .hint(format!(
+                "`quorate promote {} --tag {tag}` with the same options shows what it lacks; then run this command again",
+                verdict.repository.at_tag(found_by)
+            )))
+    }
+}
+
+/// The error if too many tags look newer and name no valid release.
+fn too_many_rivals(tag: &Tag, rivals: &[Tag]) -> Error {
+    let shown: Vec<&str> = rivals.iter().take(MAX_SHOWN).map(Tag::as_str).collect();
+    let more = rivals.len() - shown.len();
+    let more = if more == 0 { String::new() } else { format!(" and {more} more") };
+    Error::undecided(format!(
+        "`{tag}` stays: {} tags look newer than this release, and the first {MAX_TAGS} name no newer valid release: {}{more}",
+        rivals.len(),
+        shown.join(", ")
+    ))
+    .hint(format!(
+        "delete the tags that name no release, and run the same command again; if this release is the newest, \
+         `--tag {tag} --allow-rollback` moves the tag"
+    ))
+}

@@ -1,0 +1,133 @@
+//! The inputs of `promote`, and the checks that need no registry.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::attestation::Commit;
+use crate::error::Error;
+use crate::oci::{Digest, Reference, Repository, Tag, Target};
+use crate::ops::anchor::Anchoring;
+use crate::ops::record::Recording;
+use crate::policy::moves::{Allowances, Old};
+use crate::policy::plan::TagOptions;
+use crate::policy::promotion::CommitHints;
+use crate::policy::{Bar, Policy, TagKind};
+use crate::registry::tag_writer::{self, CandidateTag};
+use crate::terminal::interrupt::Interrupt;
+
+/// The inputs of `promote`.
+pub struct Request<'a> {
+    /// The image; a tag is resolved once.
+    pub image: Reference,
+    /// Repositories in which votes are read, in addition to the image's repository.
+    pub evidence_from: Vec<Repository>,
+    /// The repository to copy the release to and to tag it in, if it is not the image's repository.
+    pub to: Option<Repository>,
+    /// The tags to move. If empty, all tags that the policy gives the release.
+    pub tags: Vec<Tag>,
+    /// A higher quorum than the policy requires.
+    pub raised: Option<Bar>,
+    /// The commit that the image must be built from.
+    pub commit: Option<Commit>,
+    /// The expected current values of tags (`--expect-old`).
+    pub old: BTreeMap<Tag, Old>,
+    /// The allowed exceptions to the tag rules.
+    pub allow: Allowances,
+    /// Unapproved images that tags may leave, in addition to the image in `allow`.
+    pub adopt: Vec<Digest>,
+    /// How long to wait for missing votes, and for a registry or service that is down.
+    pub wait: Option<Duration>,
+    /// The time limit for each step, such as judging the image once, or writing the tags.
+    pub look: Duration,
+    /// The time limit for copying the release.
+    pub copying: Duration,
+    /// The settings for signing a record of the promotion.
+    pub recording: Option<Recording<'a>>,
+    /// The settings for adding the release to the release logs of the policy.
+    pub anchoring: Option<Anchoring>,
+    /// The file that records each step.
+    pub journal: Option<PathBuf>,
+    /// Tags of single platforms to remove after a successful promotion.
+    pub untag: Vec<CandidateTag>,
+    /// Whether to write nothing.
+    pub dry_run: bool,
+    /// The signal to stop early.
+    pub interrupt: &'a Interrupt,
+}
+
+/// The inputs of `promote` that the released [`Request`] has no fields for.
+#[derive(Debug, Default)]
+pub(crate) struct ExtraOptions {
+    /// The commit that is checked out in the current folder.
+    pub(crate) checkout: Option<Commit>,
+}
+
+impl Request<'_> {
+    /// The repository of the release tags.
+    pub(super) fn destination(&self) -> &Repository {
+        self.to.as_ref().unwrap_or(&self.image.repository)
+    }
+
+    pub(super) fn tag_options(&self) -> TagOptions {
+        TagOptions {
+            are_tags_named: !self.tags.is_empty(),
+            expected: self.old.clone(),
+            allow_rollback: self.allow.rollback,
+            adopt: self.adopt.iter().copied().chain(self.allow.adopt).collect(),
+        }
+    }
+
+    pub(super) fn commit_hints(&self, options: &ExtraOptions) -> CommitHints {
+        let candidate_tag = match &self.image.target {
+            Target::Tag(tag) => Some(tag.clone()),
+            Target::Digest(_) => None,
+        };
+        CommitHints { candidate_tag, checkout: options.checkout.clone() }
+    }
+
+    /// The tags of the request, and how each may move.
+    pub(super) fn named_tags(&self, policy: &Policy) -> Result<Vec<(Tag, TagKind)>, Error> {
+        if let Some(tag) = self.old.keys().find(|tag| !self.tags.contains(tag)) {
+            return Err(Error::request(format!("`--expect-old` names `{tag}`, which is not to be moved"))
+                .hint(format!("add `--tag {tag}`, or leave the expectation out")));
+        }
+        let mut kinds: Vec<(Tag, TagKind)> = Vec::new();
+        // An image without a rule is refused by the decision, not here.
+        let rules = policy.rules(self.destination());
+        if rules.is_empty() {
+            return Ok(kinds);
+        }
+        let mut first = None;
+        for tag in &self.tags {
+            if tag_writer::is_of_evidence(tag) {
+                return Err(Error::request(format!(
+                    "`{tag}` is not a release tag: votes are stored under such tags"
+                ))
+                .hint("name the release by a tag that does not begin with `sha256-`"));
+            }
+            let found = rules.iter().enumerate().find_map(|(at, rule)| Some((at, rule.tag(tag)?)));
+            let (at, kind) = found.ok_or_else(|| {
+                Error::request(format!(
+                    "the policy has no rule for the tag `{tag}` of `{}`",
+                    self.destination()
+                ))
+                .hint(format!(
+                    "check the name of the tag, or add `[[image.tag]]` with `name = \"{tag}\"`; the \
+                     first such rule replaces the default rules for `latest` and versions"
+                ))
+            })?;
+            let (before, other) = first.get_or_insert((at, tag));
+            if *before != at {
+                return Err(Error::request(format!(
+                "`{other}` and `{tag}` are tags of two `[[image]]` rules, but a release belongs to one rule"
+            ))
+            .hint("leave out `--tag` to use the tags that the policy gives the release"));
+            }
+            if !kinds.iter().any(|(known, _)| known == tag) {
+                kinds.push((tag.clone(), kind));
+            }
+        }
+        Ok(kinds)
+    }
+}

@@ -1,0 +1,275 @@
+//! The steps of a promotion from the plan to the report. Each step takes the result of the previous one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::current_tags::CurrentTags;
+use super::judge::JudgedRelease;
+use super::newer_release::{NewerRelease, Search, TagList};
+use super::tag_writes::{TagWrite, TagWriter, WriteResult, interrupted};
+use super::untag::remove_platform_tags;
+use super::{ApprovedImage, EarlyEnd, Promotion};
+use crate::error::Error;
+use crate::files::journal::Journal;
+use crate::oci::{Descriptor, Digest, Tag};
+use crate::ops::anchor::ensure_logged;
+use crate::ops::record::record;
+use crate::ops::withdraw::remaining_tags;
+use crate::policy::plan::{SearchResult, TagOptions, plan_tags};
+use crate::policy::{SearchScope, TagKind};
+use crate::report::promote::Report;
+
+/// A release whose tags have a plan that no rule forbids.
+pub(super) struct Planned(PromotionState);
+/// A release that has its record and its entries in the release logs.
+pub(super) struct Recorded(PromotionState);
+/// A release whose tags were written, as far as the registry and interrupts allowed.
+pub(super) struct Written(PromotionState, WriteResult);
+/// A release whose tags name the planned images.
+pub(super) struct Confirmed(PromotionState);
+
+struct PromotionState {
+    release: JudgedRelease,
+    plan: WritePlan,
+}
+
+/// The write that is planned for each tag.
+struct WritePlan {
+    writes: Vec<TagWrite>,
+    is_refused: bool,
+    /// The tags that the repository had when the plan was made, if they were listed.
+    listed: Option<BTreeSet<Tag>>,
+    /// Why a tag is unsettled.
+    failed_search: Option<Error>,
+}
+
+impl WritePlan {
+    fn new(image: &Arc<ApprovedImage>, tags: CurrentTags, options: &TagOptions) -> Self {
+        let current = tags.for_plan();
+        let (mut results, mut newer_images, mut failed_search) = (BTreeMap::new(), BTreeMap::new(), None);
+        for (tag, search) in tags.searches {
+            match search {
+                Ok(None) => results.extend([(tag, SearchResult::NoNewerRelease)]),
+                Ok(Some(newer)) => {
+                    newer_images.insert(newer.tag.clone(), newer.image);
+                    results.insert(tag, SearchResult::NewerRelease(newer.tag));
+                }
+                Err(error) => failed_search = failed_search.or(Some(error)),
+            }
+        }
+        let plan = plan_tags(&image.approval, &current, &results, options);
+        let writes = tags.tags.into_iter().zip(plan.steps);
+        let writes = writes.map(|(tagged, step)| TagWrite::new(tagged, step, image, &newer_images)).collect();
+        let listed = if let Some(TagList::Read(listed)) = tags.list { Some(listed) } else { None };
+        Self { writes, is_refused: plan.is_refused, listed, failed_search }
+    }
+
+    /// The tags in the form of the journal.
+    fn journal_entries(&self) -> Vec<Value> {
+        self.writes.iter().map(|write| write.report().to_json()).collect()
+    }
+}
+
+impl PromotionState {
+    /// The report, with the state of each tag. A tag that was not written by now is reported as skipped.
+    fn into_report(self, failure: Option<Error>) -> Report {
+        let Self { release: JudgedRelease { report, .. }, plan } = self;
+        let tags = plan.writes.into_iter().map(|write| write.finish(report.dry_run)).collect();
+        Report { tags, unfinished: failure.or(plan.failed_search), ..report }
+    }
+
+    /// Passes the state on to the next step, unless this step failed or the plan is refused.
+    fn go_on_after(self, step: Result<(), Error>) -> Result<Self, EarlyEnd> {
+        match step {
+            Ok(()) if !self.plan.is_refused => Ok(self),
+            step => Err(EarlyEnd::Reported(Box::new(self.into_report(step.err())))),
+        }
+    }
+}
+
+impl Promotion<'_> {
+    pub(super) fn plan(
+        &self,
+        release: JudgedRelease,
+        tags: CurrentTags,
+        journal: &mut Journal,
+    ) -> Result<Planned, EarlyEnd> {
+        let plan = WritePlan::new(&release.image, tags, &self.request.tag_options());
+        let noted = journal.note("planned", json!({ "tags": plan.journal_entries() }));
+        PromotionState { release, plan }.go_on_after(noted).map(Planned)
+    }
+
+    /// Signs the record, and ensures that the release logs contain the release. Both precede any tag move.
+    pub(super) async fn record(
+        &self,
+        Planned(mut state): Planned,
+        journal: &mut Journal,
+    ) -> Result<Recorded, EarlyEnd> {
+        let recorded = async {
+            self.sign_record(&mut state.release, journal).await?;
+            self.add_to_release_logs(&mut state).await
+        };
+        let recorded = recorded.await;
+        state.go_on_after(recorded).map(Recorded)
+    }
+
+    pub(super) async fn write(&self, Recorded(mut state): Recorded, journal: &mut Journal) -> Written {
+        let result = self.tag_writer().write(&mut state.plan.writes, journal).await;
+        Written(state, result)
+    }
+
+    /// Reads the tags back, and restores them after a failure. If a newer release was promoted in the meantime, its tags
+    /// move back to it.
+    pub(super) async fn read_back(
+        &self,
+        Written(mut state, result): Written,
+        journal: &mut Journal,
+    ) -> Result<Confirmed, EarlyEnd> {
+        let confirmed = async {
+            self.confirm_writes(&mut state.plan, result, journal).await?;
+            self.yield_to_newer_releases(&mut state.plan, journal).await
+        };
+        let confirmed = confirmed.await;
+        state.go_on_after(confirmed).map(Confirmed)
+    }
+
+    /// Completes the report, and removes the tags of `--untag` after a success.
+    pub(super) async fn report(&self, Confirmed(state): Confirmed) -> Report {
+        let (image, interrupt) = (state.release.image.clone(), self.request.interrupt);
+        let still_withdrawn = self.find_tags_of_withdrawn_images(&state.plan).await;
+        let mut report = Report { still_withdrawn, ..state.into_report(None) };
+        if report.outcome().is_yes() && !interrupt.came() {
+            remove_platform_tags(&self.step_context().registry, self.request, &image.candidate, &mut report)
+                .await;
+        }
+        if interrupt.came() && report.unfinished.is_none() {
+            report.unfinished = Some(interrupted());
+        }
+        report
+    }
+
+    async fn sign_record(&self, release: &mut JudgedRelease, journal: &mut Journal) -> Result<(), Error> {
+        let Some(recording) = &self.request.recording else { return Ok(()) };
+        let (context, ApprovedImage { approval, candidate }) = (self.step_context(), &*release.image);
+        recording.signing.service.restart_time_limit(self.request.look);
+        let dry_run = self.request.dry_run;
+        let signed =
+            record(&context.registry, approval, candidate, context.policy, recording, dry_run, self.progress)
+                .await?;
+        let entry = signed.to_json();
+        release.report.record = Some(signed);
+        journal.note("recorded", entry)
+    }
+
+    /// Adds an entry for each commit that gives the image a tag.
+    ///
+    /// Promotions wait for each other at a release log, so the tags are planned again afterwards.
+    async fn add_to_release_logs(
+        &self,
+        PromotionState { release, plan }: &mut PromotionState,
+    ) -> Result<(), Error> {
+        let (request, image) = (self.request, release.image.clone());
+        if !self.context.policy.is_anchored(request.destination()) {
+            return Ok(());
+        }
+        let commits = image.approval.other_commits_for(plan.writes.iter().map(TagWrite::tag));
+        let mut others = Vec::from_iter(commits.into_iter().map(|commit| self.judge_commit(release, commit)));
+        others.retain(|verdict| verdict.approval().is_some());
+        let subject = Descriptor::of(image.candidate.media_type(), image.candidate.bytes());
+        let (context, verdict, anchoring) =
+            (self.step_context(), &release.report.verdict, request.anchoring.as_ref());
+        release.report.anchored =
+            ensure_logged(&context, verdict, &others, &subject, anchoring, request.dry_run).await?;
+        // `--allow-rollback` applies only to the images that the tags named at the start.
+        if !request.dry_run && !request.allow.rollback {
+            *plan = WritePlan::new(&image, self.read_tags(&image, None).await?, &request.tag_options());
+        }
+        Ok(())
+    }
+
+    async fn confirm_writes(
+        &self,
+        plan: &mut WritePlan,
+        result: WriteResult,
+        journal: &mut Journal,
+    ) -> Result<(), Error> {
+        let confirmed = self.tag_writer().read_back(&mut plan.writes, result).await;
+        let noted =
+            journal.note("written", json!({ "tags": plan.journal_entries(), "right": confirmed.is_ok() }));
+        confirmed.and(noted)
+    }
+
+    /// Registries cannot compare and swap, so a write may have replaced a newer release that another job promoted at the
+    /// same time. That job has created a version tag first, which the list now shows.
+    async fn yield_to_newer_releases(
+        &self,
+        plan: &mut WritePlan,
+        journal: &mut Journal,
+    ) -> Result<(), Error> {
+        let Some(listed) = plan.listed.as_ref().filter(|_| !self.request.interrupt.came()) else {
+            return Ok(());
+        };
+        if self.request.allow.rollback || !plan.writes.iter().any(TagWrite::follows_versions) {
+            return Ok(());
+        }
+        let new_tags = match self.list_tags().await {
+            TagList::Read(now) => TagList::Read(&now - listed),
+            TagList::Unsupported => return Ok(()),
+            TagList::Failed(error) => {
+                let why = "the tags were written, but it is not known whether a newer release was promoted meanwhile";
+                return Err(Error::undecided(why).because(error).hint("run the same command again"));
+            }
+        };
+        let own_tags: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
+        for write in plan.writes.iter_mut().filter(|write| write.follows_versions()) {
+            let (approval, tag, scope) = (&write.target().approval, write.tag(), SearchScope::HigherVersions);
+            let search = Search { promotion: self, approval, tag, scope, before: None, ignored: &own_tags };
+            if let Some(newer) = search.run(&new_tags).await? {
+                let now = self.move_to_newer_release(tag, &newer, journal).await?;
+                write.record_newer_release(newer.tag, now);
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves one tag to a newer release, by the usual rules. Returns the digest that the tag names afterwards.
+    async fn move_to_newer_release(
+        &self,
+        tag: &Tag,
+        newer: &NewerRelease,
+        journal: &mut Journal,
+    ) -> Result<Option<Digest>, Error> {
+        let tags = self.read_tagged_images(newer.image.manifest(), &[(tag.clone(), TagKind::Newest)]).await?;
+        let tags = CurrentTags { tags, list: None, searches: BTreeMap::from([(tag.clone(), Ok(None))]) };
+        let mut plan = WritePlan::new(&newer.image, tags, &TagOptions::default());
+        let result = self.tag_writer().write(&mut plan.writes, journal).await;
+        self.confirm_writes(&mut plan, result, journal).await?;
+        let Some(report) = plan.writes.pop().map(|write| write.finish(false)) else { return Ok(None) };
+        match report.refusal.filter(|(reason, _)| !reason.is_no_failure()) {
+            None => Ok(report.after),
+            Some((reason, detail)) => {
+                let why = format!("`{}` is a newer release, and `{tag}` could not move to it", newer.tag);
+                Err(Error::undecided(why)
+                    .because(format!("{detail} ({reason})"))
+                    .hint("run the same command again"))
+            }
+        }
+    }
+
+    /// The other tags of the withdrawn images that the tags of this promotion have left.
+    async fn find_tags_of_withdrawn_images(&self, plan: &WritePlan) -> Vec<Tag> {
+        let withdrawn: BTreeSet<Digest> = plan.writes.iter().filter_map(TagWrite::withdrawn_image).collect();
+        let is_needed = !withdrawn.is_empty() && !self.request.dry_run && !self.request.interrupt.came();
+        let Some(listed) = plan.listed.as_ref().filter(|_| is_needed) else { return Vec::new() };
+        let ours: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
+        remaining_tags(&self.context.registry, self.request.destination(), &(listed - &ours), &withdrawn)
+            .await
+    }
+
+    fn tag_writer(&self) -> TagWriter<'_> {
+        let (interrupt, dry_run) = (self.request.interrupt, self.request.dry_run);
+        TagWriter { registry: self.step_context().registry, interrupt, dry_run }
+    }
+}

@@ -1,0 +1,462 @@
+//! Writes tags, reads them back, and restores them after a failure.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join, join_all, try_join_all};
+
+use super::ApprovedImage;
+use super::current_tags::TaggedImage;
+use crate::error::{Error, Kind};
+use crate::files::journal::Journal;
+use crate::oci::{Digest, Reference, Tag};
+use crate::policy::moves::{Before, Move};
+use crate::policy::plan::{CurrentTag, TagStep};
+use crate::policy::{Refusal, TagKind};
+use crate::reason::Reason;
+use crate::registry::tag_writer::{self, Restore, Restored};
+use crate::registry::{RawManifest, Registry};
+use crate::report::promote::{Action, TagReport};
+use crate::terminal::interrupt::Interrupt;
+
+/// Pauses between reads of a written tag that still names the old image: 6 s in all.
+const READ_BACK_PAUSES: [Duration; 4] =
+    [Duration::from_millis(500), Duration::from_secs(1), Duration::from_millis(1500), Duration::from_secs(3)];
+
+/// Time to read tags back, and again to restore them. It does not depend on the time that the run has left.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// After an interrupt, writes in progress have this much time to end.
+const FINISH_WRITES_TIMEOUT: Duration = Duration::from_secs(2);
+/// Replaces [`SETTLE_TIMEOUT`] after an interrupt.
+const SETTLE_TIMEOUT_IF_INTERRUPTED: Duration = Duration::from_millis(2500);
+/// GitHub runners send a second signal after 7.5 s, which ends the program at once.
+const _: () =
+    assert!(FINISH_WRITES_TIMEOUT.as_millis() + 2 * SETTLE_TIMEOUT_IF_INTERRUPTED.as_millis() < 7500);
+
+/// A tag, its planned step, and how far that step has come.
+pub(super) struct TagWrite {
+    kind: TagKind,
+    before: Before,
+    /// The manifest that the tag named before.
+    old_manifest: Option<Arc<RawManifest>>,
+    /// The image that the tag is to name.
+    target: Arc<ApprovedImage>,
+    /// If the target is a newer release than the promoted one: the tag under which it was found.
+    newer_release: Option<Tag>,
+    state: WriteState,
+    report: TagReport,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum WriteState {
+    NotTried,
+    /// The result is unknown until the tag is read.
+    Tried,
+    /// The registry confirmed the write. If a read still shows the old image, it may come from a cache.
+    Confirmed,
+}
+
+/// How the writes ended.
+pub(super) enum WriteResult {
+    Done,
+    Failed(Error),
+    /// An interrupt ended writes that were in progress.
+    CutOff,
+}
+
+/// Whether a tag that still names its old image is an error.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReadBackAfter {
+    Success,
+    Failure,
+}
+
+/// Carries out the planned writes.
+pub(super) struct TagWriter<'a> {
+    pub(super) registry: Registry,
+    pub(super) interrupt: &'a Interrupt,
+    pub(super) dry_run: bool,
+}
+
+impl TagWriter<'_> {
+    /// Writes the tags that are due. [`Self::read_back`] must follow.
+    pub(super) async fn write(&self, writes: &mut [TagWrite], journal: &mut Journal) -> WriteResult {
+        if self.dry_run {
+            return WriteResult::Done;
+        }
+        self.interrupt.hold();
+        match self.interrupt.within(FINISH_WRITES_TIMEOUT, self.write_in_order(writes, journal)).await {
+            Some(Ok(())) => WriteResult::Done,
+            Some(Err(error)) => WriteResult::Failed(error),
+            None => WriteResult::CutOff,
+        }
+    }
+
+    /// Reads the written tags back.
+    ///
+    /// After a failure or an interrupt, mutable tags that existed before are restored. Other tags keep the new
+    /// image, and their reports show that.
+    pub(super) async fn read_back(&self, writes: &mut [TagWrite], result: WriteResult) -> Result<(), Error> {
+        if self.dry_run {
+            return Ok(());
+        }
+        let interrupt = self.interrupt;
+        writes.iter_mut().filter(|write| write.is_due() && !write.was_tried()).for_each(TagWrite::skip);
+        let mut read = None;
+        // After an interrupt, tags are restored even if all writes succeeded.
+        if matches!(result, WriteResult::Done) && !interrupt.came() {
+            read = interrupt.within(Duration::ZERO, self.read_written(writes, ReadBackAfter::Success)).await;
+        }
+        match read {
+            Some(Ok(())) if !interrupt.came() => return Ok(()),
+            Some(_) => {}
+            // The error is known. This read only updates the reports.
+            None => drop(self.read_written(writes, ReadBackAfter::Failure).await),
+        }
+        let registry = self.settling_registry();
+        join_all(writes.iter_mut().map(|write| write.restore(&registry))).await;
+        let failure = match result {
+            WriteResult::Failed(error) => Some(error),
+            WriteResult::Done | WriteResult::CutOff => read.and_then(Result::err),
+        };
+        Err(match failure {
+            Some(error) if error.kind() != Kind::Interrupted && interrupt.came() => {
+                interrupted().because(error)
+            }
+            Some(error) => error,
+            None => interrupted(),
+        })
+    }
+
+    /// Retains the images, then writes the immutable tags, and then the other tags. Each tag is read once more while the
+    /// previous step runs.
+    async fn write_in_order(&self, writes: &mut [TagWrite], journal: &mut Journal) -> Result<(), Error> {
+        let images = self.images_to_retain(writes);
+        let due = writes.iter_mut().filter(|write| write.is_due());
+        let (mut immutable, mut mutable): (Vec<_>, Vec<_>) =
+            due.partition(|write| write.kind == TagKind::Immutable);
+        self.stop_if_interrupted()?;
+        let retain = try_join_all(images.iter().map(|(image, retention)| self.retain(image, *retention)));
+        let (retained, unchanged) = join(retain, self.check_unchanged(&mut immutable)).await;
+        unchanged.and(retained)?;
+        let (written, unchanged) =
+            join(self.write_together(&mut immutable, journal), self.check_unchanged(&mut mutable)).await;
+        written.and(unchanged)?;
+        self.write_together(&mut mutable, journal).await
+    }
+
+    /// The images that get a tag, and what keeps the index of each. If no tag is due, nothing is
+    /// written, except on a registry that is known to drop manifests: an earlier version may have promoted the release.
+    fn images_to_retain(&self, writes: &[TagWrite]) -> Vec<(Arc<ApprovedImage>, IndexRetention)> {
+        let mut images = BTreeMap::new();
+        for write in writes.iter().filter(|write| write.is_due() || write.report.action == Action::Unchanged)
+        {
+            let (_, is_needed, retention) = images.entry(write.target.approval.digest()).or_insert((
+                write.target.clone(),
+                false,
+                IndexRetention::ByDigest,
+            ));
+            *is_needed |=
+                write.is_due() || self.registry.drops_untagged_manifests(write.target.approval.repository());
+            if write.kind == TagKind::Immutable {
+                *retention = IndexRetention::ByImmutableTag;
+            }
+        }
+        let needed = images.into_values().filter(|(_, is_needed, _)| *is_needed);
+        needed.map(|(image, _, retention)| (image, retention)).collect()
+    }
+
+    /// Stores the manifests of a release by digest, so that it does not depend on its candidate tags.
+    async fn retain(&self, image: &ApprovedImage, retention: IndexRetention) -> Result<(), Error> {
+        let candidate = &image.candidate;
+        let children = candidate.children().filter(|_| !candidate.is_single());
+        let children = children.map(|child| (child.media_type.as_str(), child.bytes()));
+        let root =
+            (retention == IndexRetention::ByDigest).then(|| (candidate.media_type(), candidate.bytes()));
+        let mut pushes = Vec::new();
+        for (media_type, bytes) in children.chain(root) {
+            pushes.push(self.registry.retain_manifest(image.approval.repository(), media_type, bytes));
+        }
+        try_join_all(pushes).await?;
+        Ok(())
+    }
+
+    async fn check_unchanged(&self, writes: &mut [&mut TagWrite]) -> Result<(), Error> {
+        let checks = writes.iter_mut().map(|write| write.check_unchanged(&self.registry));
+        join_all(checks).await.into_iter().collect()
+    }
+
+    /// Writes the tags that are still due at the same time, and records them in the journal first.
+    async fn write_together(
+        &self,
+        writes: &mut Vec<&mut TagWrite>,
+        journal: &mut Journal,
+    ) -> Result<(), Error> {
+        self.stop_if_interrupted()?;
+        writes.retain(|write| write.is_due());
+        journal.writing(writes.iter().map(|write| (write.tag(), write.report.before)))?;
+        let results =
+            join_all(writes.iter_mut().map(|write| write.write(&self.registry, self.interrupt))).await;
+        results.into_iter().collect()
+    }
+
+    /// Reads the tags that were written, or may have been written.
+    async fn read_written(&self, writes: &mut [TagWrite], after: ReadBackAfter) -> Result<(), Error> {
+        let registry = self.settling_registry();
+        let tried = writes.iter_mut().filter(|write| write.was_tried());
+        join_all(tried.map(|write| write.read_back(&registry, after))).await.into_iter().collect()
+    }
+
+    fn settling_registry(&self) -> Registry {
+        let limit = if self.interrupt.came() { SETTLE_TIMEOUT_IF_INTERRUPTED } else { SETTLE_TIMEOUT };
+        self.registry.with_deadline(limit)
+    }
+
+    fn stop_if_interrupted(&self) -> Result<(), Error> {
+        if self.interrupt.came() { Err(interrupted()) } else { Ok(()) }
+    }
+}
+
+/// What keeps the index of a release in the registry.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum IndexRetention {
+    ByImmutableTag,
+    ByDigest,
+}
+
+pub(super) fn interrupted() -> Error {
+    Error::interrupted("interrupted while tags were written")
+        .hint("the report shows the state of each tag; run the same command again to continue")
+}
+
+impl TagWrite {
+    /// Prepares a step of the plan. `newer_images` has the newer releases by the tags under which they were found.
+    pub(super) fn new(
+        tagged: TaggedImage,
+        step: TagStep,
+        promoted: &Arc<ApprovedImage>,
+        newer_images: &BTreeMap<Tag, Arc<ApprovedImage>>,
+    ) -> Self {
+        let TaggedImage { current: CurrentTag { tag, kind, before }, manifest, why_unapproved } = tagged;
+        let newer =
+            if let TagStep::WriteNewer(_, newer) = &step { newer_images.get_key_value(newer) } else { None };
+        let target = newer.map_or(promoted, |(_, image)| image).clone();
+        let explain = |Refusal { reason, detail }| match why_unapproved {
+            Some(why) if reason == Reason::TagUnverified => (reason, format!("{detail} ({why})")),
+            _ => (reason, detail),
+        };
+        let (action, allowed, refusal) = match step {
+            TagStep::Keep => (Action::Unchanged, None, None),
+            TagStep::Write(Move::Create) | TagStep::WriteNewer(Move::Create, _) => {
+                (Action::Created, None, None)
+            }
+            TagStep::Write(how) | TagStep::WriteNewer(how, _) => (Action::Moved, how.allowed(), None),
+            TagStep::Skip(refusal) => (Action::Skipped, None, Some(explain(refusal))),
+            TagStep::Refuse(refusal) => (Action::Refused, None, Some(explain(refusal))),
+            TagStep::Unsettled => {
+                let detail = "it is not known whether a newer release should have it";
+                (Action::Skipped, None, Some((Reason::TagUnsettled, detail.to_owned())))
+            }
+        };
+        let old_digest = manifest.as_ref().map(|manifest| manifest.digest);
+        let is_due = matches!(action, Action::Created | Action::Moved);
+        let report = TagReport {
+            tag,
+            before: old_digest,
+            before_version: if let Before::Release { version, .. } = &before {
+                version.clone()
+            } else {
+                None
+            },
+            after: if is_due { Some(target.approval.digest()) } else { old_digest },
+            action,
+            allowed,
+            refusal,
+            left_withdrawn: false,
+        };
+        let newer_release = newer.map(|(tag, _)| tag.clone());
+        Self {
+            kind,
+            before,
+            old_manifest: manifest,
+            target,
+            newer_release,
+            state: WriteState::NotTried,
+            report,
+        }
+    }
+
+    pub(super) fn tag(&self) -> &Tag {
+        &self.report.tag
+    }
+
+    pub(super) fn target(&self) -> &ApprovedImage {
+        &self.target
+    }
+
+    /// The state of the tag so far, as if its target were the promoted release.
+    pub(super) fn report(&self) -> &TagReport {
+        &self.report
+    }
+
+    /// Whether the tag was written, and a release with a higher version would take it.
+    pub(super) fn follows_versions(&self) -> bool {
+        let has_version = self.target.approval.version_for(self.tag()).is_some();
+        self.is_due() && self.was_tried() && self.kind == TagKind::Newest && has_version
+    }
+
+    /// The withdrawn image that the tag named before.
+    pub(super) fn withdrawn_image(&self) -> Option<Digest> {
+        self.report.before.filter(|_| matches!(self.before, Before::Withdrawn { .. }))
+    }
+
+    /// Records that the tag was passed on to a newer release, after it was written.
+    pub(super) fn record_newer_release(&mut self, found_by: Tag, now: Option<Digest>) {
+        self.newer_release = Some(found_by);
+        self.report.after = now;
+    }
+
+    /// The final report. A dry run shows the planned action, and the digest that the tag still names.
+    pub(super) fn finish(mut self, dry_run: bool) -> TagReport {
+        let (is_due, is_written) = (self.is_due(), self.is_due() && self.was_tried());
+        if is_due && !is_written {
+            self.report.after = self.report.before;
+            if !dry_run {
+                self.report.action = Action::Skipped;
+            }
+        }
+        let has_arrived = is_written || self.report.action == Action::Unchanged;
+        // The actions of a report are about the promoted release, which does not get this tag.
+        if let Some(newer) = self.newer_release.as_ref().filter(|_| is_due || has_arrived) {
+            let what = if has_arrived { "is newer, and has the tag now" } else { "is a newer release" };
+            self.report.refusal = Some((Reason::TagNotNewest, format!("`{newer}` {what}")));
+            self.report.action = Action::Skipped;
+            self.report.left_withdrawn = self.withdrawn_image().is_some();
+        }
+        self.report
+    }
+
+    fn is_due(&self) -> bool {
+        matches!(self.report.action, Action::Created | Action::Moved)
+    }
+
+    fn was_tried(&self) -> bool {
+        self.state != WriteState::NotTried
+    }
+
+    fn skip(&mut self) {
+        self.report.action = Action::Skipped;
+        self.report.allowed = None;
+        self.report.after = self.report.before;
+    }
+
+    fn reference(&self) -> Reference {
+        self.target.approval.repository().at_tag(self.tag().clone())
+    }
+
+    fn target_digest(&self) -> Digest {
+        self.target.approval.digest()
+    }
+
+    /// Records that another client moved the tag.
+    fn record_race(&mut self, now: Option<Digest>, when: &str) -> Error {
+        let image = now.map_or("nothing".to_owned(), |now| now.to_string());
+        let detail = format!("`{}` names {image} {when}", self.tag());
+        self.report.action = Action::Elsewhere;
+        self.report.after = now;
+        self.report.refusal = Some((Reason::TagRaced, detail.clone()));
+        Error::undecided(format!("{detail} ({})", Reason::TagRaced)).hint(
+            "another job moves the tag, or the registry answers from a cache: find out which, then promote again",
+        )
+    }
+
+    /// Fails if the tag no longer names the image that was read before.
+    async fn check_unchanged(&mut self, registry: &Registry) -> Result<(), Error> {
+        let now = registry.digest_now(&self.reference()).await?;
+        if now == self.report.before {
+            Ok(())
+        } else if now == Some(self.target_digest()) {
+            // Another run promotes the same release.
+            self.report.action = Action::Unchanged;
+            Ok(())
+        } else {
+            Err(self.record_race(now, "now, but named another image at first; it was not written"))
+        }
+    }
+
+    async fn write(&mut self, registry: &Registry, interrupt: &Interrupt) -> Result<(), Error> {
+        if interrupt.came() {
+            return Err(interrupted());
+        }
+        self.state = WriteState::Tried;
+        let ApprovedImage { approval, candidate } = &*self.target;
+        tag_writer::write_approved(registry, approval, self.tag(), self.report.before, candidate, interrupt)
+            .await?;
+        self.state = WriteState::Confirmed;
+        Ok(())
+    }
+
+    /// Reads the tag after it was written.
+    ///
+    /// Some registries answer from a cache for a while. So a tag whose write was confirmed is read a few
+    /// times until it names the new image.
+    async fn read_back(&mut self, registry: &Registry, after: ReadBackAfter) -> Result<(), Error> {
+        let reference = self.reference();
+        let mut pauses = READ_BACK_PAUSES.iter();
+        let is_confirmed = self.state == WriteState::Confirmed;
+        let now = loop {
+            let now = registry.digest_now(&reference).await.inspect_err(|_| {
+                (self.report.action, self.report.after) = (Action::Unknown, None);
+            })?;
+            match pauses.next() {
+                Some(pause) if is_confirmed && now == self.report.before && *pause < registry.time_left() => {
+                    tokio::time::sleep(*pause).await;
+                }
+                _ => break now,
+            }
+        };
+        self.report.after = now;
+        if now == Some(self.target_digest()) {
+            Ok(())
+        } else if now == self.report.before && after == ReadBackAfter::Failure {
+            self.report.action = if is_confirmed { Action::Unknown } else { Action::Skipped };
+            Ok(())
+        } else {
+            Err(self.record_race(now, &format!("after it was written as {}", self.target_digest())))
+        }
+    }
+
+    /// Restores a mutable tag that existed before, if it may name the new image.
+    async fn restore(&mut self, registry: &Registry) {
+        let Some(old) = self.old_manifest.as_ref().filter(|_| self.kind != TagKind::Immutable) else {
+            return;
+        };
+        let may_be_ours = match (self.state, self.report.action) {
+            (WriteState::NotTried, _) => false,
+            (_, Action::Moved | Action::Unknown) => true,
+            (WriteState::Confirmed, Action::Elsewhere) => self.report.after == self.report.before,
+            _ => false,
+        };
+        if !may_be_ours {
+            return;
+        }
+        let restore =
+            Restore::new(self.target.approval.repository(), self.tag(), old.clone(), self.target_digest());
+        (self.report.action, self.report.after) = match restore.put_back(registry).await {
+            Err(_) => (Action::Unknown, None),
+            Ok(Restored::Back) => (Action::Restored, self.report.before),
+            Ok(Restored::Elsewhere(now)) if now == Some(self.target_digest()) => (Action::Moved, now),
+            Ok(Restored::Elsewhere(now)) if now == self.report.before => match self.state {
+                // This may be an old answer again, so the earlier result stays.
+                WriteState::Confirmed => return,
+                _ => (Action::Skipped, now),
+            },
+            Ok(Restored::Elsewhere(now)) => {
+                self.record_race(now, "and could not be restored");
+                return;
+            }
+        };
+    }
+}

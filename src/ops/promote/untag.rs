@@ -1,0 +1,54 @@
+//! `--untag`: removes the tags of single platforms after a promotion.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::Request;
+use crate::error::Error;
+use crate::policy::Candidate;
+use crate::registry::tag_writer::{self, CandidateTag};
+use crate::registry::{Registry, Untagged};
+use crate::report::promote::{Removal, Report, UntagReport};
+
+/// Removes the requested tags if they name an image of the release, and adds the results to the report.
+pub(super) async fn remove_platform_tags(
+    registry: &Registry,
+    request: &Request<'_>,
+    release: &Candidate,
+    report: &mut Report,
+) {
+    let removals =
+        request.untag.iter().map(|tag| remove_platform_tag(registry, tag, release, request.dry_run));
+    let removals = request.interrupt.within(Duration::ZERO, join_all(removals)).await;
+    for (tag, removal) in request.untag.iter().zip(removals.unwrap_or_default()) {
+        match removal {
+            Ok(removal) => report.untagged.push(UntagReport { tag: tag.tag().clone(), removal }),
+            Err(error) => report.unfinished = Some(error),
+        }
+    }
+}
+
+async fn remove_platform_tag(
+    registry: &Registry,
+    tag: &CandidateTag,
+    release: &Candidate,
+    dry_run: bool,
+) -> Result<Removal, Error> {
+    let repository = release.repository();
+    let Some(digest) = registry.digest_now(&repository.at_tag(tag.tag().clone())).await? else {
+        return Ok(Removal::Absent);
+    };
+    if release.manifests().iter().all(|child| child.digest != digest) {
+        return Ok(Removal::Kept(format!("it names {digest}, which is not an image of this release")));
+    }
+    if dry_run {
+        return Ok(Removal::Planned);
+    }
+    Ok(match tag_writer::remove_candidate(registry, repository, tag, digest).await? {
+        Untagged::Done => Removal::Done,
+        Untagged::Absent => Removal::Absent,
+        Untagged::Elsewhere(now) => Removal::Kept(format!("another client moved it to {now}")),
+        Untagged::Cannot(reply) => Removal::Kept(format!("this registry cannot remove only a tag: {reply}")),
+    })
+}

@@ -1,0 +1,69 @@
+//! `--wait`: whether another attempt follows, and the pause before it.
+
+use std::time::Duration;
+
+use backon::{BackoffBuilder as _, ConstantBuilder};
+use jiff::SignedDuration;
+use tokio::time::Instant;
+
+use super::{Progress, Request};
+use crate::error::Error;
+use crate::registry::requested_pause;
+use crate::report::promote::Report;
+use crate::report::verdict::lacking;
+use crate::terminal::interrupt::Interrupt;
+
+/// The pause between attempts is this fraction of `--wait`, within [`MIN_PAUSE`] and [`MAX_PAUSE`].
+const PAUSES_PER_WAIT: u32 = 40;
+const MIN_PAUSE: Duration = Duration::from_secs(1);
+const MAX_PAUSE: Duration = Duration::from_secs(15);
+
+/// The time that a promotion may wait. Without `--wait`, it is over from the start.
+pub(super) struct Wait<'a> {
+    limit: Duration,
+    start: Instant,
+    /// The reason for waiting that was printed last.
+    last_reason: String,
+    interrupt: &'a Interrupt,
+    progress: Progress<'a>,
+}
+
+impl<'a> Wait<'a> {
+    pub(super) fn new(request: &Request<'a>, progress: Progress<'a>) -> Self {
+        let (limit, interrupt) = (request.wait.unwrap_or_default(), request.interrupt);
+        Self { limit, start: Instant::now(), last_reason: String::new(), interrupt, progress }
+    }
+
+    /// Pauses if more votes can approve the release, or if its failure can pass. Returns whether another attempt follows.
+    pub(super) async fn pause_after_report(&mut self, report: &Report) -> bool {
+        match &report.unfinished {
+            Some(error) => self.pause_after_error(error).await,
+            None => {
+                report.verdict.is_within_reach() && self.pause(lacking(&report.verdict), Duration::ZERO).await
+            }
+        }
+    }
+
+    /// Pauses if the error can pass by itself. Returns whether another attempt follows.
+    pub(super) async fn pause_after_error(&mut self, error: &Error) -> bool {
+        error.is_awaitable()
+            && self.pause(error.to_string(), requested_pause(error).unwrap_or_default()).await
+    }
+
+    async fn pause(&mut self, reason: String, at_least: Duration) -> bool {
+        let time_left = self.limit.saturating_sub(self.start.elapsed());
+        if time_left.is_zero() || self.interrupt.came() {
+            return false;
+        }
+        if reason != self.last_reason {
+            let limit = SignedDuration::try_from(self.limit).unwrap_or_default();
+            (self.progress)(&format!("waiting: {reason} (up to {limit:#})"));
+            self.last_reason = reason;
+        }
+        let usual = (self.limit / PAUSES_PER_WAIT).clamp(MIN_PAUSE, MAX_PAUSE);
+        // Jitter keeps several waiting jobs from sending their requests at the same time.
+        let pause = ConstantBuilder::new().with_delay(usual).with_jitter().build().next().unwrap_or(usual);
+        let sleep = tokio::time::sleep(pause.max(at_least).min(time_left));
+        self.interrupt.within(Duration::ZERO, sleep).await.is_some()
+    }
+}

@@ -1,0 +1,44 @@
+//! Keeps a manifest in the registry after its tags have moved.
+//!
+//! Gitea stores one copy of a manifest for each name, and deletes the copy with the name. An index does not keep its
+//! images. A copy that was pushed by digest stays.
+
+use super::Registry;
+use super::challenge::Challenge;
+use super::error::Error;
+use super::host::Authentication;
+use crate::oci::{Digest, Repository};
+
+impl Registry {
+    /// Pushes a manifest by digest that the repository may only have under a tag.
+    pub(crate) async fn retain_manifest(
+        &self,
+        repository: &Repository,
+        media_type: &str,
+        bytes: &[u8],
+    ) -> Result<(), Error> {
+        let Err(error) = self.push_manifest(repository, media_type, bytes).await else { return Ok(()) };
+        // A registry that takes no manifest twice stores manifests by digest.
+        let is_duplicate = match &error {
+            Error::Refused { reply, .. } => !reply.text.contains("_UNKNOWN"),
+            Error::Denied { reply, .. } => reply.is_immutable_tag(),
+            _ => false,
+        };
+        if is_duplicate && self.has(&repository.at_digest(Digest::of(bytes))).await? {
+            Ok(())
+        } else {
+            Err(error)
+        }
+    }
+
+    /// Whether the registry is known to delete a manifest with its last tag. Gitea and Forgejo are recognised by their
+    /// token service, after the first request.
+    pub(crate) fn drops_untagged_manifests(&self, repository: &Repository) -> bool {
+        let authentication = self.host(repository).ok().and_then(|host| host.authentication());
+        matches!(
+            authentication,
+            Some(Authentication::Required(Challenge::Bearer { realm, service }))
+                if realm.ends_with("/v2/token") && service.as_deref() == Some("container_registry")
+        )
+    }
+}
