@@ -69,6 +69,8 @@ pub(super) struct Host {
     expected: Mutex<BTreeMap<String, Access>>,
     pub(super) logins: tokio::sync::Mutex<HashMap<String, Arc<FoundLogin>>>,
     without_referrers: Mutex<BTreeSet<String>>,
+    /// For each slot of an image, a lock that is held while a vote gets its tag.
+    slot_locks: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
     /// The most bytes in one request of an upload, after a larger request was refused.
     upload_limit: Mutex<Option<u64>>,
     /// The secrets that were sent to this registry. They are removed from its messages.
@@ -95,6 +97,7 @@ impl Host {
             expected: Mutex::default(),
             logins: tokio::sync::Mutex::default(),
             without_referrers: Mutex::default(),
+            slot_locks: Mutex::default(),
             upload_limit: Mutex::default(),
             secrets: Mutex::default(),
         })
@@ -113,6 +116,7 @@ impl Host {
             expected: Mutex::new(self.expected()),
             logins: tokio::sync::Mutex::default(),
             without_referrers: Mutex::default(),
+            slot_locks: Mutex::default(),
             upload_limit: Mutex::default(),
             secrets: Mutex::default(),
         }
@@ -154,6 +158,12 @@ impl Host {
 
     pub(super) fn remember_no_referrers(&self, path: &str) {
         lock(&self.without_referrers).insert(path.to_owned());
+    }
+
+    /// Waits until no other task of this run writes a tag of the slot. `first_tag` is the reference of its first tag.
+    pub(super) async fn lock_slot(&self, first_tag: String) -> tokio::sync::OwnedMutexGuard<()> {
+        let slot_lock = lock(&self.slot_locks).entry(first_tag).or_default().clone();
+        slot_lock.lock_owned().await
     }
 
     pub(super) fn upload_limit(&self) -> Option<u64> {

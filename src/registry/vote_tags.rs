@@ -67,6 +67,8 @@ impl SlotTags<'_> {
     /// After a confirmed write, the next tag is only tried if the registry returns another manifest for this one.
     pub(super) async fn write(self, manifest: &Manifest) -> Result<VoteTag, Error> {
         let Self { registry, repository, .. } = self;
+        // Two votes of one builder would find the same free tag.
+        let _turn = registry.host(repository)?.lock_slot(repository.at_tag(self.tag(0)?).to_string()).await;
         for number in 0..MAX_SLOT_TAGS {
             let tag = self.tag(number)?;
             let reference = repository.at_tag(tag.clone());

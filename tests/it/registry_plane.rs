@@ -793,6 +793,22 @@ async fn a_second_bundle_takes_the_next_tag() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn concurrent_bundles_of_one_run_and_slot_get_a_tag_each() {
+    let bed = open(false);
+    let (subject, repository, registry) = (subject_in(&bed), repository(&bed), anonymous());
+    join_all(["0", "1", "2", "3"].map(async |name| {
+        registry
+            .attach(false, &repository, &subject, &slot("a"), &bundle(name), annotations(TYPE))
+            .await
+            .unwrap();
+    }))
+    .await;
+    let writes = bed.writes();
+    let numbers: Vec<_> = writes.iter().filter_map(|write| Some(write.path.split_once(".q-a.")?.1)).collect();
+    assert_eq!(numbers, ["0", "1", "2", "3"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn sixteen_concurrent_builders_lose_no_vote() {
     let bed = open(false);
     crate::plane::at_once::nothing_is_lost(&bed.host(), 20).await;
