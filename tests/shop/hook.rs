@@ -35,9 +35,13 @@ impl Hook {
 
     /// Starts a webhook with the certificate in `folder`, and a client that trusts only `authority`.
     pub fn with_certificate(folder: &str, authority: &str, shop: &Shop, more: &[&str]) -> Self {
-        let serving = Serving::with_certificate(folder, shop, more);
+        Self::of(Serving::with_certificate(folder, shop, more), &shop.path(authority))
+    }
+
+    /// Makes a client for a running webhook. It trusts only the authorities in a file.
+    pub fn of(serving: Serving, authorities: &Path) -> Self {
         let (reviews, status) = (serving.reviews, serving.status);
-        let client = trusting(&shop.path(authority)).resolve(NAME, reviews);
+        let client = trusting(authorities).resolve(NAME, reviews);
         Self {
             serving,
             client: client.build().unwrap(),
