@@ -34,6 +34,7 @@ mod examples;
 mod fence;
 mod fire;
 mod fuzz;
+mod histories;
 mod html_report;
 mod init;
 mod inspect;
@@ -88,7 +89,7 @@ fn every_file_is_declared() {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it");
     for entry in std::fs::read_dir(folder).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
-        let module = name.strip_suffix(".rs").unwrap_or_else(|| panic!("{name} is not a Rust file"));
+        let module = name.trim_end_matches(".rs");
         let named = include_str!("main.rs").lines().any(|line| line == format!("mod {module};"));
         assert!(module == "main" || named, "{name} is not declared in main.rs");
     }

@@ -100,8 +100,8 @@ impl Store {
         if !manifest.json.is_object() || reference.contains(':') && reference != manifest.digest {
             return error(400, "MANIFEST_INVALID");
         }
-        let blobs = manifest.config().into_iter().chain(manifest.list_digests("layers"));
-        if !{ blobs }.all(|blob| repository.blobs.contains_key(blob))
+        let mut blobs = manifest.config().into_iter().chain(manifest.list_digests("layers"));
+        if !blobs.all(|blob| repository.blobs.contains_key(blob))
             || !manifest.children().all(|child| repository.manifests.contains_key(child))
         {
             return error(400, "MANIFEST_BLOB_UNKNOWN");

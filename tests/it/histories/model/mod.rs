@@ -1,0 +1,94 @@
+//! The model: which images are approved, and which tags accept them. It shares no code with `quorate`.
+//!
+//! The model reads its facts from the store of the registry. So it needs no guess about a command that was killed.
+
+mod image;
+mod stored;
+mod tags;
+
+use std::collections::BTreeSet;
+
+use quorate_bed::{Store, StoredRepository};
+
+use super::git::{Commit, Version};
+use super::steps::{Place, Setup};
+
+pub use image::{Completeness, Image};
+pub use stored::{LogEntry, StoreReader, StoredVote, Vote};
+pub use tags::{Fit, Position, TagKind, TagRules};
+
+#[derive(Clone, PartialEq)]
+pub struct Policy {
+    pub setup: Setup,
+    pub revoked: BTreeSet<&'static str>,
+    /// The digests of the waived statements.
+    pub waived: BTreeSet<String>,
+    pub withdrawals: Vec<Withdrawal>,
+}
+
+#[derive(Clone, PartialEq)]
+pub struct Withdrawal {
+    pub configs: Vec<String>,
+    pub commit: Option<Commit>,
+}
+
+impl Policy {
+    pub fn new(setup: Setup) -> Self {
+        Self { setup, revoked: BTreeSet::new(), waived: BTreeSet::new(), withdrawals: Vec::new() }
+    }
+
+    /// Adds a withdrawal, unless its image is withdrawn already.
+    pub fn withdraw(&mut self, withdrawal: Withdrawal) {
+        if self.withdrawals.iter().all(|earlier| earlier.configs != withdrawal.configs) {
+            self.withdrawals.push(withdrawal);
+        }
+    }
+}
+
+/// The registry and the policy at one moment.
+pub struct Model {
+    pub store: Store,
+    pub policy: Policy,
+    pub votes: Vec<StoredVote>,
+    pub release_log: Vec<LogEntry>,
+}
+
+impl Model {
+    pub fn repository(&self, place: Place) -> &StoredRepository {
+        self.store.repository(place.path())
+    }
+
+    /// The stored votes that count for images in a place. A mirror also has the votes of its origin.
+    pub fn list_votes(&self, place: Place) -> impl Iterator<Item = &StoredVote> {
+        self.votes.iter().filter(move |stored| stored.place == place || stored.place == Place::Origin)
+    }
+
+    /// The image with this tag or digest, judged by all its votes.
+    pub fn find_image(&self, place: Place, reference: &str) -> Option<Image> {
+        self.judge_image(place, reference, self.list_votes(place).map(|stored| &stored.vote))
+    }
+
+    /// The tags of a place that have a rule, and their digests.
+    pub fn list_release_tags(&self, place: Place) -> impl Iterator<Item = (&String, &String)> {
+        self.repository(place).tags.iter().filter(|(tag, _)| self.classify(tag) != TagKind::Unruled)
+    }
+
+    pub fn classify(&self, tag: &str) -> TagKind {
+        self.policy.setup.tag_rules.classify(tag)
+    }
+
+    /// The highest version tag that names a valid release of its version, of the versions that `tag` accepts.
+    pub fn find_highest_version_tag(&self, place: Place, tag: &str) -> Option<Version> {
+        let versions = self.repository(place).tags.keys().filter_map(|other| Version::parse(other));
+        let is_released = |version: &Version| {
+            let image = self.find_image(place, &version.to_string());
+            image.is_some_and(|image| {
+                image.is_valid_release() && image.list_versions().any(|own| own == *version)
+            })
+        };
+        versions
+            .filter(|version| version.is_final && (tag == "latest" || version.is_in_line(tag)))
+            .filter(is_released)
+            .max()
+    }
+}

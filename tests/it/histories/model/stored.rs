@@ -1,0 +1,160 @@
+//! Reads the votes and the release log from the store, by their published formats.
+//!
+//! No signature is checked, because only the builders of the history write them.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER;
+use quorate_bed::image::digest;
+use quorate_bed::{Store, StoredManifest};
+use serde_json::Value;
+
+use super::{Model, Policy};
+use crate::histories::git::{Commit, GitRef};
+use crate::histories::steps::Place;
+
+/// A vote or a dissent.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Vote {
+    /// The digest of the statement.
+    pub statement: String,
+    pub builder: String,
+    /// The digest of the platform's manifest.
+    pub subject: String,
+    pub commit: Commit,
+    pub git_ref: GitRef,
+    pub is_dissent: bool,
+}
+
+/// A vote that clients can find.
+pub struct StoredVote {
+    pub vote: Vote,
+    pub place: Place,
+    /// The digest of the manifest that contains the vote.
+    pub manifest: String,
+    pub tag_count: usize,
+    /// Whether the registry has the referrers API, but only a tag leads to the vote.
+    pub is_unlisted: bool,
+}
+
+pub struct LogEntry {
+    /// The digest of the index.
+    pub image: String,
+    pub place: Place,
+    pub commit: Commit,
+    pub git_ref: GitRef,
+}
+
+pub struct StoreReader {
+    /// The full name of the origin.
+    origin: String,
+    /// For each manifest that was parsed before, the vote in it.
+    parsed: BTreeMap<String, Option<Vote>>,
+}
+
+impl StoreReader {
+    pub fn new(origin: String) -> Self {
+        Self { origin, parsed: BTreeMap::new() }
+    }
+
+    pub fn read_model(&mut self, store: &Store, policy: &Policy) -> Model {
+        let votes = Place::ALL.into_iter().flat_map(|place| self.read_votes(store, place)).collect();
+        Model {
+            store: store.clone(),
+            policy: policy.clone(),
+            votes,
+            release_log: self.read_release_log(store),
+        }
+    }
+
+    fn read_votes(&mut self, store: &Store, place: Place) -> Vec<StoredVote> {
+        let repository = store.repository(place.path());
+        let mut votes = Vec::new();
+        for (digest, manifest) in &repository.manifests {
+            let Some(vote) = self.parsed.entry(digest.clone()).or_insert_with(|| parse_vote(manifest)) else {
+                continue;
+            };
+            let tag_count = repository.tags.values().filter(|named| *named == digest).count();
+            if tag_count > 0 || store.is_listed(place.path(), digest) {
+                let is_unlisted = store.has_referrers_api() && repository.unlisted.contains(digest);
+                votes.push(StoredVote {
+                    vote: vote.clone(),
+                    place,
+                    manifest: digest.clone(),
+                    tag_count,
+                    is_unlisted,
+                });
+            }
+        }
+        votes
+    }
+
+    fn read_release_log(&self, store: &Store) -> Vec<LogEntry> {
+        let origin = digest(self.origin.as_bytes());
+        let tag = format!("{}.q-log", origin.replace(':', "-"));
+        let Some(manifest) = store.repository(Place::Origin.path()).find(&tag) else { return Vec::new() };
+        // The last layer has all records, because a history has fewer than 256.
+        let layer = decode_base64(&manifest.json["layers"].as_array().unwrap().last().unwrap()["data"]);
+        let (mut records, mut entries) = (Fields(&layer), Vec::new());
+        while !records.0.is_empty() {
+            entries.push(parse_log_entry(records.take_text(), &origin));
+        }
+        entries
+    }
+}
+
+fn parse_vote(manifest: &StoredManifest) -> Option<Vote> {
+    let subject = manifest.subject()?.to_owned();
+    let bundle: Value = serde_json::from_slice(&decode_base64(&manifest.json["layers"][0]["data"])).ok()?;
+    let payload = decode_base64(&bundle["dsseEnvelope"]["payload"]);
+    let statement: Value = serde_json::from_slice(&payload).ok()?;
+    let (build, is_dissent) = match statement["predicateType"].as_str()? {
+        "https://quorate.dev/predicates/build/v1" => (&statement["predicate"], false),
+        "https://quorate.dev/predicates/dissent/v1" => (&statement["predicate"]["build"], true),
+        _ => return None,
+    };
+    Some(Vote {
+        statement: digest(&payload),
+        builder: build["builder"]["id"].as_str()?.to_owned(),
+        subject,
+        commit: Commit::from_sequence(build["sequence"].as_u64()?),
+        git_ref: GitRef::parse(build["ref"].as_str()?),
+        is_dissent,
+    })
+}
+
+/// Parses the first leaf of a record. `origin` is the digest of the origin's name.
+fn parse_log_entry(record: &[u8], origin: &str) -> LogEntry {
+    let mut leaf = Fields(Fields(record).take_text());
+    let _kind_and_channel = leaf.take(1 + 32);
+    let commit = Commit::from_sequence(u64::from_be_bytes(leaf.take(8).try_into().unwrap()));
+    let _commit_source_and_target = [leaf.take_text(), leaf.take_text(), leaf.take_text()];
+    let image = leaf.take_digest();
+    let place = if leaf.take_digest() == origin { Place::Origin } else { Place::Mirror };
+    let _count_and_quorum = leaf.take(2 + 2);
+    LogEntry { image, place, commit, git_ref: GitRef::parse(str::from_utf8(leaf.take_text()).unwrap()) }
+}
+
+/// The unread bytes of a record.
+struct Fields<'a>(&'a [u8]);
+
+impl<'a> Fields<'a> {
+    fn take(&mut self, length: usize) -> &'a [u8] {
+        self.0.split_off(..length).unwrap()
+    }
+
+    fn take_text(&mut self) -> &'a [u8] {
+        let length = u16::from_be_bytes(self.take(2).try_into().unwrap());
+        self.take(length.into())
+    }
+
+    fn take_digest(&mut self) -> String {
+        format!("sha256:{}", HEXLOWER.encode(self.take(32)))
+    }
+}
+
+fn decode_base64(text: &Value) -> Vec<u8> {
+    STANDARD.decode(text.as_str().unwrap_or_default()).unwrap()
+}

@@ -1,0 +1,98 @@
+//! The jobs of a build: `push`, `assemble` and `attest`.
+
+use super::{Player, split_arguments};
+use crate::histories::promises::build::{Attestation, check_assemble, check_attest, check_push};
+use crate::histories::steps::{Build, DISSENT_CONTENT, Place, Platform, PushMethod, Step};
+
+impl Player<'_> {
+    pub(super) fn push(&mut self, step: &Step, method: PushMethod) {
+        let (fixtures, content) = (self.project.fixtures, step.build.content);
+        for &platform in self.policy.setup.platforms {
+            let (tag, image) = (name_platform_tag(step.build, platform), fixtures.image(content, platform));
+            let options = match method {
+                PushMethod::Default => "",
+                PushMethod::Uncompressed => "--compress none",
+                PushMethod::OtherTool => {
+                    self.log(&format!("by hand: push image {content} as {tag}"));
+                    self.store.repository_mut(Place::Origin.path()).put_image(&tag, image);
+                    continue;
+                }
+            };
+            let operands = [fixtures.archive(content, platform), self.project.reference(Place::Origin, &tag)];
+            let arguments = split_arguments(&format!("push {options}"), &[&operands[0], &operands[1]]);
+            self.run_to_completion(step, |player, fault| {
+                let before = player.read_model();
+                let outcome = player.run(&arguments, fault);
+                let after = player.read_model();
+                player.note(check_push(&before, &after, method, &tag, &image.config_digest, &outcome));
+                outcome
+            });
+        }
+    }
+
+    pub(super) fn assemble(&mut self, step: &Step) {
+        let tag = step.build.commit.candidate_tag();
+        let platforms = self.policy.setup.platforms.iter();
+        let sources: Vec<String> =
+            platforms.map(|platform| name_platform_tag(step.build, *platform)).collect();
+        let arguments = split_arguments("assemble", &[&self.project.reference(Place::Origin, &tag)]);
+        self.run_to_completion(step, |player, fault| {
+            let outcome = player.run(&arguments, fault);
+            let after = player.read_model();
+            player.note(check_assemble(&after, &tag, &sources, &outcome));
+            outcome
+        });
+    }
+
+    pub(super) fn vote(&mut self, step: &Step, builder: &str, stated: Build) {
+        self.attest(step, builder, stated, self.policy.setup.platforms);
+    }
+
+    /// A dissent about one platform is enough to block a release.
+    pub(super) fn dissent(&mut self, step: &Step, builder: &str) {
+        self.attest(
+            step,
+            builder,
+            Build { content: DISSENT_CONTENT, ..step.build },
+            &self.policy.setup.platforms[..1],
+        );
+    }
+
+    fn attest(&mut self, step: &Step, builder: &str, stated: Build, platforms: &[Platform]) {
+        let (fixtures, Build { commit, git_ref, content }) = (self.project.fixtures, stated);
+        let attestation = Attestation {
+            tag: step.build.commit.candidate_tag(),
+            builder,
+            stated,
+            configs: platforms
+                .iter()
+                .map(|platform| fixtures.image(content, *platform).config_digest.as_str())
+                .collect(),
+            is_dissent: content == DISSENT_CONTENT,
+        };
+        let line = format!(
+            "attest {} --builder {builder} --ref {} --commit {} --sequence {} --no-infer {}",
+            self.project.reference(Place::Origin, &attestation.tag),
+            git_ref.full_name(),
+            commit.hash(),
+            commit.sequence(),
+            if attestation.is_dissent { "--record-dissent" } else { "" },
+        );
+        let mut arguments = split_arguments(&line, &["--key", &fixtures.path(&format!("{builder}.key"))]);
+        for &platform @ (_, system) in platforms {
+            arguments
+                .extend(["--result".to_owned(), format!("{system}={}", fixtures.archive(content, platform))]);
+        }
+        self.run_to_completion(step, |player, fault| {
+            let before = player.read_model();
+            let outcome = player.run(&arguments, fault);
+            let after = player.read_model();
+            player.note(check_attest(&before, &after, &attestation, &outcome));
+            outcome
+        });
+    }
+}
+
+fn name_platform_tag(build: Build, (architecture, _): Platform) -> String {
+    format!("{}-{architecture}", build.commit.candidate_tag())
+}

@@ -1,0 +1,73 @@
+//! The commands that ask whether an image is approved.
+
+use serde_json::Value;
+
+use super::{Player, split_arguments};
+use crate::histories::faults::Fault;
+use crate::histories::process::Outcome;
+use crate::histories::promises::check::{Question, check_admission, check_missing_image, check_verification};
+use crate::histories::steps::{Checker, Place};
+use crate::hook::{Hook, pod};
+use crate::shop::serving::Serving;
+
+impl Player<'_> {
+    pub(super) fn check(&mut self, checker: Checker, place: Place, tag: &str, fault: Option<Fault>) {
+        let image = self.project.reference(place, tag);
+        let line = match checker {
+            Checker::Verify => format!("verify {image}"),
+            Checker::Pack => format!("pack {image} --out pack.json"),
+            Checker::Audit => {
+                self.log(&format!("pod.json: {image}"));
+                self.project.write("pod.json", &pod(&image).to_string());
+                "audit pod.json".to_owned()
+            }
+            Checker::Node | Checker::Webhook => return self.admit(checker, place, tag, fault),
+        };
+        let model = self.read_model();
+        let outcome = self.run(&split_arguments(&line, &[]), fault);
+        self.note(match model.repository(place).tags.get(tag) {
+            Some(digest) => check_verification(&model, &Question { place, digest, tag: Some(tag) }, &outcome),
+            None => check_missing_image(&outcome),
+        });
+    }
+
+    /// Asks a node or the webhook about the digest that a tag names.
+    fn admit(&mut self, checker: Checker, place: Place, tag: &str, fault: Option<Fault>) {
+        let model = self.read_model();
+        let Some(digest) = model.repository(place).tags.get(tag) else { return };
+        let image = format!("{}@{digest}", self.project.repository(place));
+        let (outcome, is_admitted) = if checker == Checker::Node {
+            let line = format!("node verify {image} --settings . --keep node --log no-system-log");
+            let outcome = self.run(&split_arguments(&line, &[]), fault);
+            let is_admitted = outcome.is_success();
+            (outcome, is_admitted)
+        } else {
+            let outcome = self.ask_webhook(image, fault);
+            let response: Value = serde_json::from_str(&outcome.stdout).expect("the webhook answers");
+            (outcome, response["allowed"] == true)
+        };
+        self.log(if is_admitted { "    # admitted" } else { "    # not admitted" });
+        let question = Question { place, digest, tag: None };
+        let kept = self.kept_votes.entry((checker, place, digest.clone())).or_default();
+        let checked = check_admission(&model, &question, kept, outcome.fault, is_admitted);
+        kept.learn(&model, &question, outcome.fault, is_admitted);
+        self.note(checked);
+    }
+
+    /// Starts a new replica for one review. So no answer comes from a cache that expires with time.
+    fn ask_webhook(&mut self, image: String, fault: Option<Fault>) -> Outcome {
+        self.log(&format!("webhook: {image}"));
+        let [certificate, key, authority] = ["tls.crt", "tls.key", "ca.crt"]
+            .map(|name| self.project.fixtures.path(&format!("webhook/{name}")));
+        let line =
+            "webhook serve --cluster cluster.toml --keep webhook --listen 127.0.0.1:0 --status 127.0.0.1:0";
+        let arguments = split_arguments(line, &["--certificate", &certificate, "--certificate-key", &key]);
+        let process =
+            self.switchboard.spawn_server(self.project.command(&arguments), fault, move |mut command| {
+                let hook = Hook::of(Serving::of(&mut command), authority.as_ref());
+                let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+                runtime.block_on(hook.ask("/validate", "shop", &pod(&image))).to_string()
+            });
+        self.finish(process)
+    }
+}

@@ -1,0 +1,193 @@
+//! Plays a history: runs its commands, and checks the promises after each of them.
+
+mod build;
+mod check;
+mod edit;
+mod promote;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_bed::Store;
+
+use super::faults::Fault;
+use super::model::{Model, Policy, StoreReader};
+use super::process::{Outcome, Process, Switchboard};
+use super::project::{Fixtures, Project};
+use super::promises::check::KeptVotes;
+use super::promises::{self, Checked, Promise, Violation, recovery};
+use super::steps::{Action, Checker, History, Place, Step};
+
+/// The factors for the time limits. A history is played again with the next factor if a command that broke a
+/// promise also reached a time limit. So a busy machine only makes the test slower.
+const PATIENCE: [u64; 3] = [1, 4, 16];
+/// The `--timeout` of commands that must not reach it, in seconds.
+const LONG_TIMEOUT: u64 = 600;
+
+/// The result of a history.
+#[derive(Default)]
+pub struct Playback {
+    /// The commands and edits, and the output of each command that broke a promise.
+    pub transcript: Vec<String>,
+    /// Each violation, with the index of its step.
+    pub violations: Vec<(usize, Violation)>,
+    /// Whether a time limit may be the cause of a violation.
+    needs_more_time: bool,
+}
+
+impl Playback {
+    pub fn breaks(&self, promise: Promise) -> bool {
+        self.violations.iter().any(|(_, violation)| violation.promise == promise)
+    }
+}
+
+pub fn play_history(fixtures: &Fixtures, history: &History) -> Playback {
+    let mut playback = Playback::default();
+    for patience in PATIENCE {
+        playback = Player::new(fixtures, history, patience).play(&history.steps);
+        if !playback.needs_more_time {
+            break;
+        }
+    }
+    playback
+}
+
+struct Player<'a> {
+    project: Project<'a>,
+    switchboard: Switchboard,
+    store: Store,
+    policy: Policy,
+    reader: StoreReader,
+    /// The promoted images, by place and digest.
+    releases: BTreeSet<(Place, String)>,
+    kept_votes: BTreeMap<(Checker, Place, String), KeptVotes>,
+    patience: u64,
+    /// The index of the current step.
+    step: usize,
+    /// Whether a command of the current step has reached a time limit.
+    has_timed_out: bool,
+    /// The output of the last command, until the transcript has it.
+    output: String,
+    playback: Playback,
+}
+
+impl<'a> Player<'a> {
+    fn new(fixtures: &'a Fixtures, history: &History, patience: u64) -> Self {
+        let (switchboard, policy) = (Switchboard::start(), Policy::new(history.setup));
+        let project = Project::new(fixtures, switchboard.host(), &policy);
+        Self {
+            store: Store::new(history.setup.registry, &Place::ALL.map(Place::path)),
+            reader: StoreReader::new(project.repository(Place::Origin)),
+            project,
+            switchboard,
+            policy,
+            releases: BTreeSet::new(),
+            kept_votes: BTreeMap::new(),
+            patience,
+            step: 0,
+            has_timed_out: false,
+            output: String::new(),
+            playback: Playback::default(),
+        }
+    }
+
+    /// Plays all steps, also after a violation. Otherwise one frequent fault would hide the others.
+    fn play(mut self, steps: &[Step]) -> Playback {
+        for (index, step) in steps.iter().enumerate() {
+            (self.step, self.has_timed_out) = (index, false);
+            self.perform(step);
+            let model = self.read_model();
+            self.note(promises::build::check_vote_tags(&model));
+            for (place, digest) in self.releases.clone() {
+                self.note(recovery::check_release_lasts(&model, place, &digest));
+            }
+            self.forget_incomplete_releases(&model);
+        }
+        self.playback
+    }
+
+    fn perform(&mut self, step: &Step) {
+        match &step.action {
+            Action::Push(method) => self.push(step, *method),
+            Action::Assemble => self.assemble(step),
+            Action::Vote { builder, stated } => self.vote(step, builder, *stated),
+            Action::Dissent { builder } => self.dissent(step, builder),
+            Action::Promote(promotion) => self.promote(step, promotion),
+            Action::Check { checker, place, tag } => self.check(*checker, *place, tag, step.fault),
+            Action::EditPolicy(edit) => self.edit_policy(step.build, *edit),
+            Action::EditRegistry(edit) => self.edit_registry(step.build, edit),
+        }
+    }
+
+    /// Runs a command with the fault of its step, and again if the fault had an effect.
+    fn run_to_completion(&mut self, step: &Step, attempt: impl Fn(&mut Self, Option<Fault>) -> Outcome) {
+        let outcome = attempt(self, step.fault);
+        if outcome.fault.is_some() {
+            attempt(self, None);
+        } else if step.is_repeated && outcome.is_success() {
+            self.repeat(|player| drop(attempt(player, None)));
+        }
+    }
+
+    /// Repeats a successful command.
+    fn repeat(&mut self, run: impl FnOnce(&mut Self)) {
+        let (before, log_size) = (self.read_model(), self.project.log.size());
+        run(self);
+        let after = self.read_model();
+        self.note(recovery::check_repeat(&before, &after, self.project.log.size() - log_size));
+    }
+
+    fn run(&mut self, arguments: &[String], fault: Option<Fault>) -> Outcome {
+        let process = self.start(arguments, fault);
+        self.finish(process)
+    }
+
+    fn start(&mut self, arguments: &[String], fault: Option<Fault>) -> Process {
+        self.log(&format!("quorate {}", arguments.join(" ")));
+        self.output.clear();
+        let mut command = self.project.command(arguments);
+        command.env("QUORATE_TIMEOUT", LONG_TIMEOUT.to_string());
+        self.switchboard.spawn(command, fault)
+    }
+
+    fn finish(&mut self, process: Process) -> Outcome {
+        let outcome = process.finish(&mut self.store);
+        let code = outcome.code.map_or("killed".to_owned(), |code| format!("exit code {code}"));
+        let fault = outcome.fault.map(|fault| format!(", after {fault:?}")).unwrap_or_default();
+        let tags: Vec<&str> = outcome.tag_writes.iter().map(|write| write.tag.as_str()).collect();
+        let tags = if tags.is_empty() { String::new() } else { format!(", wrote {}", tags.join(" ")) };
+        self.log(&format!("    # {code}{tags}{fault}"));
+        self.has_timed_out |= outcome.has_timed_out();
+        self.output = format!("{}{}", outcome.stdout, outcome.stderr);
+        outcome
+    }
+
+    fn read_model(&mut self) -> Model {
+        self.reader.read_model(&self.store, &self.policy)
+    }
+
+    /// Records a violation, unless an earlier step has left the same one.
+    fn note(&mut self, checked: Checked) {
+        let Err(violation) = checked else { return };
+        if self.playback.violations.iter().any(|(_, known)| *known == violation) {
+            return;
+        }
+        for line in std::mem::take(&mut self.output).lines() {
+            self.log(&format!("    | {line}"));
+        }
+        self.log(&format!("    BROKEN: {:?}: {}", violation.promise, violation.detail));
+        self.playback.needs_more_time |= self.has_timed_out;
+        self.playback.violations.push((self.step, violation));
+    }
+
+    /// Adds a line to the transcript, without the host of the registry and the folder of the fixtures.
+    fn log(&mut self, line: &str) {
+        let line =
+            line.replace(&format!("{}/", self.project.host), "").replace(&self.project.fixtures.path(""), "");
+        self.playback.transcript.push(line);
+    }
+}
+
+/// Splits a command line at its spaces. The words of `more` can contain spaces.
+fn split_arguments(line: &str, more: &[&str]) -> Vec<String> {
+    line.split_whitespace().chain(more.iter().copied()).map(str::to_owned).collect()
+}

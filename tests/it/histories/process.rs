@@ -1,0 +1,239 @@
+//! Runs a command against the registry.
+//!
+//! Each process has its own login, and its requests wait in its own queue. They only take effect while the history
+//! serves this process. So a history can hold one process and run another.
+
+use std::collections::BTreeMap;
+use std::io::read_to_string;
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex};
+use std::thread;
+
+use quorate_bed::{Answer, Exchange, ManualServer, Resource, Store};
+use rustix::process::{Pid, kill_process};
+
+use super::faults::{Fault, Injector};
+use super::steps::Place;
+
+/// The variable with the login of a process.
+pub const LOGIN_VARIABLE: &str = "REGISTRY_LOGIN";
+
+/// The server of the registry. It puts each request into the queue of its process.
+pub struct Switchboard {
+    server: ManualServer,
+    /// The queue of each process. Its index is the user name of the process.
+    queues: Arc<Mutex<Vec<Sender<Event>>>>,
+}
+
+enum Event {
+    Request(Exchange),
+    End { stdout: String, stderr: String },
+}
+
+/// A running command.
+pub struct Process {
+    child: Option<Child>,
+    events: Receiver<Event>,
+    held: Option<Event>,
+    pub injector: Injector,
+    /// For each method and path, how often the registry has returned the content or reported it as missing.
+    reads: BTreeMap<(String, String), usize>,
+    /// For each path of a tag, the digest that the process saw last.
+    seen_tags: BTreeMap<String, Option<String>>,
+    pub tag_writes: Vec<TagWrite>,
+}
+
+/// A write of a tag that is not for votes.
+pub struct TagWrite {
+    pub place: Place,
+    pub tag: String,
+    pub digest: String,
+    /// The digest that the process saw last under this tag. In a race, the tag may have moved since.
+    pub seen: Option<String>,
+    pub store_before: Store,
+}
+
+/// The result of a command.
+pub struct Outcome {
+    /// The exit code. `None` if a signal ended the process.
+    pub code: Option<i32>,
+    pub stdout: String,
+    pub stderr: String,
+    /// The fault, if it had an effect.
+    pub fault: Option<Fault>,
+    pub tag_writes: Vec<TagWrite>,
+}
+
+impl Switchboard {
+    pub fn start() -> Self {
+        let queues: Arc<Mutex<Vec<Sender<Event>>>> = Arc::default();
+        let shared = queues.clone();
+        let server =
+            ManualServer::start(move |request| match request.user.as_deref().map(str::parse::<usize>) {
+                // If the process has ended, this drops the request.
+                Some(Ok(user)) => drop(shared.lock().unwrap()[user].send(Event::Request(request))),
+                _ => {
+                    request.respond(Answer::status(401).header("www-authenticate", "Basic realm=\"history\""))
+                }
+            });
+        Self { server, queues }
+    }
+
+    pub fn host(&self) -> String {
+        self.server.host()
+    }
+
+    pub fn spawn(&self, mut command: Command, fault: Option<Fault>) -> Process {
+        let (mut process, sender) = self.register(&mut command, fault);
+        let command = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let child = process.child.insert(command.spawn().unwrap());
+        let (stdout, stderr) = (child.stdout.take().unwrap(), child.stderr.take().unwrap());
+        // The messages on stderr are short enough for the buffer of the pipe.
+        thread::spawn(move || {
+            let (stdout, stderr) = (read_to_string(stdout).unwrap(), read_to_string(stderr).unwrap());
+            let _ = sender.send(Event::End { stdout, stderr });
+        });
+        process
+    }
+
+    /// Lets `ask` start a server with the command, and ask it one question. The answer counts as stdout.
+    pub fn spawn_server(
+        &self,
+        mut command: Command,
+        fault: Option<Fault>,
+        ask: impl FnOnce(Command) -> String + Send + 'static,
+    ) -> Process {
+        let (process, sender) = self.register(&mut command, fault);
+        thread::spawn(move || {
+            let answer = thread::spawn(|| ask(command)).join();
+            let _ = sender.send(Event::End { stdout: answer.unwrap_or_default(), stderr: String::new() });
+        });
+        process
+    }
+
+    fn register(&self, command: &mut Command, fault: Option<Fault>) -> (Process, Sender<Event>) {
+        let (sender, events) = channel();
+        let mut queues = self.queues.lock().unwrap();
+        command.env(LOGIN_VARIABLE, format!("{}:password", queues.len()));
+        queues.push(sender.clone());
+        let process = Process {
+            child: None,
+            events,
+            held: None,
+            injector: Injector::new(fault),
+            reads: BTreeMap::new(),
+            seen_tags: BTreeMap::new(),
+            tag_writes: Vec::new(),
+        };
+        (process, sender)
+    }
+}
+
+impl Process {
+    /// Serves requests until `pauses` selects one, which is held. Returns `false` if the process ends before that.
+    pub fn serve_until(
+        &mut self,
+        store: &mut Store,
+        mut pauses: impl FnMut(&Self, &Exchange) -> bool,
+    ) -> bool {
+        loop {
+            match self.held.take().unwrap_or_else(|| self.events.recv().unwrap()) {
+                Event::Request(request) if !pauses(self, &request) => self.serve(request, store),
+                event => return matches!(self.held.insert(event), Event::Request(_)),
+            }
+        }
+    }
+
+    /// Serves requests until the process ends.
+    pub fn finish(mut self, store: &mut Store) -> Outcome {
+        self.serve_until(store, |_, _| false);
+        let Some(Event::End { stdout, stderr }) = self.held.take() else {
+            unreachable!("no request is held")
+        };
+        let code = self.child.as_mut().map_or(Some(0), |child| child.wait().unwrap().code());
+        Outcome {
+            code,
+            stdout,
+            stderr,
+            fault: self.injector.fired,
+            tag_writes: std::mem::take(&mut self.tag_writes),
+        }
+    }
+
+    /// How often the registry has answered this request before.
+    pub fn count_earlier(&self, request: &Exchange) -> usize {
+        self.reads.get(&(request.method.clone(), request.path.clone())).copied().unwrap_or_default()
+    }
+
+    /// The path of a manifest or blob that the process has downloaded by its digest more than once.
+    pub fn find_repeated_download(&self) -> Option<&str> {
+        let repeated = self.reads.iter().filter(|((method, _), count)| method == "GET" && **count > 1);
+        let is_by_digest = |path: &&str| {
+            matches!(Resource::parse(path), Some((_, Resource::Manifest(_) | Resource::Blob(_))))
+        };
+        repeated.map(|((_, path), _)| path.as_str()).find(is_by_digest)
+    }
+
+    fn serve(&mut self, request: Exchange, store: &mut Store) {
+        let release_tag = parse_release_tag(&request);
+        let store_before = (release_tag.is_some() && request.method == "PUT").then(|| store.clone());
+        let response = self.injector.serve(&request, store);
+        if let Some((signal, child)) = self.injector.due_signal.take().zip(self.child.as_ref()) {
+            kill_process(Pid::from_child(child), signal).unwrap();
+        }
+        let status = response.as_ref().map(|response| response.code);
+        if matches!(status, Some(200 | 404)) {
+            *self.reads.entry((request.method.clone(), request.path.clone())).or_default() += 1;
+        }
+        if let Some((place, tag)) = release_tag {
+            let read_tag = |store: &Store| store.repository(place.path()).tags.get(tag).cloned();
+            let seen = self.seen_tags.insert(request.path.clone(), read_tag(store)).flatten();
+            if let Some((store_before, digest)) = store_before.zip(read_tag(store))
+                && read_tag(&store_before).as_ref() != Some(&digest)
+            {
+                self.tag_writes.push(TagWrite { place, tag: tag.to_owned(), digest, seen, store_before });
+            }
+        }
+        if let Some(response) = response {
+            request.respond(response);
+        }
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        if let Some(child) = &mut self.child {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+impl Outcome {
+    /// Whether the command stopped without a result, as it may after its fault.
+    pub fn has_given_up(&self) -> bool {
+        match self.fault {
+            Some(Fault::Signal { .. }) => matches!(self.code, None | Some(3 | 130)),
+            Some(_) => self.code == Some(3),
+            None => false,
+        }
+    }
+
+    pub fn is_success(&self) -> bool {
+        self.code == Some(0)
+    }
+
+    /// Whether the command reports that it reached a time limit.
+    pub fn has_timed_out(&self) -> bool {
+        let is_reported = |words: &&str| self.stdout.contains(words) || self.stderr.contains(words);
+        ["-timeout", "in time", "timed out", "time of the run"].iter().any(is_reported)
+    }
+}
+
+/// The tag in a request, unless it is for votes.
+fn parse_release_tag(request: &Exchange) -> Option<(Place, &str)> {
+    let (repository, Resource::Tag(tag)) = Resource::parse(&request.path)? else { return None };
+    let place = Place::ALL.into_iter().find(|place| place.path() == repository)?;
+    (!tag.starts_with("sha256-")).then_some((place, tag))
+}

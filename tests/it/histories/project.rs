@@ -1,0 +1,188 @@
+//! The files and signing services of a project: keys, images, the policy and the trusted root.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use quorate_bed::image::Image;
+use quorate_bed::{Log, Tsa, Witness, trusted_root};
+use tempfile::TempDir;
+
+use super::model::{Policy, TagRules};
+use super::process::LOGIN_VARIABLE;
+use super::steps::{BUILDERS, Content, DISSENT_CONTENT, PLATFORMS, Place, Platform, Setup};
+use crate::shop::{self, Run};
+
+const CLUSTER: &str = "version = 1\nmode = \"enforce\"\nnode = \"enforce\"\n";
+
+/// The program under test, and everything that all histories can share.
+pub struct Fixtures {
+    program: PathBuf,
+    /// Variables for all commands. Only the test of the test sets any.
+    pub variables: Vec<(&'static str, &'static str)>,
+    folder: TempDir,
+    images: BTreeMap<(Content, Platform), Image>,
+    tsa: Tsa,
+}
+
+impl Fixtures {
+    pub fn new(program: PathBuf) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let mut fixtures =
+            Self { program, variables: Vec::new(), folder, images: BTreeMap::new(), tsa: Tsa::start() };
+        for key in ('A'..=DISSENT_CONTENT).flat_map(|content| PLATFORMS.map(|platform| (content, platform))) {
+            let (content, platform @ (architecture, _)) = key;
+            let image = shop::build(architecture, &content.to_string());
+            fs::write(fixtures.archive(content, platform), image.docker_archive()).unwrap();
+            fixtures.images.insert(key, image);
+        }
+        let run =
+            |arguments: &[&str]| Run::of(fixtures.command(fixtures.folder.path()).args(arguments)).exits(0);
+        for signer in BUILDERS.into_iter().chain(["record"]) {
+            run(&["key", "generate", &format!("{signer}.key")]);
+        }
+        run(&["webhook", "certificate", "webhook"]);
+        fixtures
+    }
+
+    pub fn path(&self, name: &str) -> String {
+        self.folder.path().join(name).to_str().unwrap().to_owned()
+    }
+
+    pub fn image(&self, content: Content, platform: Platform) -> &Image {
+        &self.images[&(content, platform)]
+    }
+
+    /// The path of an image as a build result.
+    pub fn archive(&self, content: Content, (architecture, _): Platform) -> String {
+        self.path(&format!("{content}-{architecture}.tar"))
+    }
+
+    fn command(&self, folder: &Path) -> Command {
+        let mut command = Command::new(&self.program);
+        command.env_clear().env("HOME", folder).envs(self.variables.iter().copied()).current_dir(folder);
+        command
+    }
+}
+
+/// The folder and the logs of one history.
+pub struct Project<'a> {
+    pub fixtures: &'a Fixtures,
+    pub host: String,
+    pub log: Log,
+    pub witness: Witness,
+    folder: TempDir,
+}
+
+impl<'a> Project<'a> {
+    pub fn new(fixtures: &'a Fixtures, host: String, policy: &Policy) -> Self {
+        let (log, witness) = (Log::start(), Witness::start("witness.test"));
+        let project = Self { fixtures, host, log, witness, folder: tempfile::tempdir().unwrap() };
+        fixtures.tsa.clear_requests();
+        project.write("trusted_root.json", &trusted_root(&[&project.log], &[&fixtures.tsa]).to_string());
+        project.write("cluster.toml", CLUSTER);
+        project.write_policy(policy);
+        if policy.setup.has_release_log {
+            project.create_release_log();
+        }
+        project
+    }
+
+    fn create_release_log(&self) {
+        let arguments = ["anchor", "key", &self.repository(Place::Origin), "releases.key"];
+        let line = Run::of(self.fixtures.command(self.folder.path()).args(arguments)).exits(0).stdout;
+        self.witness.know(line.strip_prefix("log ").unwrap().trim());
+        // With cosignatures from an hour ago, tags must follow a new release at once.
+        self.witness.set_time(Some(jiff::Timestamp::now().as_second().unsigned_abs() - 3_600));
+        let (key, url) = (self.witness.key(), self.witness.url());
+        self.write("releases.tlog", &format!("{line}witness one {key} {url}\nquorum one\n"));
+    }
+
+    pub fn repository(&self, place: Place) -> String {
+        format!("{}/{}", self.host, place.path())
+    }
+
+    pub fn reference(&self, place: Place, tag: &str) -> String {
+        format!("{}:{tag}", self.repository(place))
+    }
+
+    pub fn write(&self, name: &str, text: &str) {
+        fs::write(self.folder.path().join(name), text).unwrap();
+    }
+
+    /// A command of the program under test, with the settings of this project.
+    pub fn command(&self, arguments: &[String]) -> Command {
+        let mut command = self.fixtures.command(self.folder.path());
+        command.args(arguments).envs([
+            ("QUORATE_POLICY", "quorate.toml"),
+            ("QUORATE_TRUSTED_ROOT", "trusted_root.json"),
+            ("QUORATE_REKOR_URL", &self.log.url()),
+            ("QUORATE_TSA_URL", &self.fixtures.tsa.url()),
+            ("QUORATE_CREDS_ENV", &format!("{}={LOGIN_VARIABLE}", self.host)),
+        ]);
+        command
+    }
+
+    pub fn write_policy(&self, policy: &Policy) {
+        let mut text = "version = 1\n".to_owned();
+        for place in Place::ALL {
+            self.write_image_rule(&mut text, place, policy).unwrap();
+        }
+        self.write_signers(&mut text, policy).unwrap();
+        self.write("quorate.toml", &text);
+    }
+
+    fn write_image_rule(&self, text: &mut String, place: Place, policy: &Policy) -> std::fmt::Result {
+        let Setup { tag_rules, quorum, platforms, .. } = policy.setup;
+        let platforms: Vec<String> =
+            platforms.iter().map(|(architecture, _)| format!("linux/{architecture}")).collect();
+        writeln!(text, "[[image]]\nrepository = {:?}", self.repository(place))?;
+        writeln!(text, "platforms = {platforms:?}\nquorum = {quorum}")?;
+        if place == Place::Mirror {
+            writeln!(text, "names = [{:?}]", self.repository(Place::Origin))?;
+        }
+        for (name, rule, refs) in list_tag_rules(tag_rules) {
+            writeln!(text, "[[image.tag]]\nname = {name:?}\nrule = {rule:?}")?;
+            refs.iter().try_for_each(|refs| writeln!(text, "refs = [{refs:?}]"))?;
+        }
+        for withdrawal in &policy.withdrawals {
+            writeln!(text, "[[image.withdrawn]]\nconfigs = {:?}\nreason = \"a test\"", withdrawal.configs)?;
+            withdrawal.commit.iter().try_for_each(|commit| writeln!(text, "commit = {:?}", commit.hash()))?;
+        }
+        Ok(())
+    }
+
+    fn write_signers(&self, text: &mut String, policy: &Policy) -> std::fmt::Result {
+        for builder in BUILDERS {
+            let key = fs::read_to_string(self.fixtures.path(&format!("{builder}.key.pub"))).unwrap();
+            writeln!(text, "[[builder]]\nname = {builder:?}\noperator = {builder:?}\nkey = {key:?}")?;
+            if policy.revoked.contains(builder) {
+                writeln!(text, "revoked = \"compromised\"")?;
+            }
+        }
+        for statement in &policy.waived {
+            writeln!(
+                text,
+                "[[waive]]\nstatement = {statement:?}\nreason = \"a test\"\nuntil = 2200-01-01T00:00:00Z"
+            )?;
+        }
+        if policy.setup.has_release_log {
+            writeln!(text, "[[anchor]]\nlog = \"releases.tlog\"\nmax_age = \"7d\"")?;
+        }
+        Ok(())
+    }
+}
+
+/// The fields `name`, `rule` and `refs` of each `[[image.tag]]`.
+fn list_tag_rules(rules: TagRules) -> Vec<(&'static str, &'static str, Option<&'static str>)> {
+    let versions =
+        [("{version}", "immutable", None), ("{major}.{minor}", "newest", None), ("{major}", "newest", None)];
+    let others: &[_] = match rules {
+        TagRules::Default => return Vec::new(),
+        TagRules::Init => &[("latest", "newest", Some("refs/tags/v*"))],
+        TagRules::WithEdge => &[("latest", "newest", None), ("edge", "forward", Some("refs/heads/main"))],
+    };
+    [&versions, others].concat()
+}

@@ -1,0 +1,196 @@
+//! The promises of `verify`, `audit` and `pack`, and of nodes and the webhook.
+
+use std::collections::BTreeSet;
+
+use super::{Checked, check_exit_code};
+use crate::histories::faults::Fault;
+use crate::histories::git::GitRef;
+use crate::histories::model::{
+    Completeness, Fit, Image, LogEntry, Model, Policy, Position, StoredVote, TagKind, Vote,
+};
+use crate::histories::process::Outcome;
+use crate::histories::steps::Place;
+
+/// An image that a command is asked about.
+pub struct Question<'a> {
+    pub place: Place,
+    pub digest: &'a str,
+    /// The tag in the request, if the request names the image by its tag.
+    pub tag: Option<&'a str>,
+}
+
+/// What a node or the webhook knows about an image from earlier requests.
+#[derive(Default)]
+pub struct KeptVotes {
+    /// The votes that it must have read.
+    certain: BTreeSet<Vote>,
+    /// The votes that it may have read.
+    possible: BTreeSet<Vote>,
+    /// The policy of the last request, if that request was undisturbed and admitted.
+    admitted_under: Option<Policy>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Answer {
+    Approved,
+    Refused,
+    Unspecified,
+}
+
+pub fn check_missing_image(outcome: &Outcome) -> Checked {
+    check_exit_code(outcome, &[1, 2], "a missing image")
+}
+
+/// Checks a command that keeps no votes.
+pub fn check_verification(model: &Model, question: &Question<'_>, outcome: &Outcome) -> Checked {
+    let answer = question.expect_answer(model, &KeptVotes::default(), outcome.fault);
+    let subject = question.describe(model);
+    require!(answer != Answer::Refused || !outcome.is_success(), NoWrongApproval, "{subject} was approved");
+    // A release log can have a newer release whose votes are gone.
+    let may_be_undecided = model.policy.setup.has_release_log
+        && question.tag.is_some_and(|tag| model.classify(tag).is_mutable());
+    let expected: &[i32] = match answer {
+        Answer::Approved => &[0],
+        _ if may_be_undecided => &[0, 1, 3],
+        Answer::Refused | Answer::Unspecified => &[0, 1],
+    };
+    check_exit_code(outcome, expected, &subject)
+}
+
+/// Checks a node or the webhook. `fault` is the fault that had an effect.
+pub fn check_admission(
+    model: &Model,
+    question: &Question<'_>,
+    kept: &KeptVotes,
+    fault: Option<Fault>,
+    is_admitted: bool,
+) -> Checked {
+    let answer = question.expect_answer(model, kept, fault);
+    let subject = question.describe(model);
+    if is_admitted {
+        require!(
+            answer != Answer::Refused,
+            NoWrongApproval,
+            "{subject} was admitted, with the fault {fault:?}"
+        );
+    } else {
+        require!(answer != Answer::Approved || fault.is_some(), KeptVotesCount, "{subject} was refused");
+        let was_admitted = kept.admitted_under.as_ref() == Some(&model.policy);
+        require!(
+            !was_admitted || !fault.is_some_and(Fault::is_total_outage),
+            KeptVotesCount,
+            "{subject} was refused during {fault:?}"
+        );
+    }
+    Ok(())
+}
+
+impl KeptVotes {
+    /// Adds the knowledge from one request.
+    pub fn learn(&mut self, model: &Model, question: &Question<'_>, fault: Option<Fault>, is_admitted: bool) {
+        if fault.is_some_and(Fault::is_total_outage) {
+            return;
+        }
+        self.possible.extend(question.select_votes(model, |_| true));
+        if fault.is_none() && question.find_image(model).completeness == Completeness::All {
+            self.certain.extend(question.select_votes(model, |stored| !stored.is_unlisted));
+        }
+        self.admitted_under = (fault.is_none() && is_admitted).then(|| model.policy.clone());
+    }
+}
+
+impl Question<'_> {
+    /// The answer, if it is the same for all sets of votes that the command may use.
+    fn expect_answer(&self, model: &Model, kept: &KeptVotes, fault: Option<Fault>) -> Answer {
+        if !kept.possible.is_empty() && self.find_image(model).completeness != Completeness::All {
+            return Answer::Unspecified;
+        }
+        let stored = self.select_votes(model, |_| true);
+        let is_approved_with =
+            |kept: &BTreeSet<Vote>| self.judge(model, stored.union(kept)) == Answer::Approved;
+        if is_approved_with(&kept.certain) && is_approved_with(&kept.possible) {
+            return Answer::Approved;
+        }
+        // Only `promote` must look for unlisted votes if the listed ones have a quorum.
+        let mut readable = vec![self.select_votes(model, |stored| !stored.is_unlisted), stored];
+        if fault.is_some_and(Fault::is_outage) {
+            // A mirror with a quorum of its own does not need its origin, and a cluster does not need the registry.
+            readable
+                .push(self.select_votes(model, |stored| stored.place == self.place && !stored.is_unlisted));
+            readable.push(BTreeSet::new());
+        }
+        let may_be_approved = readable.iter().any(|read| {
+            let known = || read.union(&kept.certain);
+            let supporting = kept.possible.iter().filter(|vote| !vote.is_dissent);
+            self.judge(model, known()) != Answer::Refused
+                || self.judge(model, known().chain(supporting)) != Answer::Refused
+        });
+        if may_be_approved { Answer::Unspecified } else { Answer::Refused }
+    }
+
+    fn judge<'a>(&self, model: &Model, votes: impl Iterator<Item = &'a Vote>) -> Answer {
+        let image = model.judge_image(self.place, self.digest, votes).unwrap();
+        if !image.is_approved() || !image.is_logged {
+            return Answer::Refused;
+        }
+        match self.tag.map(|tag| (tag, image.fit_tag(tag))) {
+            Some((_, Fit::Refused)) => Answer::Refused,
+            _ if image.is_contradicted => Answer::Unspecified,
+            Some((_, Fit::Prerelease | Fit::Unspecified)) => Answer::Unspecified,
+            Some((tag, Fit::Accepted(position))) => self.judge_by_release_log(model, &image, tag, position),
+            None => Answer::Approved,
+        }
+    }
+
+    /// A mutable tag must name the newest valid release in the log.
+    fn judge_by_release_log(&self, model: &Model, image: &Image, tag: &str, position: Position) -> Answer {
+        let kind = model.classify(tag);
+        let others = || model.release_log.iter().filter(|entry| entry.image != image.digest);
+        if !kind.is_mutable() {
+            // If the votes state no version, the log can show that the tag belongs to another release.
+            let is_doubtful = kind == TagKind::Immutable
+                && image.list_versions().next().is_none()
+                && others().next().is_some();
+            return if is_doubtful { Answer::Unspecified } else { Answer::Approved };
+        }
+        let is_newer = |entry: &&LogEntry| {
+            Position {
+                version: entry.git_ref.version().filter(|_| kind == TagKind::Newest),
+                commit: entry.commit,
+            } > position
+        };
+        let replaces = |entry: &LogEntry| {
+            let is_for_tag = match entry.git_ref {
+                GitRef::Main => kind == TagKind::Forward,
+                GitRef::Tag(version) => version.is_final && (tag == "latest" || version.is_in_line(tag)),
+            };
+            let release = model.find_image(self.place, &entry.image).filter(Image::is_valid_release);
+            is_for_tag
+                && entry.place == self.place
+                && release.is_some_and(|release| release.fit_tag(tag) > Fit::Accepted(position))
+        };
+        if others().filter(is_newer).any(replaces) {
+            Answer::Refused
+        } else if others().any(|entry| is_newer(&entry)) {
+            Answer::Unspecified
+        } else {
+            Answer::Approved
+        }
+    }
+
+    fn select_votes(&self, model: &Model, is_selected: impl Fn(&StoredVote) -> bool) -> BTreeSet<Vote> {
+        model
+            .list_votes(self.place)
+            .filter(|stored| is_selected(stored))
+            .map(|stored| stored.vote.clone())
+            .collect()
+    }
+
+    fn find_image(&self, model: &Model) -> Image {
+        model.find_image(self.place, self.digest).unwrap()
+    }
+
+    fn describe(&self, model: &Model) -> String {
+        format!("{} as {}:{}", self.find_image(model), self.place.path(), self.tag.unwrap_or("DIGEST"))
+    }
+}

@@ -1,0 +1,77 @@
+//! The promises that each command must keep. Each check is a pure function of the model and of an outcome.
+//!
+//! If the manual is silent, a check accepts both results.
+
+/// Returns a violation of the promise, unless the condition holds.
+macro_rules! require {
+    ($condition:expr, $promise:ident, $($detail:tt)+) => {
+        let holds: bool = $condition;
+        if !holds {
+            let promise = $crate::histories::promises::Promise::$promise;
+            return Err($crate::histories::promises::Violation { promise, detail: format!($($detail)+) });
+        }
+    };
+}
+
+pub mod build;
+pub mod check;
+pub mod promote;
+pub mod recovery;
+pub mod tag_writes;
+pub mod wait;
+
+use super::process::Outcome;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Promise {
+    /// An approval needs a quorum, no dissent or withdrawal, and a tag that fits (invariants 1, 2 and 32).
+    NoWrongApproval,
+    /// A command has the exit code that the state requires. After a fault, it can also give up (invariant 30).
+    RightExitCode,
+    /// A tag is only written for an approved image that it accepts (invariants 7 and 16).
+    OnlyApprovedWrites,
+    /// An immutable tag never moves, and a mutable tag only by its rule (invariants 17 and 18).
+    OnlyAllowedMoves,
+    /// After exit code 0, each requested tag names the release or a newer one (invariant 19).
+    TagsAfterSuccess,
+    /// A release keeps its images, whatever happens to the candidate tags (invariant 31).
+    ReleasesLast,
+    /// A repeated `push` leaves the tag on the image that has the votes.
+    PushKeepsTag,
+    /// `attest` stores its vote, with at most one tag (invariants 13 and 34).
+    VoteIsStored,
+    /// `--wait` waits for the requested commit and for no other, also through an outage (invariant 34).
+    WaitingWorks,
+    /// `--wait` downloads each manifest and blob once (invariant 27).
+    DownloadsOnce,
+    /// A cluster admits an image that it admitted before, also during an outage (invariant 20).
+    KeptVotesCount,
+    /// A disturbed promotion and one repeat reach the tags of an undisturbed promotion (invariant 34).
+    RepeatRecovers,
+    /// After a success, a repeat stores nothing and logs nothing (invariant 14).
+    RepeatChangesNothing,
+    /// `--dry-run` stores nothing, and predicts the exit code and the tags.
+    DryRunPredicts,
+}
+
+#[derive(Debug, PartialEq)]
+pub struct Violation {
+    pub promise: Promise,
+    pub detail: String,
+}
+
+pub type Checked = Result<(), Violation>;
+
+/// The exit codes of a command whose result is not specified.
+const ANY_RESULT: &[i32] = &[0, 1, 2, 3];
+
+/// Checks the exit code. `subject` describes the image of the command.
+fn check_exit_code(outcome: &Outcome, expected: &[i32], subject: &str) -> Checked {
+    let Outcome { code, fault, .. } = outcome;
+    require!(
+        outcome.has_given_up() || code.is_some_and(|code| expected.contains(&code)),
+        RightExitCode,
+        "{subject}: exit code {code:?} instead of {expected:?}, with the fault {fault:?}"
+    );
+    Ok(())
+}

@@ -1,0 +1,95 @@
+//! The promises that compare two runs, or two moments of a history.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::Checked;
+use crate::histories::model::{Completeness, Model};
+use crate::histories::process::Outcome;
+use crate::histories::steps::Place;
+
+/// A promotion, and the model after it.
+pub struct Attempt {
+    pub outcome: Outcome,
+    pub after: Model,
+}
+
+/// Compares a disturbed promotion and its repeat with an undisturbed promotion from the same state.
+pub fn check_recovery(place: Place, disturbed: &Attempt, repeat: &Attempt, undisturbed: &Attempt) -> Checked {
+    let describe_tags = |attempt: &Attempt| -> BTreeSet<String> {
+        let tags = attempt.after.list_release_tags(place);
+        tags.map(|(tag, _)| format!("{tag} -> {}", attempt.after.find_image(place, tag).unwrap())).collect()
+    };
+    let check_tags = |name: &str, attempt: &Attempt| {
+        let (found, expected) = (describe_tags(attempt), describe_tags(undisturbed));
+        let (wrong, missing) = (&found - &expected, &expected - &found);
+        require!(
+            found == expected,
+            RepeatRecovers,
+            "{name} left {wrong:?} instead of {missing:?}, after {:?}",
+            disturbed.outcome.fault
+        );
+        Ok(())
+    };
+    if !disturbed.outcome.has_given_up() {
+        let Outcome { code, fault, .. } = &disturbed.outcome;
+        let expected = undisturbed.outcome.code;
+        require!(
+            *code == expected,
+            RepeatRecovers,
+            "exit code {code:?} instead of {expected:?}, after {fault:?}"
+        );
+        check_tags("the disturbed run", disturbed)?;
+    }
+    check_tags("the repeat", repeat)
+}
+
+/// Checks a repeat of a successful command. `new_log_entries` counts its entries in the transparency log.
+pub fn check_repeat(before: &Model, after: &Model, new_log_entries: u64) -> Checked {
+    require!(before.store == after.store, RepeatChangesNothing, "the repeat changed the registry");
+    require!(new_log_entries == 0, RepeatChangesNothing, "the repeat added an entry to the log");
+    Ok(())
+}
+
+pub fn check_dry_run_is_dry(before: &Model, after: &Model) -> Checked {
+    require!(before.store == after.store, DryRunPredicts, "the dry run changed the registry");
+    Ok(())
+}
+
+/// Compares the JSON of a dry run with the real run, which promoted the image with this digest.
+pub fn check_prediction(dry_run: &Outcome, real: &Outcome, digest: &str) -> Checked {
+    require!(
+        dry_run.code == real.code,
+        DryRunPredicts,
+        "exit code {:?} in the dry run, and {:?} in the real one",
+        dry_run.code,
+        real.code
+    );
+    if !real.is_success() {
+        return Ok(());
+    }
+    let report: Value = serde_json::from_str(&dry_run.stdout).unwrap();
+    let planned = report["tags"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|tag| tag["action"] == "created" || tag["action"] == "moved");
+    let planned: BTreeSet<&str> = planned.map(|tag| tag["tag"].as_str().unwrap()).collect();
+    let written: BTreeSet<&str> = real.tag_writes.iter().map(|write| write.tag.as_str()).collect();
+    let are_planned =
+        real.tag_writes.iter().all(|write| write.digest != digest || planned.contains(write.tag.as_str()));
+    require!(
+        are_planned && planned.is_subset(&written),
+        DryRunPredicts,
+        "the dry run planned {planned:?}, and the real one wrote {written:?}"
+    );
+    Ok(())
+}
+
+/// Checks that a promoted index still has its images.
+pub fn check_release_lasts(model: &Model, place: Place, digest: &str) -> Checked {
+    let Some(image) = model.find_image(place, digest) else { return Ok(()) };
+    require!(image.completeness == Completeness::All, ReleasesLast, "the release {image} has lost images");
+    Ok(())
+}

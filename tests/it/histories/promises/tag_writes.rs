@@ -1,0 +1,102 @@
+//! The promises about each single tag write of `promote`, also if a later write takes it back.
+
+use super::Checked;
+use super::promote::Request;
+use crate::histories::model::{Completeness, Fit, Image, Model, TagKind};
+use crate::histories::process::TagWrite;
+use crate::histories::steps::{Meanwhile, Place, PromoteOption};
+
+const BUNDLE: &str = "application/vnd.dev.sigstore.bundle.v0.3+json";
+
+/// Checks a write, by the model just before it. `earlier` has the earlier writes of the same process.
+pub fn check_tag_write(
+    model: &Model,
+    request: &Request<'_>,
+    write: &TagWrite,
+    earlier: &[TagWrite],
+) -> Checked {
+    let TagWrite { place, tag, digest, seen, .. } = write;
+    let first = earlier.iter().find(|earlier| earlier.tag == *tag);
+    let is_restored =
+        first.is_some_and(|first| first.store_before.repository(place.path()).tags.get(tag) == Some(digest));
+    if is_restored && model.classify(tag).is_mutable() {
+        return Ok(());
+    }
+    let image = model.find_image(*place, digest).or_else(|| {
+        model.judge_image(Place::Origin, digest, model.list_votes(*place).map(|stored| &stored.vote))
+    });
+    let image = image.expect("a tag is written for an image that the origin or the target has");
+    check_approval(model, request, write, &image)?;
+
+    let check_move_from =
+        |reference: &str| check_move(model, request, tag, model.find_image(*place, reference), &image);
+    // A registry has no conditional writes. So in a race, a move only has to fit the value that the process saw.
+    match &request.promotion.meanwhile {
+        Meanwhile::Rival { .. } => {
+            check_move_from(tag).or_else(|_| seen.as_deref().map_or(Ok(()), check_move_from))
+        }
+        _ => check_move_from(tag),
+    }
+}
+
+fn check_approval(model: &Model, request: &Request<'_>, write: &TagWrite, image: &Image) -> Checked {
+    let (tag, named_tags) = (&write.tag, &request.promotion.tags);
+    let is_requested =
+        named_tags.contains(tag) || named_tags.is_empty() && model.classify(tag) != TagKind::Unruled;
+    require!(
+        is_requested && write.place == request.promotion.target,
+        OnlyApprovedWrites,
+        "`{tag}` was not requested"
+    );
+    let fit = image.fit_tag(tag);
+    require!(
+        image.is_approved() && image.is_logged && fit >= Fit::Unspecified,
+        OnlyApprovedWrites,
+        "`{tag}` was written for {image}"
+    );
+    if request.find_release(model).is_none_or(|release| release.digest != image.digest) {
+        return Ok(());
+    }
+    let mut manifests = model.repository(write.place).manifests.values();
+    let is_recorded = manifests
+        .any(|manifest| manifest.subject() == Some(&image.digest) && manifest.json["artifactType"] == BUNDLE);
+    require!(
+        is_recorded || !request.has(PromoteOption::Record),
+        OnlyApprovedWrites,
+        "`{tag}` was written before the record"
+    );
+    // Without this entry, the log would not stop a rollback of the tag.
+    if let Fit::Accepted(position) = image.fit_tag_by(tag, request.expected_commit())
+        && model.policy.setup.has_release_log
+        && model.classify(tag).is_mutable()
+    {
+        let is_logged = model
+            .release_log
+            .iter()
+            .any(|entry| entry.image == image.digest && entry.commit == position.commit);
+        require!(
+            is_logged,
+            OnlyApprovedWrites,
+            "`{tag}` was written for {image}, but the release log lacks c{}",
+            position.commit.0
+        );
+    }
+    Ok(())
+}
+
+fn check_move(model: &Model, request: &Request<'_>, tag: &str, from: Option<Image>, to: &Image) -> Checked {
+    let Some(from) = from else { return Ok(()) };
+    let is_allowed = if !model.classify(tag).is_mutable() {
+        false
+    } else if from.is_withdrawn || from.completeness != Completeness::All {
+        true
+    } else if !from.is_approved() {
+        request.adopted.contains(&from.digest)
+    } else {
+        !from.is_valid_release()
+            || to.fit_tag(tag) >= from.fit_tag(tag)
+            || request.has(PromoteOption::AllowRollback)
+    };
+    require!(is_allowed, OnlyAllowedMoves, "`{tag}` moved from {from} to {to}");
+    Ok(())
+}

@@ -1,0 +1,206 @@
+//! The parts of a history. A step is valid in every state, so each subset of the steps is a history too.
+
+use std::collections::BTreeSet;
+
+use quorate_bed::StoreKind;
+
+use super::faults::Fault;
+use super::git::{Commit, GitRef};
+use super::model::TagRules;
+
+pub const BUILDERS: [&str; 3] = ["github", "garnix", "basement"];
+
+/// An architecture and its Nix system.
+pub type Platform = (&'static str, &'static str);
+pub const PLATFORMS: [Platform; 2] = [crate::shop::AMD64, crate::shop::ARM64];
+
+/// The content of an image, as a letter from `A` to [`DISSENT_CONTENT`].
+pub type Content = char;
+/// The result of a builder that disagrees. No job pushes it.
+pub const DISSENT_CONTENT: Content = 'H';
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct History {
+    pub setup: Setup,
+    pub steps: Vec<Step>,
+}
+
+/// The settings that stay the same during a history.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Setup {
+    pub tag_rules: TagRules,
+    pub quorum: usize,
+    pub platforms: &'static [Platform],
+    pub registry: StoreKind,
+    pub has_release_log: bool,
+}
+
+/// One run of the project's pipeline. Builds can share their commit, their content, or both.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Build {
+    pub commit: Commit,
+    pub git_ref: GitRef,
+    pub content: Content,
+}
+
+/// A repository.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Place {
+    /// The repository to which builders push and attach their votes.
+    Origin,
+    /// A repository whose rule has the origin in `names`. It is also the target of `promote --to`.
+    Mirror,
+}
+
+impl Place {
+    pub const ALL: [Self; 2] = [Self::Origin, Self::Mirror];
+
+    pub fn path(self) -> &'static str {
+        match self {
+            Self::Origin => "acme/app",
+            Self::Mirror => "mirror/app",
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Step {
+    /// The build that this step is about.
+    pub build: Build,
+    pub action: Action,
+    pub fault: Option<Fault>,
+    /// Whether the command runs again after a success. After a fault, it always does.
+    pub is_repeated: bool,
+}
+
+impl Step {
+    /// A step without a fault and without a repeat.
+    pub fn new(build: Build, action: Action) -> Self {
+        Self { build, action, fault: None, is_repeated: false }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Action {
+    /// Push the image of each platform under the candidate tags.
+    Push(PushMethod),
+    Assemble,
+    /// Vote for the candidate. In a false vote, `stated` has another commit or ref than the build.
+    Vote {
+        builder: &'static str,
+        stated: Build,
+    },
+    Dissent {
+        builder: &'static str,
+    },
+    Promote(Promotion),
+    /// Ask whether the image under a tag is approved.
+    Check {
+        checker: Checker,
+        place: Place,
+        tag: String,
+    },
+    EditPolicy(PolicyEdit),
+    EditRegistry(RegistryEdit),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum PushMethod {
+    Default,
+    /// `--compress none`
+    Uncompressed,
+    /// By tag only, as other tools and older versions of `quorate` push.
+    OtherTool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Promotion {
+    /// The tag of the image in the origin.
+    pub source: String,
+    pub target: Place,
+    /// The values of `--tag`.
+    pub tags: Vec<String>,
+    pub options: BTreeSet<PromoteOption>,
+    pub meanwhile: Meanwhile,
+}
+
+impl Promotion {
+    /// The promotion of a build's candidate, without options.
+    pub fn of_candidate(build: Build) -> Self {
+        Self {
+            source: build.commit.candidate_tag(),
+            target: Place::Origin,
+            tags: Vec::new(),
+            options: BTreeSet::new(),
+            meanwhile: Meanwhile::Nothing,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PromoteOption {
+    /// `--adopt`, with the image of each mutable tag.
+    Adopt,
+    AllowRollback,
+    /// `--expect-commit`, with the commit of the build.
+    ExpectCommit,
+    Record,
+    /// Run the command with `--dry-run` first.
+    DryRunFirst,
+    /// After a fault, the history goes on as if the command had not been repeated.
+    Abandon,
+}
+
+/// The events during a promotion.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Meanwhile {
+    Nothing,
+    /// The promotion has `--wait`. These steps run when it waits, and after its `--timeout` if they are slow.
+    LateSteps {
+        steps: Vec<Step>,
+        are_slow: bool,
+    },
+    /// Another promotion runs completely, after this many requests.
+    Rival {
+        step: Box<Step>,
+        after: usize,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Checker {
+    Verify,
+    Audit,
+    Pack,
+    /// `node verify`, by digest.
+    Node,
+    /// A new replica of the webhook with the votes that earlier replicas kept, by digest.
+    Webhook,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum PolicyEdit {
+    /// Waive all dissents about the commit.
+    WaiveDissents,
+    WithdrawImage,
+    /// Withdraw the image, and all other images of the commit.
+    WithdrawCommit,
+    Revoke(&'static str),
+}
+
+/// A change by a client with push access, by a clean-up job, or by the registry.
+#[derive(Clone, Debug, PartialEq)]
+pub enum RegistryEdit {
+    /// Let a tag name the candidate.
+    MoveTag(String),
+    DeleteTag(String),
+    DeleteCandidateTags,
+    /// Delete the images of the candidate's platforms, and keep the index.
+    DeleteImages,
+    /// Delete the votes and dissents of a builder about the candidate.
+    DeleteVotes(&'static str),
+    /// Copy a tag to the mirror, without the votes.
+    CopyToMirror(String),
+    /// Let the cached lists of referrers expire.
+    ListAllReferrers,
+}
