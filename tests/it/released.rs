@@ -64,6 +64,10 @@ fn assert_kept(file: &str, now: &Facts) {
 fn the_command_line_accepts_released_options() {
     let then = command_line::unfolded(facts::read("command-line.txt"));
     let mut lost = lost(&then, &command_line::today());
+    let needs_feature = |what: &str| {
+        ["contract", "transaction"].iter().any(|verb| what.starts_with(&format!("quorate anchor {verb}")))
+    };
+    lost.retain(|what| cfg!(feature = "anchor-evm") || !needs_feature(what));
     lost.retain(|what| !what.strip_suffix(": is gone").is_some_and(command_line::takes));
     assert!(lost.is_empty(), "the release {RELEASE} took more:\n{}", lost.join("\n"));
 }

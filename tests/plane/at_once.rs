@@ -14,7 +14,7 @@ const TYPE: &str = "https://quorate.dev/predicates/build/v1";
 /// Returns how many of them a reader finds, and how many builders got a note that
 /// other tools may not find theirs.
 pub async fn sixteen_at_once(host: &str, name: &str) -> (usize, usize) {
-    rustls::crypto::ring::default_provider().install_default().ok();
+    quorate::init().unwrap();
     let image = Image::build("linux", "amd64", None, &[("app", name.as_bytes(), 0o755)]);
     let pushed = image.clone();
     let (at, path) = (host.to_owned(), name.to_owned());

@@ -21,7 +21,7 @@ pub const USER: &str = "builder";
 pub const PASSWORD: &str = "correct-horse-battery";
 
 pub fn options() -> Options {
-    rustls::crypto::ring::default_provider().install_default().ok();
+    quorate::init().unwrap();
     Options {
         deadline: Duration::from_secs(300),
         request_timeout: Duration::from_secs(120),
