@@ -68,8 +68,11 @@ struct View {
     html: String,
     /// The JSON document of `verify`.
     result: Value,
-    /// The digests of the index, its manifests and their configurations.
+    /// The digests of the index and its manifests.
     digests: Vec<Digest>,
+    /// The digests of the configurations. They are image IDs, which some container engines also give to an image with
+    /// other layers.
+    configs: Vec<Digest>,
     files: Vec<(String, Base64)>,
 }
 
@@ -80,6 +83,7 @@ pub fn view(data: &[u8], now: Timestamp) -> String {
         html: page::undecided(&error),
         result: report::undecided(verdict::MEDIA_TYPE, &error),
         digests: Vec::new(),
+        configs: Vec::new(),
         files: Vec::new(),
     });
     serde_json::to_string(&view).unwrap_or_default()
@@ -94,7 +98,8 @@ fn decided(data: &[u8], now: Timestamp) -> Result<View, Error> {
         title: page::title(verdict),
         html: page::release(&data, &checked, now),
         result: verdict::json(&checked.verified),
-        digests: holds.keys().chain(holds.values()).chain([&verdict.digest]).copied().collect(),
+        digests: holds.keys().chain([&verdict.digest]).copied().collect(),
+        configs: holds.values().copied().collect(),
         files: checked.files,
     })
 }

@@ -10,7 +10,7 @@ const hash = (text) => `sha256-${createHash("sha256").update(text).digest("base6
 
 const [program, version] = process.argv.slice(2);
 const style = source("../../src/report/style.css");
-const script = source("program.js") + source("page.js").replace(/^import .*\n/m, "");
+const script = source("program.js") + source("compare.js") + source("page.js").replace(/^import .*\n/gm, "");
 
 /** @type {Record<string, string>} */
 const parts = {

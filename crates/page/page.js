@@ -1,5 +1,6 @@
 // Shows the view that the program returns, and connects its controls. The verdict comes only from the program.
 
+import { compare } from "./compare.js";
 import { compile, decode, run } from "./program.js";
 
 /** @import { View } from "./program.js" */
@@ -54,34 +55,6 @@ function save(path, base64) {
   link.href = URL.createObjectURL(new Blob([decode(base64)], { type: "application/octet-stream" }));
   link.download = path.slice(path.lastIndexOf("/") + 1);
   link.click();
-}
-
-/**
- * The digest in an image ID, a reference, or the whole output of `docker image inspect` for one image.
- * Other digests in that output do not count: a label can contain any digest.
- * @param {string} output
- */
-function imageId(output) {
-  let id = output;
-  try {
-    const images = [JSON.parse(output)].flat();
-    if (images.length === 1) id = images[0].Id ?? output;
-  } catch {
-    // The output is not JSON.
-  }
-  // podman prints no `sha256:`, and the Windows command prompt keeps the quotes.
-  const hex = /^['"]?(?:(?:[^\s@]+@)?sha256:)?([0-9a-f]{64})['"]?$/.exec(id)?.[1];
-  return hex && `sha256:${hex}`;
-}
-
-/** @type {(output: string, view: View) => [className: string, text: string]} */
-function compare(output, view) {
-  if (!output) return ["", ""];
-  const id = imageId(output);
-  if (!id) return ["result open", "? This is not the ID of one image. Paste the whole output of the command."];
-  if (!view.digests.includes(id)) return ["result bad", "✗ Your image is not this release."];
-  if (view.result.verdict !== "met") return ["result bad", "✗ Your image is this release, which is not approved."];
-  return ["result good", "✓ Your image is this release."];
 }
 
 /**

@@ -6,7 +6,8 @@
  * @property {string} title
  * @property {string} html The content of the page. The program escapes all text in it.
  * @property {{verdict: string | null}} result The JSON document of `quorate verify`.
- * @property {string[]} digests The index, its manifests and their configurations.
+ * @property {string[]} digests The index and its manifests.
+ * @property {string[]} configs The configurations of these manifests: the image IDs.
  * @property {[string, string][]} files Names and base64 contents of the files for `quorate verify`.
  */
 

@@ -184,7 +184,10 @@ fn comparison(page: &mut Page, verdict: &Verdict, document: &Document) {
         page.preformatted(&format!("docker pull {}", document.image));
     }
     page.paragraph("To compare an image that you already have, run this with docker or podman:")
-        .preformatted(&format!("docker image inspect --format '{{{{.Id}}}}' {}:TAG", verdict.repository))
+        .preformatted(&format!(
+            "docker image inspect --format '{{{{.RepoDigests}}}}' {}:TAG",
+            verdict.repository
+        ))
         .markup("<label for=\"inspected\">Paste the output:</label>\n")
         .markup("<textarea id=\"inspected\" rows=\"2\" spellcheck=\"false\"></textarea>\n")
         .markup("<p id=\"compared\" role=\"status\"></p>\n");

@@ -116,6 +116,16 @@ fn a_page_approves_only_the_unchanged_release() {
         &["✗ Not approved", "Check the clock"],
     );
 
+    // An image ID does not identify the layers, so the page keeps it apart from the digests.
+    let (digests, configs) =
+        (approved["digests"].as_array().unwrap(), approved["configs"].as_array().unwrap());
+    assert!(digests.contains(&json!(release.digest)));
+    for image in &release.images {
+        let id = json!(image.config_digest);
+        assert!(configs.contains(&id) && !digests.contains(&id), "{id}");
+    }
+    shows(&approved, &["{{.RepoDigests}}"]);
+
     let bundle = data["bundle"].as_str().unwrap();
     let whole = Parts::unpack(STANDARD.decode(bundle).unwrap()).unwrap();
     let mut removed = whole.clone();

@@ -79,19 +79,13 @@ const disagrees = "✗ Not approved: a builder disagrees";
 visit("approved", approved, async (page) => {
   assert.equal(await page.title(), "acme/app 1.4.2: release check");
   assert.equal(await page.textContent("#status"), approved.result);
-  const id = await fact(page, "Configuration");
-  for (const output of [id, `${id.slice(7)}\n`, await fact(page, "Image"), JSON.stringify([{ Id: id }])]) {
-    assert.equal(await compare(page, output), "✓ Your image is this release.");
-  }
+  assert.equal(await compare(page, `[${await fact(page, "Image")}]\n`), "✓ Your image is this release.");
+  assert.match(await compare(page, await fact(page, "Configuration")), /^\? Only the image ID matches/);
 });
 
 visit("another image", approved, async (page) => {
-  const [own, other] = [await fact(page, "Configuration"), `sha256:${"1".repeat(64)}`];
-  const derived = JSON.stringify([{ Id: other, Config: { Labels: { base: own } } }]);
-  for (const output of [own.slice(0, 19), `${other}\n${own}`, derived.slice(1), "null"]) {
-    assert.match(await compare(page, output), /not the ID of one image/);
-  }
-  for (const output of [other, derived]) assert.equal(await compare(page, output), "✗ Your image is not this release.");
+  const forged = [{ Id: await fact(page, "Configuration"), RepoDigests: [`acme/app@sha256:${"1".repeat(64)}`] }];
+  assert.equal(await compare(page, JSON.stringify(forged)), "✗ Your image is not this release.");
 });
 
 visit("dissent", { file: recorded("dissent.html"), result: disagrees }, async (page) => {
