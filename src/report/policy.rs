@@ -111,12 +111,17 @@ fn settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
     let apart = format!("operators{}", apart.unwrap_or_default());
     let environments = rule.environments.iter().map(|(name, quorum)| format!("{name} {quorum}")).collect();
     let run = rule.run.environment.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
-    // This is no weak spot, so that `--strict` keeps accepting the policies that it accepted.
+    // Open targets and refs are no weak spots, so that `--strict` keeps accepting the policies that it accepted.
     let takes_any = rule.targets.is_empty() && rule.tag_rules().iter().any(|tag| tag.feed.targets.is_empty());
     let targets = if takes_any {
         "any, so a debug image can be released; set `targets`".to_owned()
     } else {
         strings(&rule.targets)
+    };
+    let refs = if rule.refs.is_empty() {
+        "any, so the image of a branch can be approved; set `refs`".to_owned()
+    } else {
+        strings(&rule.refs)
     };
     let lines = [
         ("platforms", platforms(&rule.required)),
@@ -139,7 +144,7 @@ fn settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
         ("withdrawn", withdrawn.collect::<Vec<_>>().join("; ")),
         ("sources", strings(&rule.sources)),
         ("targets", targets),
-        ("refs", strings(&rule.refs)),
+        ("refs", refs),
         ("must state", list(rule.required_fields.iter().map(|field| field.as_str().to_owned()).collect())),
         ("types", list(rule.types.iter().map(|kind| format!("{kind} (without build result)")).collect())),
         ("tags", tags(rule)),

@@ -455,7 +455,10 @@ fn latest_ignores_incomplete_releases_branches_and_older_versions() {
             let built = [&built[..], &["--target", "app-image"]].concat();
             let token = github.token(&job);
             let environment = [("JOB_TOKEN", token.as_str()), ("QUORATE_FULCIO_URL", &fulcio.url())];
-            shop.quorate_with(&[&words[..], &built, &from].concat(), &environment).exits(0);
+            // Like the jobs of `init`, this one has no policy that would advise against its vote.
+            let mut attest = shop.command(&[&words[..], &built, &from].concat());
+            attest.envs(environment).env("QUORATE_TRUSTED_ROOT", shop.path("root.json"));
+            Run::of(attest.env_remove("QUORATE_POLICY").current_dir(shop.path(".git"))).exits(0);
         }
         (release.digest, shop.quorate(&["promote", &release.reference]))
     };
@@ -472,9 +475,10 @@ fn latest_ignores_incomplete_releases_branches_and_older_versions() {
     // An incomplete release and a build of a branch get no tags.
     release("three", "refs/tags/v1.6.0", "3", &both[..1]).1.exits(1).says("1 vote is missing");
     let (branch, run) = release("four", "refs/heads/main", "4", &both);
-    assert!(run.exits(0).stderr.contains("the policy has no tag for this release"));
+    run.exits(1);
     let branch = format!("{}@{branch}", shop.repository());
-    shop.quorate(&["promote", &branch, "--tag", "latest"]).exits(1).says("tag-feed");
+    let refused = shop.quorate(&["verify", &branch, "-o", "json"]).exits(1);
+    assert!(refused.stdout.contains("ref-not-allowed"), "{}", refused.stdout);
     assert_eq!(shop.named("1.6.0"), None);
     assert_eq!([shop.named("1"), shop.named("latest")], [Some(newest.clone()), Some(newest.clone())]);
 
@@ -768,7 +772,8 @@ fn releases_are_tagged_as_the_project_does_it() {
             let policy = checkout.read("quorate.toml");
             assert!(policy.contains(&format!("refs = [\"{refs}\"]")), "{policy}");
             assert_eq!(policy.contains("git_tags = \"web-v{version}\""), tag.starts_with("web"), "{policy}");
-            checkout.run(&["policy", "check", "quorate.toml"]).exits(0);
+            let checked = checkout.run(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
+            assert_eq!(checked["images"][0]["refs"][0], refs);
         }
     }
 }

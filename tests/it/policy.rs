@@ -177,6 +177,15 @@ fn weak_spots_are_shown_and_refused_only_with_strict() {
     assert_eq!(weak(1, &["--strict"]), ["no-sources"]);
     policy(&shop, sources, ("github", ""), "");
     assert_eq!(weak(0, &["--strict"]), Vec::<String>::new());
+    let shows_any_ref = || shop.quorate(&["policy", "check", "quorate.toml"]).stdout.contains("set `refs`");
+    assert!(shows_any_ref());
+    let refs = "refs = [\"refs/tags/v*\"]";
+    let latest = format!("{sources}\ntag = [{{ name = \"latest\", rule = \"newest\", {refs} }}]");
+    policy(&shop, &latest, ("github", ""), "");
+    assert_eq!(weak(1, &["--strict"]), ["any-branch"]);
+    policy(&shop, &format!("{latest}\n{refs}"), ("github", ""), "");
+    assert_eq!(weak(0, &["--strict"]), Vec::<String>::new());
+    assert!(!shows_any_ref());
 
     let one = shop.policy(1).replace("operator = ", "jurisdiction = \"CH\"\noperator = ");
     shop.write("quorate.toml", one);

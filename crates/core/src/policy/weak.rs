@@ -42,6 +42,12 @@ pub fn weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
     if rule.sources.is_empty() {
         weak("no-sources", "builders may agree on a build of any repository".to_owned());
     }
+    if rule.refs.is_empty() && rule.tag_rules().iter().any(|tag| !tag.feed.refs.is_empty()) {
+        weak(
+            "any-branch",
+            "only tag rules have `refs`, so the image of any branch can run by its digest".to_owned(),
+        );
+    }
     if !rule.types.is_empty() {
         weak("unbound", "statements count that name a manifest and a commit, but no content".to_owned());
     }

@@ -372,6 +372,7 @@ platforms = [{platforms}]
 quorum = 1 # anyone who can push a git tag `{pattern}` can release. With a second builder, set 2
 sources = ["{source}"] # with the same upper and lower case as on the forge
 targets = ["{target}"] # the `--target` of the votes
+refs = ["{refs}"] # builds of branches and of other git tags are never approved
 {git_tags}{agree}
 # The git tag `{example}` creates `1.4.2`, which never moves. `1.4`, `1` and `latest` follow the newest release.
 [[image.tag]]
