@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::attestation::{Build, Commit, Content};
+use crate::attestation::{Commit, Content};
 use crate::nix::NarHash;
 use crate::oci::{Digest, Repository, System};
 
@@ -27,17 +27,33 @@ pub(crate) struct Job {
     pub(crate) config_digest: Digest,
     /// The narHashes of the other builders. Empty if the narHash need not be equal.
     pub(crate) nar_hashes: Vec<NarHash>,
-    /// This builder's vote for the same build under another ref.
+    /// Whether a different result contradicts another builder's verified statement about this ref.
     #[serde(skip)]
-    pub(crate) own_build: Option<Build>,
+    pub(crate) may_dissent: bool,
+}
+
+/// The git refs for which the result of a build is valid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ResultScope {
+    /// Only the ref that was built. A command can read the ref, for example with `git describe`.
+    OneRef,
+    /// All refs of the commit. A flake cannot read the ref.
+    AllRefs,
 }
 
 impl Job {
-    /// The name of the build's folder. All refs of one commit and image share it. A ref can change the result, for
-    /// example through `git describe`, so a result is never compared with another image.
-    pub(crate) fn id(&self) -> String {
+    /// The name of the job's folder and of its stored results. A result is never compared with another image.
+    pub(crate) fn id(&self, scope: ResultScope) -> String {
         let repository = self.repository.to_string();
-        let rest = serde_json::json!([repository, self.source_uri, self.commit, self.target, self.manifest]);
+        let git_ref = (scope == ResultScope::OneRef).then_some(&self.git_ref);
+        let rest = serde_json::json!([
+            repository,
+            self.source_uri,
+            self.commit,
+            self.target,
+            self.manifest,
+            git_ref
+        ]);
         format!(
             "{:.12}-{}-{:.32}",
             self.commit.as_str(),

@@ -7,9 +7,9 @@ use std::time::Duration;
 use jiff::SignedDuration;
 use tokio::process::Command;
 
-use super::job::Job;
+use super::job::{Job, ResultScope};
 use super::mirror::Mirror;
-use super::nix::Nix;
+use super::nix::{FlakeBuild, Nix, Repetition};
 use super::output::{BuildFolder, remove};
 use super::process::{command, logged, text};
 use super::sandbox::{LIMITS_HINT, Sandbox};
@@ -19,6 +19,8 @@ use crate::image::built::Built;
 use crate::oci::Digest;
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How much of the end of a failed build's log is shown.
+const SHOWN_LOG_BYTES: u64 = 400;
 const MB: u64 = 1_000_000;
 const GB: u64 = 1_000 * MB;
 
@@ -29,6 +31,17 @@ pub(crate) enum Recipe {
     Flake(Nix, Option<String>),
     /// A shell command.
     Command(String),
+}
+
+/// Why a job is built. This decides which outputs in the Nix store a flake may use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Attempt {
+    /// The first build may use all outputs that this machine has built.
+    First,
+    /// The first build after `--retry` deletes these outputs.
+    Retry,
+    /// The second build repeats their derivations, and compares the outputs.
+    Second,
 }
 
 /// The build settings of this machine.
@@ -48,6 +61,14 @@ impl Machine {
         let sandbox =
             self.sandbox.as_ref().map(|sandbox| (sandbox.network, &sandbox.mounts, &sandbox.variables));
         Digest::of(format!("{:?} {sandbox:?} {:?}", self.recipe, self.timeout).as_bytes())
+    }
+
+    /// The git refs for which the result of one build is valid.
+    pub(crate) fn result_scope(&self) -> ResultScope {
+        match self.recipe {
+            Recipe::Flake(..) => ResultScope::AllRefs,
+            Recipe::Command(_) => ResultScope::OneRef,
+        }
     }
 
     /// Checks that builds are isolated from the key.
@@ -81,7 +102,13 @@ impl Machine {
     }
 
     /// Builds a job in a fresh checkout. After a failure, only the log is left in the folder.
-    pub(crate) async fn build(&self, mirror: &Mirror, job: &Job, folder: &BuildFolder) -> Result<(), Error> {
+    pub(crate) async fn build(
+        &self,
+        mirror: &Mirror,
+        job: &Job,
+        folder: &BuildFolder,
+        attempt: Attempt,
+    ) -> Result<(), Error> {
         remove(folder.path())?;
         fs::create_dir_all(folder.out()).map_err(unwritable(folder.path()))?;
         let least_space = self.min_free_gb.saturating_mul(GB / 10).max(MB);
@@ -94,7 +121,7 @@ impl Machine {
             }
         };
         let built = tokio::select! {
-            built = Box::pin(self.run_recipe(mirror, job, folder)) => built,
+            built = Box::pin(self.run_recipe(mirror, job, folder, attempt)) => built,
             error = disk_is_full => Err(error),
             () = tokio::time::sleep(self.timeout) => {
                 let limit = SignedDuration::try_from(self.timeout).unwrap_or_default();
@@ -107,13 +134,19 @@ impl Machine {
         let Err(error) = built else { return cleaned };
         // The next build removes what is left.
         let _ = (remove(&folder.out()), fs::remove_file(folder.store_link()));
-        Err(match folder.end_of_log() {
+        Err(match folder.end_of_log(SHOWN_LOG_BYTES) {
             Ok(end) if !end.is_empty() && error.causes().is_empty() => error.because(end),
             _ => error,
         })
     }
 
-    async fn run_recipe(&self, mirror: &Mirror, job: &Job, folder: &BuildFolder) -> Result<(), Error> {
+    async fn run_recipe(
+        &self,
+        mirror: &Mirror,
+        job: &Job,
+        folder: &BuildFolder,
+        attempt: Attempt,
+    ) -> Result<(), Error> {
         mirror.checkout(&job.git_ref, &job.commit, &folder.source()).await?;
         match &self.recipe {
             Recipe::Command(script) => {
@@ -125,8 +158,17 @@ impl Machine {
                 built.map_err(|error| if self.sandbox.is_some() { error.hint(LIMITS_HINT) } else { error })
             }
             Recipe::Flake(nix, package) => {
-                let stored =
-                    nix.build(folder, &attribute(package.as_ref(), job)?, self.sandbox.as_ref()).await?;
+                let attribute = &attribute(package.as_ref(), job)?;
+                let flake = FlakeBuild { nix, folder, attribute, sandbox: self.sandbox.as_ref() };
+                let stored = match attempt {
+                    Attempt::First => flake.build().await?,
+                    Attempt::Retry => flake.build_again().await?,
+                    Attempt::Second => match flake.repeat().await? {
+                        Repetition::Output(stored) => stored,
+                        Repetition::UnstableStep(derivation) => return folder.mark_unstable(&derivation),
+                        Repetition::Impossible => return folder.mark_not_repeatable(),
+                    },
+                };
                 let is_program = Built::Path(stored.clone()).is_program();
                 let copy = if is_program { folder.program() } else { folder.image() };
                 text(command("cp").arg("-RP").args([&stored, &copy])).await?;
@@ -140,6 +182,8 @@ impl Machine {
         if let Some(sandbox) = &self.sandbox {
             sandbox.check().await?;
         }
+        // The result of a flake is used for all refs of the commit, so the program must not find the ref.
+        remove(&folder.source().join(".git"))?;
         let mut shell = shell(self.sandbox.as_ref(), folder).await?;
         logged(shell.arg("\"$PROGRAM\" >\"$RESULT\"").env("PROGRAM", program), &folder.log()).await
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::process::Command;
 
-use super::process::{command, keep_variables, text};
+use super::process::{command, hash_output, keep_variables, text};
 use crate::attestation::Commit;
 use crate::error::Error;
 use crate::oci::Digest;
@@ -100,9 +100,9 @@ impl Mirror {
     /// The digest of `flake.lock`, if the commit has this file.
     pub(crate) async fn flake_lock(&self, commit: &Commit) -> Option<Digest> {
         let file = format!("{commit}:flake.lock");
-        let content =
-            text(local_git().arg("--git-dir").arg(&self.folder).args(["cat-file", "blob", &file])).await;
-        content.ok().map(|content| Digest::of(content.as_bytes()))
+        hash_output(local_git().arg("--git-dir").arg(&self.folder).args(["cat-file", "blob", &file]))
+            .await
+            .ok()
     }
 }
 

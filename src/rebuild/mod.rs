@@ -4,18 +4,22 @@
 //! mirror             the refs of a git repository, and fresh checkouts
 //! machine            one build, within limits of time and disk space
 //!   sandbox, nix     by a command, or by a flake
+//!   nix_store        the origin of the store paths of a flake
 //! output             the folder of a build, read as untrusted input
 //! state              results, failures and notifications of earlier runs
+//! work_list          the jobs that the signing half passes to the building half
 //! ```
 
 pub(crate) mod job;
 pub(crate) mod machine;
 pub(crate) mod mirror;
 pub(crate) mod nix;
+mod nix_store;
 pub(crate) mod output;
-mod process;
+pub(crate) mod process;
 pub(crate) mod sandbox;
 pub(crate) mod state;
+pub(crate) mod work_list;
 
 use std::io;
 use std::path::Path;

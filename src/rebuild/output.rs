@@ -2,7 +2,7 @@
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
 use super::unwritable;
@@ -14,10 +14,20 @@ use crate::image::tree;
 use crate::oci::System;
 use crate::registry::Registry;
 
-/// How much of the end of a build's log is shown.
-const SHOWN_LOG_BYTES: u64 = 400;
 /// A larger result is refused. A sparse file needs no disk space, but hashing it could take days.
 const MAX_RESULT_GIB: u64 = 64;
+const UNSTABLE_STEP: &str = "unstable-step";
+const NOT_REPEATABLE: &str = "not-repeatable";
+
+/// What a complete build has left.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum BuildResult {
+    Image(Content),
+    /// In the second build of a flake, this derivation had another output.
+    UnstableStep(String),
+    /// The second build of a flake cannot repeat all steps of the first build.
+    NotRepeatable,
+}
 
 /// The first or second build of a job.
 pub(crate) struct BuildFolder(PathBuf);
@@ -59,10 +69,19 @@ impl BuildFolder {
         self.0.join("store-path")
     }
 
-    /// The store path of the first build, if this is the second build of a flake.
-    pub(super) fn earlier_store_path(&self) -> Option<PathBuf> {
-        let first = Self(self.0.with_file_name("1"));
-        first.store_link().read_link().ok().filter(|path| first.0 != self.0 && path.exists())
+    /// The store path of the job's first build.
+    pub(super) fn first_store_path(&self) -> Option<PathBuf> {
+        Self(self.0.with_file_name("1")).store_link().read_link().ok()
+    }
+
+    /// Records [`BuildResult::UnstableStep`], as a link to the derivation. The link is read, but never followed.
+    pub(super) fn mark_unstable(&self, derivation: &str) -> Result<(), Error> {
+        symlink(derivation, self.0.join(UNSTABLE_STEP)).map_err(unwritable(&self.0))
+    }
+
+    /// Records [`BuildResult::NotRepeatable`].
+    pub(super) fn mark_not_repeatable(&self) -> Result<(), Error> {
+        fs::write(self.0.join(NOT_REPEATABLE), "").map_err(unwritable(&self.0))
     }
 
     pub(crate) fn log(&self) -> PathBuf {
@@ -78,16 +97,26 @@ impl BuildFolder {
         self.0.join("complete").exists()
     }
 
-    pub(super) fn end_of_log(&self) -> io::Result<String> {
+    pub(super) fn end_of_log(&self, bytes: u64) -> io::Result<String> {
         let mut log = File::open(self.log())?;
-        log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(SHOWN_LOG_BYTES)))?;
+        log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(bytes)))?;
         let mut end = Vec::new();
-        log.take(SHOWN_LOG_BYTES).read_to_end(&mut end)?;
+        log.take(bytes).read_to_end(&mut end)?;
         Ok(String::from_utf8_lossy(&end).trim().to_owned())
     }
 
-    /// Hashes the result of the build.
-    pub(crate) async fn content(&self, registry: &Registry, system: System) -> Result<Content, Error> {
+    /// Reads the result of the build.
+    pub(crate) async fn result(&self, registry: &Registry, system: System) -> Result<BuildResult, Error> {
+        if let Ok(derivation) = self.0.join(UNSTABLE_STEP).read_link() {
+            return Ok(BuildResult::UnstableStep(derivation.display().to_string()));
+        }
+        if self.0.join(NOT_REPEATABLE).exists() {
+            return Ok(BuildResult::NotRepeatable);
+        }
+        self.hash_image(registry, system).await.map(BuildResult::Image)
+    }
+
+    async fn hash_image(&self, registry: &Registry, system: System) -> Result<Content, Error> {
         let unusable = |cause: Box<dyn std::error::Error + Send + Sync>| {
             Error::undecided("the build left no usable image")
                 .because(cause)

@@ -309,22 +309,34 @@ fn a_vote_that_was_signed_again_is_copied_too() {
 
 /// Attaches provenance to an image, as GitHub's action does.
 fn provenance(shop: &Shop, image: &image::Image, builder: &str, by_api: bool) {
+    let predicate = serde_json::json!({
+        "buildDefinition": {
+            "buildType": "https://actions.github.io/buildtypes/workflow/v1",
+            "externalParameters": { "workflow": { "ref": "refs/heads/main", "repository": "https://git.example/app" } },
+            "resolvedDependencies": [{
+                "uri": "git+https://git.example/app@refs/heads/main",
+                "digest": { "gitCommit": crate::shop::COMMIT },
+            }],
+        },
+        "runDetails": { "builder": { "id": builder } },
+    });
+    attach_statement(shop, image, builder, (SLSA, &predicate), by_api);
+}
+
+/// Signs a statement of another tool with the key of a builder, and attaches it to an image.
+pub(crate) fn attach_statement(
+    shop: &Shop,
+    image: &image::Image,
+    builder: &str,
+    (predicate_type, predicate): (&str, &serde_json::Value),
+    by_api: bool,
+) {
     let digest: Digest = image.manifest_digest.parse().unwrap();
     let payload = serde_json::json!({
         "_type": "https://in-toto.io/Statement/v1",
         "subject": [{ "name": shop.repository(), "digest": { "sha256": digest.hex() } }],
-        "predicateType": SLSA,
-        "predicate": {
-            "buildDefinition": {
-                "buildType": "https://actions.github.io/buildtypes/workflow/v1",
-                "externalParameters": { "workflow": { "ref": "refs/heads/main", "repository": "https://git.example/app" } },
-                "resolvedDependencies": [{
-                    "uri": "git+https://git.example/app@refs/heads/main",
-                    "digest": { "gitCommit": crate::shop::COMMIT },
-                }],
-            },
-            "runDetails": { "builder": { "id": builder } },
-        },
+        "predicateType": predicate_type,
+        "predicate": predicate,
     });
     let payload = payload.to_string().into_bytes();
     let key = KeySource::File(shop.path(&format!("{builder}.key")));
@@ -341,7 +353,7 @@ fn provenance(shop: &Shop, image: &image::Image, builder: &str, by_api: bool) {
         let bundle = Bundle::keyed(sealed, signer.public(), vec![entry], vec![stamp]).to_json().unwrap();
         let registry = quorate::edge::registry::Registry::new(Options::default()).unwrap();
         let subject = Manifest::parse(image.manifest.clone()).unwrap().descriptor();
-        let kind = [("dev.sigstore.bundle.predicateType".to_owned(), SLSA.to_owned())].into();
+        let kind = [("dev.sigstore.bundle.predicateType".to_owned(), predicate_type.to_owned())].into();
         let (repository, slot) = (shop.repository().parse().unwrap(), builder.parse().unwrap());
         registry.attach(by_api, &repository, &subject, &slot, bundle.as_bytes(), kind).await.unwrap();
     });

@@ -6,10 +6,15 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use quorate::oci::Digest;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fault, Fulcio, Issuer, client, keyless_root};
+use serde_json::{Value, json};
 
-use crate::shop::{COMMIT, GITHUB, MAIN, Run, SOURCE, build, cell};
+use crate::promote_to::attach_statement;
+use crate::shop::{COMMIT, GITHUB, MAIN, NAR_HASH, Run, SOURCE, build, cell};
 use crate::upstream::{Upstream, detail, statuses};
 
 const V1: &str = "refs/tags/v1.0.0";
@@ -47,6 +52,13 @@ fn release(project: &Upstream, tag: &str) -> String {
 
 fn builds(project: &Upstream) -> usize {
     project.read("builds.log").lines().count()
+}
+
+/// Builds with a command, and signs in a second run. The real sandbox is in `tests/peers`.
+fn build_and_sign(project: &Upstream, script: &str, more: &[&str]) -> Run {
+    let half = [&["--build-only", "builds", "--state", "other", "--build", script], more].concat();
+    project.without_key_files(|| Run::of(&mut project.without_key(&half))).exits(0);
+    project.rebuild(&[&["--sign-only", "builds"], more].concat())
 }
 
 fn signal(child: &Child, name: &str) {
@@ -153,7 +165,7 @@ fn a_registry_can_hide_work_but_causes_no_build_and_no_alarm() {
     project.publish(&commit, &[IMAGE]);
     project.shop.quorate(&["push", IMAGE, &project.shop.at("own")]).exits(0);
     let manifest = client::manifest(&project.shop.host(), "acme/app", "own").unwrap().body;
-    let manifest: serde_json::Value = serde_json::from_slice(&manifest).unwrap();
+    let manifest: Value = serde_json::from_slice(&manifest).unwrap();
     project
         .shop
         .bed
@@ -211,6 +223,110 @@ fn a_late_tag_that_changes_the_image_is_built_again() {
     project.publish(&commit, &["other.tar"]);
     project.vote(&commit, V1, "other.tar", &[]);
     assert_eq!(statuses(&project.rebuild(&["--ref", V1]).exits(0)), ["v1.0.0 voted"]);
+}
+
+#[test]
+fn a_command_builds_each_ref_itself() {
+    let project = project();
+    let script = format!("if git describe --tags; then cp ~/other.tar \"$RESULT\"; else {COPY}; fi");
+    let commit = candidate(&project, "v1.0.0", "debug");
+    project.vote(&commit, MAIN, IMAGE, &[]);
+    let rebuild = || build_and_sign(&project, &script, &["--ref", "main,v*"]);
+    assert_eq!(statuses(&rebuild().exits(0)), ["main voted", "v1.0.0 waiting"]);
+    // The first builder claims that the tag has the image of `main`.
+    project.vote(&commit, V1, IMAGE, &[]);
+    assert_eq!(statuses(&rebuild().exits(1)), ["main already", "v1.0.0 differs"]);
+}
+
+#[test]
+fn no_vote_of_this_builder_replaces_a_build() {
+    for key in ["basement.key", "old.key"] {
+        let project = project();
+        project.shop.quorate(&["key", "generate", "old.key"]).exits(0);
+        let keys = "keys = [{ key = \"old.key.pub\" }, { key = \"basement.key.pub\" }]";
+        project.edit_policy("key = \"basement.key.pub\"", keys);
+        let commit = candidate(&project, "v1.0.0", "one");
+        project.publish(&commit, &["other.tar"]);
+        project.vote(&commit, V1, "other.tar", &[]);
+        project.vote(&commit, MAIN, "other.tar", &["--builder", "basement", "--key", key]);
+        project.shop.bed.registry.clear_log();
+        assert_eq!(statuses(&project.rebuild(&[]).exits(1)), ["v1.0.0 differs"], "{key}");
+        assert!(project.shop.bed.registry.writes().is_empty());
+    }
+}
+
+#[test]
+fn a_pattern_with_refs_matches_only_full_names() {
+    let project = project();
+    let commit = release(&project, "v1.0.0");
+    for branch in ["refs/heads/refs/tags/v9", "refs/heads/vendor"] {
+        project.git(&["update-ref", branch, &commit]);
+        project.vote(&commit, branch, IMAGE, &[]);
+    }
+    let found = |pattern| statuses(&project.rebuild(&["--dry-run", "--ref", pattern]).exits(0));
+    assert_eq!(found("refs/tags/*"), ["v1.0.0 unbuilt"]);
+    assert_eq!(found("v*"), ["v1.0.0 unbuilt", "vendor unbuilt"]);
+    assert_eq!(found("refs/tags/v1*, refs/heads/refs/*"), ["v1.0.0 unbuilt", "v9 unbuilt"]);
+
+    // The building half applies its own patterns to a work list.
+    project.rebuild(&["--sign-only", "builds", "--work", "work.json", "--ref", "*"]).exits(0);
+    let half = ["--build-only", "builds", "--work", "work.json", "--state", "other", "--ref", "refs/tags/*"];
+    let built = project.without_key_files(|| Run::of(&mut project.without_key(&half)));
+    assert_eq!(statuses(&built.exits(0)), ["v1.0.0 built"]);
+}
+
+#[test]
+fn a_dissent_needs_a_policy() {
+    let project = project();
+    let commit = release(&project, "v1.0.0");
+    project.shop.write("hook", "cp ~/other.tar \"$RESULT\"");
+    let rebuild = |more: &[&str]| {
+        let options = [&project.shop.repository(), "--source", SOURCE, "--target", "app", "--record-dissent"];
+        Run::of(project.with_key(&[&options[..], more].concat()).env_remove("QUORATE_POLICY"))
+    };
+    project.shop.bed.registry.clear_log();
+    rebuild(&[]).exits(2).says("`--policy FILE`");
+    assert!(project.shop.bed.registry.writes().is_empty());
+    assert_eq!(statuses(&rebuild(&["--policy", "quorate.toml"]).exits(0)), ["v1.0.0 dissented"]);
+    assert!(!project.is_approved(&commit));
+}
+
+#[test]
+fn a_statement_without_a_ref_causes_no_dissent_about_one_of_several_refs() {
+    const NIX_SEED: &str = "nix-seed/provenance";
+    quorate::init().unwrap();
+    let project = project();
+    project.edit_policy(
+        "targets = [\"app\"]",
+        &format!("single = true\ntypes = [{NIX_SEED:?}]\nunbound = true"),
+    );
+    project.shop.write(IMAGE, build("amd64", "one").docker_archive());
+    let commit = project.commit("v1.0.0");
+    let image = project.shop.push(&format!("git-{commit}"), "amd64", "other");
+    let predicate = json!({
+        "gitHash": commit, "system": "x86_64-linux", "narHash": NAR_HASH, "builder": { "identity": "github" },
+    });
+    attach_statement(&project.shop, &image, "github", (NIX_SEED, &predicate), true);
+    let rebuild = || project.rebuild(&["--package", "app", "--record-dissent"]);
+    let run = rebuild().exits(1);
+    assert!(detail(&run).contains("no dissent is signed"), "{}", run.stdout);
+    project.git(&["commit", "--quiet", "--allow-empty", "--message", "main moves on"]);
+    assert_eq!(statuses(&rebuild().exits(0)), ["v1.0.0 dissented"]);
+}
+
+#[test]
+fn a_large_lock_file_is_hashed_byte_for_byte() {
+    let (project, lock) = (project(), vec![0xff; 1 << 20]);
+    project.shop.write("origin/flake.lock", &lock);
+    let commit = release(&project, "v1.0.0");
+    project.rebuild(&[]).exits(0);
+    project.shop.quorate(&["pack", &project.candidate(&commit), "--out", "pack.json"]).exits(0);
+    let has_hash = |bundle: &[u8]| {
+        let bundle: Value = serde_json::from_slice(bundle).unwrap();
+        let payload = STANDARD.decode(bundle["dsseEnvelope"]["payload"].as_str().unwrap()).unwrap();
+        String::from_utf8(payload).unwrap().contains(&Digest::of(&lock).to_string())
+    };
+    assert!(crate::page::parts(&project.shop, "pack.json").bundles.values().any(|bundle| has_hash(bundle)));
 }
 
 #[test]
@@ -393,8 +509,62 @@ fn a_key_in_an_open_file_is_refused() {
     let project = project();
     release(&project, "v1.0.0");
     let line = "quorate rebuild --key /dev/fd/3 3<basement.key";
-    Run::of(&mut project.program("sh".as_ref(), &["-c", line])).exits(2).says("inherit the open file");
+    Run::of(&mut project.program("sh".as_ref(), &["-c", line])).exits(2).says("the open file `/dev/fd/3`");
     assert_eq!(builds(&project), 0);
+}
+
+#[test]
+fn a_build_inherits_no_open_file() {
+    let project = project();
+    release(&project, "v1.0.0");
+    project.shop.write("login", "secret");
+    project.shop.write("hook", "cat /dev/fd/3 /dev/fd/9 >~/seen || true");
+    let line = "quorate rebuild --key basement.key 3<login 9<login";
+    Run::of(&mut project.program("sh".as_ref(), &["-c", line])).exits(0);
+    assert_eq!((builds(&project), project.read("seen")), (1, String::new()));
+}
+
+#[test]
+fn keys_are_found_in_each_form_that_signs() {
+    let project = project();
+    release(&project, "v1.0.0");
+    let half = || project.without_key(&["--build-only", "builds", "--state", "other"]);
+    let body = |pem: &str| pem.lines().filter(|line| !line.starts_with('-')).collect::<String>();
+    let key = project.read("basement.key");
+    for form in [STANDARD.encode(&key), body(&key), format!("\"{}\"", key.replace('\n', "\\n"))] {
+        Run::of(project.with_key(&["--pass-env", "ANY"]).env("ANY", &form)).exits(2).says("--pass-env ANY");
+        project.without_key_files(|| {
+            Run::of(half().env("ANY", &form)).exits(2).says("the variable ANY");
+            project.shop.write("secret", &form);
+            Run::of(&mut half()).exits(2).says("the key `./secret`");
+            // GitLab passes the path of a file.
+            fs::rename(project.shop.path("secret"), project.shop.path("bin/secret")).unwrap();
+            Run::of(half().env("ANY", project.shop.path("bin/secret"))).exits(2).says("the variable ANY");
+        });
+    }
+    assert_eq!(builds(&project), 0);
+    let public = project.read("basement.key.pub");
+    let public = [("ONE", STANDARD.encode(&public)), ("OTHER", body(&public))];
+    project.without_key_files(|| Run::of(half().envs(public))).exits(0);
+}
+
+#[test]
+fn the_work_list_is_not_written_through_a_link() {
+    let project = project();
+    release(&project, "v1.0.0");
+    let key = project.read("basement.key");
+    let sign = |script: &str, list: &str| {
+        let script = format!("rm -rf builds; mkdir builds; {script}");
+        Run::of(&mut project.program("sh".as_ref(), &["-ec", &script])).exits(0);
+        project.rebuild(&["--sign-only", "builds", "--work", list])
+    };
+    for entry in ["ln -s ~/basement.key", "ln ~/basement.key", "ln -s ~/new", "mkfifo"] {
+        sign(&format!("{entry} builds/work.json"), "builds/work.json").exits(0);
+        assert!(project.read("builds/work.json").contains(V1), "{entry}");
+    }
+    sign("ln -s ~ builds/lists", "builds/lists/basement.key").exits(3).says("is a link");
+    sign("mkdir builds/lists", "builds/lists/work.json").exits(0);
+    assert_eq!((project.read("basement.key"), project.read("new")), (key, String::new()));
 }
 
 #[test]

@@ -205,3 +205,16 @@ fn a_date_tag_fits_any_version_again() {
     promote().exits(0);
     shop.quorate(&["verify", &shop.at("2026.01.05")]).exits(0);
 }
+
+#[test]
+fn a_strict_check_accepts_branches_again() {
+    let shop = Shop::open();
+    let check = |more: &str| {
+        let latest = "tag = [{ name = \"latest\", rule = \"newest\", refs = [\"refs/tags/v*\"] }]";
+        let rule = format!("quorum = 2\nsources = [{SOURCE:?}]\n{latest}\n{more}\n");
+        shop.write("quorate.toml", shop.policy(2).replacen("quorum = 2\n", &rule, 1));
+        shop.quorate(&["policy", "check", "quorate.toml", "--strict"])
+    };
+    assert!(check("").exits(1).stdout.contains("any-branch"));
+    check(&line("refs = [\"refs/*\"]")).exits(0);
+}

@@ -9,7 +9,7 @@ use quorate_bed::image::minimal_elf;
 
 use crate::peers::{Peer, Peers};
 use crate::reproducible::{Checkout, architecture, file};
-use crate::shop::{Run, build};
+use crate::shop::{MAIN, Run, build};
 use crate::upstream::{Upstream, detail, statuses};
 
 const V1: &str = "refs/tags/v1.0.0";
@@ -28,6 +28,20 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("rebuild::an_unstable_flake_signs_nothing", [Peer::Nix, Peer::Bwrap], |_| {
             unstable_flake()
         }),
+        peers.trial("rebuild::a_dissent_repeats_each_own_derivation", [Peer::Nix, Peer::Bwrap], |_| {
+            repeated_steps()
+        }),
+        peers.trial(
+            "rebuild::an_unstable_step_signs_nothing_and_is_retried",
+            [Peer::Nix, Peer::Bwrap],
+            |_| unstable_step(),
+        ),
+        peers.trial(
+            "rebuild::a_flake_that_cannot_be_repeated_signs_nothing",
+            [Peer::Nix, Peer::Bwrap],
+            |_| imported_step(),
+        ),
+        peers.trial("rebuild::a_command_builds_each_ref", [Peer::Bwrap], |_| each_ref()),
         peers.trial("rebuild::a_flake_cannot_fetch_the_key", [Peer::Nix, Peer::Bwrap], |_| fetched_key()),
         peers.trial("rebuild::a_streamed_image_is_printed_in_the_sandbox", [Peer::Nix, Peer::Bwrap], |_| {
             streamed()
@@ -104,6 +118,25 @@ fn isolation() {
     run("true", &[]).exits(2).says("`--build-only DIR`");
 }
 
+/// The image depends on the ref. The sandbox also gets no open file of `rebuild`.
+fn each_ref() {
+    let project = project();
+    project.shop.write("origin/tagged.tar", build(architecture().0, "tagged").docker_archive());
+    let commit = project.commit("v1.0.0");
+    project.publish(&commit, &["origin/image.tar"]);
+    let run = || {
+        let script =
+            format!("test ! -e /dev/fd/3; if git describe; then cp tagged.tar \"$RESULT\"; else {COPY}; fi");
+        let line =
+            "quorate rebuild --key basement.key --ref 'main,v*' --system $1 --build \"$0\" 3<basement.key";
+        Run::of(&mut project.program("sh".as_ref(), &["-c", line, &script, architecture().1]))
+    };
+    project.vote(&commit, MAIN, "origin/image.tar", &[]);
+    assert_eq!(statuses(&run().exits(0)), ["main voted", "v1.0.0 waiting"]);
+    project.vote(&commit, V1, "origin/image.tar", &[]);
+    assert_eq!(statuses(&run().exits(1)), ["main already", "v1.0.0 differs"]);
+}
+
 /// The state folder is a file system of 16 MiB.
 fn full_disk(bwrap: &Path) {
     let project = project();
@@ -147,7 +180,9 @@ fn build_flake(project: &Upstream, script: &str) {
 fn with_nix(project: &Upstream, mut command: Command) -> Run {
     for (name, mut value) in crate::nix::settings(&project.shop.path("nix")) {
         if name == "NIX_CONFIG" {
-            value += "sandbox = true\nsandbox-paths = /bin /usr /lib /lib64?\n";
+            let machine = project.shop.path("machine");
+            value += "sandbox = true\nsandbox-paths = /bin /usr /lib /lib64? ";
+            value += &format!("/machine={}?\n", machine.display());
         }
         command.env(name, value);
     }
@@ -188,6 +223,88 @@ fn unstable_flake() {
     nix_shell(&project, "rm first; nix-store --gc");
     let run = with_nix(&project, rebuild(&project, &["--record-dissent"])).exits(1);
     assert_eq!(statuses(&run), ["v1.0.0 unstable"]);
+}
+
+/// Releases a flake with the derivations `compile`, `layer` and `app`. The result of `compile` is the file `image.tar` of
+/// the folder `machine`, as if it depended on the hardware. Each derivation adds its name to `machine/steps`.
+fn release_with_steps(project: &Upstream, last_input: &str) -> String {
+    let flake = r#"{
+      outputs = _: let
+        run = name: input: derivation {
+          inherit name input;
+          system = "SYSTEM";
+          builder = "/bin/bash";
+          PATH = "/usr/bin:/bin";
+          args = [ "-euc" "echo $name >>/machine/steps; cp $input $out; if [ -e /machine/next.tar ]; then mv /machine/{next,image}.tar; fi" ];
+        };
+        layer = run "layer" (run "compile" "/machine/image.tar");
+      in { packages.SYSTEM.app = run "app" (INPUT); };
+    }"#;
+    project
+        .shop
+        .write("origin/flake.nix", flake.replace("SYSTEM", architecture().1).replace("INPUT", last_input));
+    project.edit_policy("targets", "agree = \"image\"\ntargets");
+    fs::create_dir(project.shop.path("machine")).unwrap();
+    project.shop.write("machine/image.tar", build(architecture().0, "other").docker_archive());
+    release(project, "origin/image.tar")
+}
+
+/// The derivations that ran since the last call.
+fn take_steps(project: &Upstream) -> String {
+    let steps = project.read("machine/steps");
+    project.shop.write("machine/steps", "");
+    steps.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn repeated_steps() {
+    let project = project();
+    release_with_steps(&project, "layer");
+    // An earlier run has left all outputs in the store.
+    nix_shell(&project, "nix build ./origin#app --no-link");
+    assert_eq!(take_steps(&project), "compile layer app");
+    let run = with_nix(&project, rebuild(&project, &["--record-dissent"])).exits(0);
+    assert_eq!(
+        (statuses(&run), take_steps(&project)),
+        (vec!["v1.0.0 dissented".into()], "compile layer app".into())
+    );
+}
+
+/// The first run of `compile` is faulty, and all later runs are right.
+fn unstable_step() {
+    let project = project();
+    let commit = release_with_steps(&project, "layer");
+    fs::copy(project.shop.path("origin/image.tar"), project.shop.path("machine/next.tar")).unwrap();
+    project.shop.bed.registry.clear_log();
+    let half = ["--build-only", "builds", "--state", "other", "--system", architecture().1];
+    project.without_key_files(|| with_nix(&project, project.without_key(&half))).exits(0);
+    assert_eq!(take_steps(&project), "compile layer app compile");
+    // The folder `builds` keeps the faulty image in the store, so `--retry` can only compare.
+    for options in [&["--sign-only", "builds"][..], &[], &["--retry"]] {
+        let run = with_nix(&project, rebuild(&project, &[options, &["--record-dissent"]].concat())).exits(1);
+        assert_eq!(statuses(&run), ["v1.0.0 unstable"], "{options:?}");
+        assert!(detail(&run).ends_with("-compile.drv"), "{}", run.stdout);
+    }
+    assert!(project.shop.bed.registry.writes().is_empty());
+
+    fs::remove_dir_all(project.shop.path("builds")).unwrap();
+    take_steps(&project);
+    let run = with_nix(&project, rebuild(&project, &["--retry"])).exits(0);
+    assert_eq!(
+        (statuses(&run), take_steps(&project)),
+        (vec!["v1.0.0 voted".into()], "compile layer app".into())
+    );
+    assert!(project.is_approved(&commit));
+}
+
+/// The evaluation reads the output of `layer`, which is no input of `app`.
+fn imported_step() {
+    let project = project();
+    release_with_steps(&project, r#"if builtins.pathExists "${layer}" then "/machine/image.tar" else """#);
+    project.shop.bed.registry.clear_log();
+    let run = with_nix(&project, rebuild(&project, &["--record-dissent"])).exits(1);
+    assert_eq!(statuses(&run), ["v1.0.0 differs"]);
+    assert!(detail(&run).contains("no dissent is signed"), "{}", run.stdout);
+    assert!(project.shop.bed.registry.writes().is_empty());
 }
 
 fn fetched_key() {

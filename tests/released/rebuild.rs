@@ -77,7 +77,8 @@ pub(crate) fn make_files(release: &Path, services: &str) {
     }
 }
 
-/// The state keeps its count of identical images, and a finding is not sent again.
+/// The state keeps its count of identical images, and a finding is not sent again. The stored results of 680d4ad
+/// name no ref, so the image that differs is built twice again.
 pub(crate) fn check_state(release: &Path) {
     let place = Place::open(release, true);
     place.load("acme/lib");
@@ -87,6 +88,9 @@ pub(crate) fn check_state(release: &Path) {
     assert_eq!(statuses(&run), ["v1.0.0 already", "v1.1.0 differs", "v1.2.0 failed"]);
     assert_eq!(run.json()["identical"], 1);
     assert!(!place.path("notifications").exists());
+    if release.ends_with("680d4ad") {
+        assert_eq!(fs::read_to_string(place.path("builds.log")).unwrap().lines().count(), 2);
+    }
 }
 
 /// The building half takes its jobs and their expected results from the list.

@@ -1,35 +1,20 @@
 //! The options of `rebuild` that describe how this machine builds.
 
-use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
 
+use super::secrets::{Secrets, find_signing_secret};
 use crate::cli::typed::time;
 use crate::credentials::{Credentials, Login};
 use crate::error::Error;
 use crate::ops::rebuild::Project;
 use crate::rebuild::machine::{Machine, Recipe};
-use crate::rebuild::nix::Nix;
+use crate::rebuild::nix::{NIXOS_CACHE, NIXOS_CACHE_KEY, Nix};
 use crate::rebuild::sandbox::Sandbox;
 
-const NIXOS_CACHE: &str = "https://cache.nixos.org/";
-const NIXOS_CACHE_KEY: &str = "cache.nixos.org-1:6NCHdD59X431o0gWypbMrAURkbJ16ZPMQFGspcDShjY=";
-/// Variables with which a build could sign as the CI job.
-const IDENTITY_VARIABLES: [&str; 4] = [
-    "ACTIONS_ID_TOKEN_REQUEST_TOKEN",
-    "BUILDKITE_AGENT_ACCESS_TOKEN",
-    "CIRCLE_OIDC_TOKEN_V2",
-    "SIGSTORE_ID_TOKEN",
-];
-/// Variables from which `quorate` reads logins without an option.
-const LOGIN_VARIABLES: [&str; 2] = ["DOCKER_AUTH_CONFIG", "GITHUB_TOKEN"];
-/// The end of the first line of a private key in PEM.
-const PRIVATE_KEY: &str = "PRIVATE KEY-----";
-/// A larger file is not searched for a private key.
-const MAX_KEY_FILE_BYTES: u64 = 64 << 10;
 /// Folders with the open files of this process.
 const DESCRIPTOR_FOLDERS: [&str; 2] = ["/dev/fd", "/proc/self/fd"];
 
@@ -67,12 +52,6 @@ pub(super) struct MachineArguments {
     min_free: u64,
 }
 
-/// The files and variables that options name as keys or logins.
-pub(super) struct Secrets {
-    pub(super) files: Vec<PathBuf>,
-    pub(super) variables: Vec<String>,
-}
-
 impl MachineArguments {
     pub(super) fn has_fixed_recipe(&self) -> bool {
         self.build.is_some() || self.package.is_some()
@@ -85,10 +64,7 @@ impl MachineArguments {
 
     /// A machine that keeps its builds away from the secrets.
     pub(super) fn isolated(&self, secrets: Secrets) -> Result<Machine, Error> {
-        let is_secret = |name: &&String| {
-            secrets.variables.contains(name) || LOGIN_VARIABLES.contains(&name.as_str()) || can_sign(name)
-        };
-        if let Some(name) = self.pass_env.iter().find(is_secret) {
+        if let Some(name) = self.pass_env.iter().find(|name| secrets.has_variable(name)) {
             return Err(Error::request(format!(
                 "`--pass-env {name}` would give the build a key, a login or an identity"
             ))
@@ -97,8 +73,11 @@ impl MachineArguments {
         let is_descriptor =
             |path: &&PathBuf| DESCRIPTOR_FOLDERS.iter().any(|folder| path.starts_with(folder));
         if let Some(path) = secrets.files.iter().find(is_descriptor) {
-            return Err(Error::request(format!("a build would inherit the open file `{}`", path.display()))
-                .hint("name the file itself, or use `env:NAME`"));
+            return Err(Error::request(format!(
+                "cannot use the open file `{}`: it must be read again for each vote",
+                path.display()
+            ))
+            .hint("name the file itself, or use `env:NAME`"));
         }
         let absolute = |path: &PathBuf| {
             let found = path.metadata().and_then(|_| std::path::absolute(path));
@@ -114,9 +93,7 @@ impl MachineArguments {
 
     /// A machine without a sandbox. It must have no identity, key or login that `quorate` can find.
     pub(super) async fn without_secrets(&self, projects: &[Project]) -> Result<Machine, Error> {
-        let mut names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-        let mut secret = names.find(|name| can_sign(name)).map(|name| format!("the variable {name}"));
-        secret = secret.or_else(|| key_file().map(|path| format!("the key `{}`", path.display())));
+        let mut secret = find_signing_secret();
         for project in projects {
             let found = Credentials::from_environment().find(&project.repository, true).await;
             secret = secret.or((!matches!(found.login, Login::Anonymous)).then_some(found.key));
@@ -141,22 +118,4 @@ impl MachineArguments {
         let recipe = self.build.clone().map_or_else(flake, Recipe::Command);
         Machine { recipe, sandbox, timeout: self.build_timeout, min_free_gb: self.min_free }
     }
-}
-
-/// A file with a private key in the current folder, the home folder or the secrets of a container.
-fn key_file() -> Option<PathBuf> {
-    let folders = [Some(".".into()), std::env::home_dir(), Some("/run/secrets".into())];
-    let entries = folders.into_iter().flatten().filter_map(|folder| fs::read_dir(folder).ok()).flatten();
-    entries.filter_map(|entry| Some(entry.ok()?.path())).find(|path| {
-        path.metadata().is_ok_and(|file| file.is_file() && file.len() <= MAX_KEY_FILE_BYTES)
-            && fs::read_to_string(path).is_ok_and(|text| {
-                text.lines().any(|line| line.starts_with("-----BEGIN") && line.contains(PRIVATE_KEY))
-            })
-    })
-}
-
-/// Whether a variable contains an identity token or a private key.
-fn can_sign(name: &str) -> bool {
-    let value = std::env::var(name).unwrap_or_default();
-    !value.is_empty() && (IDENTITY_VARIABLES.contains(&name) || value.contains(PRIVATE_KEY))
 }

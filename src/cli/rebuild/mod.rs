@@ -2,6 +2,7 @@
 
 mod machine;
 mod scope;
+mod secrets;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,7 +10,7 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use futures_util::FutureExt as _;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use super::service::ServiceArguments;
 use super::signing::SigningArguments;
@@ -24,8 +25,10 @@ use crate::ops::rebuild::{Rebuild, Sign, Voter};
 use crate::ops::sign::{Hand, Signing};
 use crate::policy::{Builder, Policy};
 use crate::rebuild::job::Job;
+use crate::rebuild::process::hide_open_files_from_children;
 use crate::rebuild::state::StateFolder;
 use crate::rebuild::unwritable;
+use crate::rebuild::work_list::WorkList;
 use crate::registry::{Access, Registry};
 use crate::report::rebuild::Rebuilt;
 use crate::report::style::Style;
@@ -35,8 +38,9 @@ use crate::sigstore::signing_config::Services;
 use crate::terminal::Printer;
 use crate::terminal::interrupt::Interrupt;
 use crate::{clock, files, report};
-use machine::{MachineArguments, Secrets};
+use machine::MachineArguments;
 use scope::ScopeArguments;
+use secrets::Secrets;
 
 /// The time limit in seconds for the requests of one step, without `--timeout`.
 const STEP_TIMEOUT: u64 = 600;
@@ -79,7 +83,7 @@ pub(super) struct Arguments {
     /// Build failed and different images again now
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_RETRY")]
     retry: bool,
-    /// If two builds have the same difference, sign it. This blocks the release
+    /// If two builds have the same difference, sign it. This blocks the release, and needs a policy
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_RECORD_DISSENT")]
     record_dissent: bool,
     /// Only build, into this folder, without a sandbox. For a container or job without key, login and identity token
@@ -113,14 +117,6 @@ pub(super) struct Arguments {
     signing: SigningArguments,
 }
 
-/// The file of `--work`.
-#[derive(Serialize, Deserialize)]
-#[serde(tag = "mediaType")]
-enum WorkList {
-    #[serde(rename = "application/vnd.quorate.rebuild-work.v1+json")]
-    V1 { jobs: Vec<Job> },
-}
-
 impl Arguments {
     pub(super) async fn run(
         &self,
@@ -135,17 +131,23 @@ impl Arguments {
             return Err(Error::request("with `--build-only`, the build could read the registry login")
                 .hint("remove the login from this container or job; for a private registry, see `--work`"));
         }
+        if self.record_dissent && self.build_only.is_none() && !self.needs_policy() {
+            return Err(Error::request(
+                "`--record-dissent` needs a policy: without verified votes, any pushed image could cause a dissent",
+            )
+            .hint("add `--policy FILE`, or leave out `--record-dissent`"));
+        }
+        hide_open_files_from_children();
         let path = self.state.clone().or_else(|| files::state("rebuild"));
         let path =
             path.ok_or_else(|| Error::request("this user has no home folder").hint("add `--state DIR`"))?;
         let mut folder = StateFolder::open(&path)?;
-        if self.retry && !self.dry_run {
-            folder.state.builds.clear();
-        }
+        // A service only retries in its first run.
+        let mut retry = self.retry;
         let once = async || {
+            let run = Box::pin(self.once(&mut folder, std::mem::take(&mut retry), global, printer));
             // A service ends its build at the first signal.
-            let run =
-                interrupt.within(Duration::ZERO, Box::pin(self.once(&mut folder, global, printer))).await;
+            let run = interrupt.within(Duration::ZERO, run).await;
             run.unwrap_or_else(|| Err(Error::interrupted("interrupted")))
         };
         let ended = || json(&Rebuilt::new(Vec::new(), 0, clock::now()));
@@ -157,17 +159,20 @@ impl Arguments {
         self.build_only.as_ref().or(self.sign_only.as_ref())
     }
 
+    /// Whether a policy is read. With `--source`, only a policy that an option names is read.
+    fn needs_policy(&self) -> bool {
+        self.rules.policy.is_some() || self.rules.policy_digest.0.is_some() || self.scope.source.is_none()
+    }
+
     /// The result of one run, and its metrics. Each run reads the policy again.
     async fn once(
         &self,
         folder: &mut StateFolder,
+        retry: bool,
         global: &Global,
         printer: Printer,
     ) -> Result<(Finished, String), Error> {
-        let needs_policy = self.rules.policy.is_some()
-            || self.rules.policy_digest.0.is_some()
-            || self.scope.source.is_none();
-        let policy = needs_policy.then(|| self.rules.policy()).transpose()?;
+        let policy = self.needs_policy().then(|| self.rules.policy()).transpose()?;
         let policy = policy.as_ref();
         let registry = &global.registry(STEP_TIMEOUT)?;
         let signs = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
@@ -211,12 +216,12 @@ impl Arguments {
                 .map(read_jobs)
                 .transpose()?,
             dry_run: self.dry_run,
+            retry,
             tell: &|text| printer.talk(&crate::text::in_line(text)),
         };
         let (report, jobs) = rebuild.run(folder).await?;
-        if let Some(path) = self.work.as_ref().filter(|_| self.sign_only.is_some()) {
-            files::write(path, json(&WorkList::V1 { jobs }).to_string().as_bytes())
-                .map_err(unwritable(path))?;
+        if let Some((path, builds)) = self.work.as_ref().zip(self.sign_only.as_ref()) {
+            WorkList::V1 { jobs }.write(path, builds)?;
         }
         let (notified, metrics) = (self.notify(&report, folder, global).await, report.metrics());
         let mut errors = [report.error(), notified.err(), self.service.write_metrics(&metrics).err()]

@@ -32,6 +32,8 @@ pub(super) struct ScopeArguments {
     #[arg(long, value_name = "SYSTEM", value_delimiter = ',', value_parser = System::called, env = "QUORATE_SYSTEM")]
     system: Vec<System>,
     /// Build only these branches and tags, such as `refs/tags/v*`. May be repeated [default: `refs` of the policy]
+    ///
+    /// A pattern that begins with `refs/` only matches full names. Other patterns, such as `v*`, match branches and tags.
     #[arg(long = "ref", value_name = "PATTERN", value_delimiter = ',', env = "QUORATE_REBUILD_REF")]
     refs: Vec<String>,
     /// Leave out older tags. `any` sets no limit
@@ -124,7 +126,7 @@ impl ScopeArguments {
             projects,
             systems: self.systems(builder)?,
             target: self.target.clone(),
-            refs: self.refs.iter().map(|pattern| Glob::new(pattern)).collect(),
+            refs: self.refs.iter().map(|pattern| Glob::new(pattern.trim())).collect(),
             since: self.since,
             newest: self.newest,
             share: self.share,

@@ -17,7 +17,7 @@ use crate::policy::Agreement;
 use crate::policy::rebuild::{Checkout, Order, Work, allows_ref, work};
 use crate::rebuild::job::Job;
 use crate::rebuild::mirror::{GitRef, Mirror};
-use crate::report::rebuild::{Progress, Row, short_ref};
+use crate::report::rebuild::{Progress, Row};
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
 
@@ -61,10 +61,7 @@ impl Rebuild<'_> {
     fn allowed_refs<'m>(&self, project: &Project, mirror: &'m Mirror) -> Vec<&'m GitRef> {
         let rules = self.context.as_ref().map(|context| context.policy.rules(&project.repository));
         let is_allowed = |GitRef { name, .. }: &&GitRef| {
-            let short = short_ref(name);
-            let patterns = &self.scope.refs;
-            (patterns.is_empty()
-                || patterns.iter().any(|pattern| pattern.matches(name) || pattern.matches(short)))
+            self.scope.includes_ref(name)
                 && rules.as_ref().is_none_or(|rules| rules.iter().any(|rule| allows_ref(rule, name)))
         };
         mirror.refs.iter().filter(is_allowed).collect()
@@ -187,7 +184,7 @@ impl Rebuild<'_> {
                     manifest,
                     config_digest,
                     results: [].into(),
-                    own_build: None,
+                    is_of_ref: false,
                 }))]
             };
             tasks.extend(work.into_iter().map(|work| self.task(project, git_ref, system, work)));
@@ -220,7 +217,7 @@ impl Rebuild<'_> {
                     manifest: order.manifest,
                     config_digest: order.config_digest,
                     nar_hashes: order.results.iter().filter(|_| must_equal).map(|result| result.nar_hash).collect(),
-                    own_build: order.own_build,
+                    may_dissent: order.is_of_ref,
                 });
             }
         })

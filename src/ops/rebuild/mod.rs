@@ -25,7 +25,7 @@ use crate::rebuild::mirror::Mirror;
 use crate::rebuild::output::remove;
 use crate::rebuild::state::StateFolder;
 use crate::registry::Registry;
-use crate::report::rebuild::{Progress, Rebuilt, Row};
+use crate::report::rebuild::{Progress, Rebuilt, Row, short_ref};
 use find::Task;
 pub(crate) use vote::{Sign, Voter};
 
@@ -60,6 +60,18 @@ pub(crate) struct Scope {
     pub(crate) commit_length: usize,
 }
 
+impl Scope {
+    /// Whether `--ref` allows a branch or tag. A branch can have a name such as `refs/tags/v1`, so a pattern that begins
+    /// with `refs/` is never compared with a short name.
+    fn includes_ref(&self, name: &str) -> bool {
+        let matches = |pattern: &Glob| {
+            pattern.matches(name)
+                || !pattern.as_str().starts_with("refs/") && pattern.matches(short_ref(name))
+        };
+        self.refs.is_empty() || self.refs.iter().any(matches)
+    }
+}
+
 /// One run.
 pub(crate) struct Rebuild<'a> {
     pub(crate) registry: &'a Registry,
@@ -80,6 +92,8 @@ pub(crate) struct Rebuild<'a> {
     /// The jobs that the signing half found. With them, no registry is read.
     pub(crate) given_jobs: Option<Vec<Job>>,
     pub(crate) dry_run: bool,
+    /// Whether to forget all earlier results and failures.
+    pub(crate) retry: bool,
     pub(crate) tell: &'a dyn Fn(&str),
 }
 
@@ -152,14 +166,15 @@ impl Rebuild<'_> {
         };
         let own = jobs
             .iter()
-            .filter(|job| job.repository == project.repository && job.source_uri == project.source_uri);
+            .filter(|job| job.repository == project.repository && job.source_uri == project.source_uri)
+            .filter(|job| self.scope.includes_ref(&job.git_ref));
         Ok(own.cloned().map(Task::Run).collect())
     }
 
     fn forget_old_builds(&self, folder: &mut StateFolder) -> Result<(), Error> {
         let (now, state) = (clock::now(), &mut folder.state);
         state.new_tags.retain(|_, seen| now.duration_since(*seen) < self.scope.since.max(FORGET_AFTER));
-        let is_old = |used| !self.dry_run && now.duration_since(used) > FORGET_AFTER;
+        let is_old = |used| !self.dry_run && (self.retry || now.duration_since(used) > FORGET_AFTER);
         for (id, _) in state.builds.iter().filter(|(_, record)| is_old(record.used)) {
             remove(&self.published.join(id))?;
             if self.machine.is_some() {

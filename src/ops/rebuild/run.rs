@@ -12,17 +12,20 @@ use crate::image::layout::Layout;
 use crate::oci::{Manifest, Store};
 use crate::ops::compare::{Source, compare};
 use crate::ops::gather::resolve;
-use crate::rebuild::job::Job;
-use crate::rebuild::machine::Machine;
+use crate::rebuild::job::{Job, ResultScope};
+use crate::rebuild::machine::{Attempt, Machine};
 use crate::rebuild::mirror::Mirror;
-use crate::rebuild::output::{BuildFolder, remove};
+use crate::rebuild::output::{BuildFolder, BuildResult, remove};
 use crate::rebuild::state::{BuildRecord, StateFolder};
 use crate::report::rebuild::{Progress, Row, short_ref};
+
+const NOT_REPEATABLE: &str = "built only once, so no dissent is signed: Nix cannot repeat a flake that imports from a \
+    derivation, or has content-addressed derivations";
 
 impl Rebuild<'_> {
     pub(super) async fn run_job(&self, job: &Job, mirror: &Mirror, folder: &mut StateFolder) -> Row {
         let row = Row::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system));
-        let record = folder.state.builds.entry(job.id()).or_default();
+        let record = folder.state.builds.entry(self.build_id(job)).or_default();
         record.used = clock::now();
         let row = self.settle(job, mirror, record, row.clone()).await.unwrap_or_else(|error| {
             let logs = [2, 1].map(|number| self.folder(job, number).log());
@@ -40,33 +43,28 @@ impl Rebuild<'_> {
         row: Row,
     ) -> Result<Row, Error> {
         let mut statement = self.statement(job, mirror).await?;
-        if let Some(own) = &job.own_build {
-            let same = format!(
-                "identical to the build of {}",
-                own.git_ref.as_deref().map_or("this commit", short_ref)
-            );
-            return self.vote(job, statement, row, (&same, "voted without a build")).await;
-        }
         if self.dry_run {
             return Ok(row.with(Progress::Unbuilt, "would be built"));
         }
         let settings = self.machine.as_ref().map(Machine::fingerprint);
         if settings.is_some() && record.settings != settings {
-            remove(&self.builds.join(job.id()))?;
+            remove(&self.builds.join(self.build_id(job)))?;
             let used = record.used;
             *record = BuildRecord::default();
             (record.used, record.settings) = (used, settings);
         }
-        let Some(first) = self.result(job, 1, mirror, record).await? else {
-            return Ok(row.with(Progress::Unbuilt, "waiting for `--build-only`"));
+        let first = match self.result(job, 1, mirror, record).await? {
+            Some(BuildResult::Image(first)) => first,
+            Some(_) => return Err(Error::undecided("the first build left no image")),
+            None => return Ok(row.with(Progress::Unbuilt, "waiting for `--build-only`")),
         };
         statement.content = first;
         let agree = self.agreement(&job.repository);
         let is_unstable = |second: Content| agree.part(second) != agree.part(first);
         if job.expects(first) && !record.result(2).is_some_and(is_unstable) {
-            let row = self.vote(job, statement, row, ("identical", "voted")).await?;
+            let row = self.vote(job, statement, row).await?;
             if self.machine.is_some() && matches!(row.status, Progress::Voted | Progress::Already) {
-                remove(&self.builds.join(job.id()))?;
+                remove(&self.builds.join(self.build_id(job)))?;
             }
             return Ok(row);
         }
@@ -76,28 +74,51 @@ impl Rebuild<'_> {
         if self.sign.is_none() {
             return Ok(row.with(Progress::Built, "built twice, because the first result differs"));
         }
-        let built = self.folder(job, 2).image();
-        if is_unstable(second) {
-            let images = [self.folder(job, 1).image(), built];
-            let place = self.first_difference(&images[0], &images[1]).await;
-            return Ok(row
-                .with(Progress::Unstable, format!("two builds on this machine differ in {place}"))
-                .keeping(images));
+        let images = [1, 2].map(|number| self.folder(job, number).image());
+        match second {
+            BuildResult::UnstableStep(derivation) => Ok(row
+                .with(Progress::Unstable, format!("two builds on this machine differ in {derivation}"))
+                .keeping([self.folder(job, 2).log()])),
+            BuildResult::Image(second) if is_unstable(second) => {
+                let place = self.first_difference(&images[0], &images[1]).await;
+                Ok(row
+                    .with(Progress::Unstable, format!("two builds on this machine differ in {place}"))
+                    .keeping(images))
+            }
+            BuildResult::NotRepeatable => {
+                let row = self.report_difference(job, &images[0], record, row).await;
+                let detail = format!("{}; {NOT_REPEATABLE}", row.detail);
+                Ok(row.with(Progress::Differs, detail))
+            }
+            BuildResult::Image(_) => {
+                let row = self.report_difference(job, &images[1], record, row).await;
+                if self.voter.record_dissent { self.dissent(job, statement, row).await } else { Ok(row) }
+            }
         }
-        let published = self.published.join(job.id()).join(job.manifest.hex());
+    }
+
+    /// Compares a built image with the published image, and names the first difference in the row.
+    async fn report_difference(&self, job: &Job, built: &Path, record: &mut BuildRecord, row: Row) -> Row {
+        let published = self.published.join(self.build_id(job)).join(job.manifest.hex());
         if !record.differences.contains_key(&job.manifest) && self.download(job, &published).await.is_ok() {
-            record.differences.insert(job.manifest, self.first_difference(&built, &published).await);
+            record.differences.insert(job.manifest, self.first_difference(built, &published).await);
         }
         let place = record
             .differences
             .get(&job.manifest)
             .map_or("its digest; the image cannot be downloaded", |at| at);
-        let row = row.with(Progress::Differs, format!("differs in {place}")).keeping([built, published]);
-        if self.voter.record_dissent { self.dissent(job, statement, row).await } else { Ok(row) }
+        row.with(Progress::Differs, format!("differs in {place}")).keeping([built.to_owned(), published])
+    }
+
+    /// The name of a job's folder and stored results. Two halves always build each ref, because the signing half does not
+    /// know the recipe.
+    fn build_id(&self, job: &Job) -> String {
+        let machine = self.machine.as_ref().filter(|_| self.sign.is_some());
+        job.id(machine.map_or(ResultScope::OneRef, Machine::result_scope))
     }
 
     fn folder(&self, job: &Job, number: usize) -> BuildFolder {
-        BuildFolder::new(&self.builds, &job.id(), number)
+        BuildFolder::new(&self.builds, &self.build_id(job), number)
     }
 
     /// The result of the first or second build. `None` if the building half has not made it yet.
@@ -107,17 +128,17 @@ impl Rebuild<'_> {
         number: usize,
         mirror: &Mirror,
         record: &mut BuildRecord,
-    ) -> Result<Option<Content>, Error> {
+    ) -> Result<Option<BuildResult>, Error> {
         let folder = self.folder(job, number);
         let Some(machine) = &self.machine else {
             if folder.is_complete() {
-                return folder.content(&self.registry(), job.system).await.map(Some);
+                return folder.result(&self.registry(), job.system).await.map(Some);
             }
             let failed = Error::undecided("the build failed").hint("see the output of `--build-only`");
             return if folder.log().exists() { Err(failed) } else { Ok(None) };
         };
         if let Some(result) = record.result(number) {
-            return Ok(Some(result));
+            return Ok(Some(BuildResult::Image(result)));
         }
         if let Some(failure) = record.failure.as_ref().filter(|failure| clock::now() < failure.retry_at) {
             let retry = format!("the next attempt is at {:.0}, or now with `--retry`", failure.retry_at);
@@ -129,11 +150,16 @@ impl Rebuild<'_> {
             machine.check_space(&self.builds)?;
             (self.tell)(&format!("building {} for {}", short_ref(&job.git_ref), job.system.platform()));
         }
+        let attempt = match number {
+            1 if self.retry => Attempt::Retry,
+            1 => Attempt::First,
+            _ => Attempt::Second,
+        };
         let built = async {
             if must_build {
-                machine.build(mirror, job, &folder).await?;
+                machine.build(mirror, job, &folder, attempt).await?;
             }
-            let result = folder.content(&self.registry(), job.system).await?;
+            let result = folder.result(&self.registry(), job.system).await?;
             folder.mark_complete().map(|()| result)
         };
         let result = built.await.inspect_err(|error| {
@@ -145,8 +171,8 @@ impl Rebuild<'_> {
             record.failure = None;
         }
         // The building half must hand over the image itself, in every run.
-        if self.sign.is_some() {
-            record.add_result(result);
+        if let (Some(_), BuildResult::Image(content)) = (self.sign, &result) {
+            record.add_result(*content);
         }
         Ok(Some(result))
     }

@@ -34,28 +34,24 @@ pub(crate) struct Voter {
 }
 
 impl Rebuild<'_> {
-    /// The statement for a job. The caller adds the result, unless this builder has built it before.
+    /// The statement for a job. The caller adds the result.
     ///
     /// # Errors
     /// If the policy would not count the vote. Then nothing is built.
     pub(super) async fn statement(&self, job: &Job, mirror: &Mirror) -> Result<Build, Error> {
-        let git_ref = Some(job.git_ref.clone());
-        let build = match job.own_build.clone() {
-            Some(own) => Build { git_ref, ..own },
-            None => Build {
-                commit: job.commit.clone(),
-                system: job.system,
-                content: Content { nar_hash: NarHash::from_bytes([0; 32]), config_digest: Digest::of(b"") },
-                builder: self.voter.name.clone(),
-                sequence: self.voter.sequence.unwrap_or(job.committer_time),
-                source_uri: job.source_uri.clone(),
-                git_ref,
-                target: job.target.clone(),
-                remarks: Remarks {
-                    built_at: Some(clock::now()),
-                    flake_lock_hash: mirror.flake_lock(&job.commit).await.map(|digest| digest.to_string()),
-                    ..self.voter.remarks.clone()
-                },
+        let build = Build {
+            commit: job.commit.clone(),
+            system: job.system,
+            content: Content { nar_hash: NarHash::from_bytes([0; 32]), config_digest: Digest::of(b"") },
+            builder: self.voter.name.clone(),
+            sequence: self.voter.sequence.unwrap_or(job.committer_time),
+            source_uri: job.source_uri.clone(),
+            git_ref: Some(job.git_ref.clone()),
+            target: job.target.clone(),
+            remarks: Remarks {
+                built_at: Some(clock::now()),
+                flake_lock_hash: mirror.flake_lock(&job.commit).await.map(|digest| digest.to_string()),
+                ..self.voter.remarks.clone()
             },
         };
         build.to_predicate().map_err(|why| Error::request(format!("the vote would be invalid: {why}")))?;
@@ -69,17 +65,11 @@ impl Rebuild<'_> {
         }
     }
 
-    /// Votes for an identical image. The texts describe the comparison and the vote.
-    pub(super) async fn vote(
-        &self,
-        job: &Job,
-        build: Build,
-        row: Row,
-        (same, voted): (&str, &str),
-    ) -> Result<Row, Error> {
+    /// Votes for an identical image.
+    pub(super) async fn vote(&self, job: &Job, build: Build, row: Row) -> Result<Row, Error> {
         Ok(match self.attest(job, build).await? {
-            None => row.with(Progress::Built, format!("{same}, not signed yet")),
-            Some(Report::Attested(_)) => row.with(Progress::Voted, format!("{same}, {voted}")),
+            None => row.with(Progress::Built, "identical, not signed yet"),
+            Some(Report::Attested(_)) => row.with(Progress::Voted, "identical, voted"),
             Some(Report::Differs(difference)) => {
                 row.with(Progress::Differs, format!("{} ({})", difference.detail, difference.reason))
             }
@@ -89,6 +79,10 @@ impl Rebuild<'_> {
 
     /// Signs a result that differs, which blocks the release.
     pub(super) async fn dissent(&self, job: &Job, build: Build, row: Row) -> Result<Row, Error> {
+        if !job.may_dissent {
+            let detail = format!("{}; no dissent is signed, because no statement names this ref", row.detail);
+            return Ok(row.with(Progress::Differs, detail));
+        }
         let detail = format!("{}; the dissent is signed", row.detail);
         Ok(match self.attest(job, build).await? {
             Some(Report::Attested(_) | Report::Already(_)) => row.with(Progress::Dissented, detail),

@@ -12,7 +12,7 @@ use super::file::{ImageRule, Policy};
 use super::question::Evidence;
 use super::vote::{ProvenanceVote, Vote};
 use crate::attestation::source::source;
-use crate::attestation::{Attestation, Build, Claim, Commit, Content};
+use crate::attestation::{Attestation, Claim, Commit, Content};
 use crate::oci::{Digest, System};
 use crate::reason::Reason;
 use crate::text::shortened;
@@ -66,8 +66,9 @@ pub struct Order {
     pub config_digest: Digest,
     /// The results of the other builders.
     pub results: BTreeSet<Content>,
-    /// This builder's vote for the same build under another ref. With it, nothing has to be built.
-    pub own_build: Option<Build>,
+    /// Whether the image is known to be a build of this ref. If it may be the build of another ref of the commit, a
+    /// different result contradicts no builder.
+    pub is_of_ref: bool,
 }
 
 /// Whether a rule lets votes name this git ref.
@@ -103,11 +104,16 @@ pub fn work(
             }
         }
     }
-    if results.is_empty() && search.has_provenance(evidence) {
-        results.insert(checkout.target, BTreeSet::new());
+    let mut is_of_ref = true;
+    if results.is_empty() {
+        let refs = search.provenance_refs(evidence);
+        is_of_ref = refs.contains(&Some(checkout.git_ref)) || checkout.refs_of_commit.len() == 1;
+        if refs.contains(&Some(checkout.git_ref)) || refs.contains(&None) {
+            results.insert(checkout.target, BTreeSet::new());
+        }
     }
     let own: Vec<&Vote<'_>> = own.into_iter().map(|(vote, _)| vote).collect();
-    work.extend(results.into_iter().map(|(target, results)| search.order(&own, target, results)));
+    work.extend(results.into_iter().map(|(target, results)| search.order(&own, target, results, is_of_ref)));
     if work.is_empty() {
         let others: Vec<&Vote<'_>> = others.into_iter().map(|(vote, _)| vote).collect();
         work.push(search.unknown_ref(&others).unwrap_or(Work::Wait));
@@ -187,26 +193,35 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Whether another builder has confirmed the image with a statement of another type, which names no build result.
-    fn has_provenance(&self, evidence: &Evidence) -> bool {
-        let Checkout { builder, commit, git_ref, system, .. } = self.checkout;
+    /// The refs in the statements of another type with which other builders have confirmed the image. Such a statement
+    /// names no build result, and may name no ref.
+    fn provenance_refs(&self, evidence: &'a Evidence) -> BTreeSet<Option<&'a str>> {
+        let Checkout { builder, commit, system, .. } = self.checkout;
         let repository = self.candidate.repository();
         let pairs =
             evidence.provenances.iter().flat_map(|one| self.rules.iter().map(move |rule| (one, rule)));
-        let mut votes = pairs.filter_map(|(one, rule)| {
+        let votes = pairs.filter_map(|(one, rule)| {
             ProvenanceVote::new(one, self.policy, rule, repository, self.now, None).ok()
         });
-        votes.any(|vote| {
+        let confirming = votes.filter(|vote| {
             vote.builder.name != builder
                 && vote.approves(system, Some(self.image.digest))
                 && vote.statement.commit == *commit
-                && vote.statement.git_ref.as_deref().is_none_or(|stated| stated == git_ref)
-        })
+        });
+        confirming.map(|vote| vote.statement.git_ref.as_deref()).collect()
     }
 
-    fn order(&self, own: &[&Vote<'_>], target: Option<&str>, results: BTreeSet<Content>) -> Work {
+    /// A vote of this builder for this ref ends the work. Its votes for other refs never replace a build: a thief of one
+    /// of its keys could have signed them.
+    fn order(
+        &self,
+        own: &[&Vote<'_>],
+        target: Option<&str>,
+        results: BTreeSet<Content>,
+        is_of_ref: bool,
+    ) -> Work {
         let agree = self.policy.agreement(self.candidate.repository());
-        let mut builds = Vec::new();
+        let mut has_voted = false;
         for vote in own {
             let build = &vote.statement.build;
             let is_same_build = self.is_of_source(build.source_uri.as_deref())
@@ -216,14 +231,16 @@ impl<'a> Search<'a> {
             if is_same_build && (vote.statement.claim != Claim::Build || !agrees) {
                 return Work::Dissented;
             }
-            builds.extend((is_same_build && vote.rejected.is_none()).then_some(build));
+            has_voted |= is_same_build
+                && vote.rejected.is_none()
+                && build.git_ref.as_deref() == Some(self.checkout.git_ref);
         }
-        if builds.iter().any(|build| build.git_ref.as_deref() == Some(self.checkout.git_ref)) {
+        if has_voted {
             return Work::Voted;
         }
         let PlatformImage { digest: manifest, config_digest, .. } = self.image;
-        let (target, own_build) = (target.map(str::to_owned), builds.pop().cloned());
-        Work::Build(Box::new(Order { target, manifest, config_digest, results, own_build }))
+        let target = target.map(str::to_owned);
+        Work::Build(Box::new(Order { target, manifest, config_digest, results, is_of_ref }))
     }
 
     /// A vote for a tag that git does not have on this commit. Branches move on, and tags are deleted or moved, so this is
