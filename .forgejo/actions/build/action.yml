@@ -12,6 +12,9 @@ inputs:
       For a project without a flake: the command that leaves an image at `$RESULT`, run by bash.
       SOURCE_DATE_EPOCH is the time of the commit
     default: ""
+  system:
+    description: The system to build for, such as `aarch64-linux`. The command in `build` gets it as SYSTEM
+    default: ""
   keep:
     description: The name of the artifact with the image
     default: build
@@ -44,6 +47,7 @@ runs:
         # With `build` there is no flake; then this only names the image.
         OUTPUT: ${{ inputs.flake-output || 'image' }}
         BUILD: ${{ inputs.build }}
+        BUILD_SYSTEM: ${{ inputs.system }}
         RESULT: ${{ runner.temp }}/result
         KEEP: ${{ runner.temp }}/quorate-images
         CACHIX_NAME: ${{ inputs.cachix-name }}
@@ -51,7 +55,7 @@ runs:
         ATTIC_ENDPOINT: ${{ inputs.attic-endpoint }}
         FOLDER: ""
         TAKE: ${{ inputs.read-cache == 'true' && 'yes' || '' }}
-      run: exec bash "$GITHUB_ACTION_PATH/../../../.github/actions/build/build.sh"
+      run: exec env ${BUILD_SYSTEM:+"SYSTEM=$BUILD_SYSTEM"} bash "$GITHUB_ACTION_PATH/../../../.github/actions/build/build.sh"
     - id: sums
       shell: bash
       env:

@@ -32,6 +32,9 @@ inputs:
   policy:
     description: The policy of the commit. Its release tags are not written, and it chooses the log of the vote
     default: ""
+  system:
+    description: The system of the image, such as `aarch64-linux`. An image for another system is refused
+    default: ""
   suffix:
     description: How the tag ends where there are several systems, `arch` (`-amd64`) or `system`
     default: ""
@@ -124,11 +127,13 @@ runs:
         IMAGE_NAME: ${{ inputs.image-name }}
         IMAGE_TAG: ${{ inputs.image-tag }}
         SUFFIX: ${{ inputs.suffix }}
+        SYSTEM: ${{ inputs.system }}
         LOGIN: ${{ format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: >-
         quorate push
         "--tag=$IMAGE_TAG"
         ${SUFFIX:+"--suffix=$SUFFIX"}
+        ${SYSTEM:+"--system=$SYSTEM"}
         ${POLICY:+"--policy=$POLICY"}
         --creds-env=LOGIN
         -- "$RESULT" "${REGISTRY:-${GITHUB_SERVER_URL#*://}}/$IMAGE_NAME"

@@ -27,6 +27,7 @@ jobs:
           built: ${{ needs.build.outputs.built }}
           build: ${{ vars.WHERE == 'image' && vars.BUILD || '' }}
           image-name: acme/app
+          system: ${{ vars.SYSTEM }}
           suffix: arch
           registry: ${{ vars.REGISTRY }}
           registry-username: ci

@@ -249,7 +249,8 @@ fn forgejo(project: &Project) -> String {
       - id: build
         uses: {build_action}
         with:
-{build}          keep: build-{suffix}
+{build}          system: {system}
+          keep: build-{suffix}
   image-{suffix}:
     needs: build-{suffix}
     runs-on: nix-{system}
@@ -259,7 +260,8 @@ fn forgejo(project: &Project) -> String {
           persist-credentials: false
       - uses: {image_action}
         with:
-{image}          keep: build-{suffix}
+{image}          system: {system}
+          keep: build-{suffix}
           built: ${{{{ needs.build-{suffix}.outputs.built }}}}
           image-tag: git-${{{{ github.sha }}}}
           suffix: arch
@@ -298,6 +300,11 @@ on:
       QUORATE_CREDS_ENV: LOGIN
       LOGIN: ${{{{ {user} }}}}:${{{{ secrets.REGISTRY_TOKEN }}}}
 {adopt}    steps:
+      # Only the time is read from this commit, as the creation time of the index.
+      - uses: {CHECKOUT}
+        with:
+          persist-credentials: false
+      - run: git show --no-patch --format=QUORATE_COMMIT_TIME=%ct HEAD >>\"$GITHUB_ENV\"
       # A release is never judged by its own policy.
       - uses: {CHECKOUT}
         with:
