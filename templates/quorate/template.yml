@@ -71,6 +71,10 @@ spec:
       description: >-
         The digest of an image from before the project used quorate. Tags such as `latest` may move away from this image
       default: ""
+    commit-time:
+      description: Writes the time of the commit into the index, as its creation time
+      type: boolean
+      default: true
     dry-run:
       description: Moves no tag, and only reports what it would do
       type: boolean
@@ -327,7 +331,7 @@ quorate:image:
     # This job passes the program that it compiles to the later jobs. It takes none from the commit or from the build.
     - rm -rf quorate-program
     - &install |
-      # The archives of this version, each as SHA256=URL. `.ci/dist pin` fills them in.
+      # The archives of this version, each as SHA256=URL. The script .ci/dist fills them in.
       released_archives=''
       # Downloads the program for this machine to FOLDER/bin. Fails if there is none; a wrong digest ends the job.
       download_quorate() {
@@ -374,6 +378,14 @@ quorate:image:
           fi
         fi
       fi
+    - &registry |
+      # A GitLab without a container registry sets neither CI_REGISTRY nor CI_REGISTRY_IMAGE.
+      if [ "$QUORATE_CREDS_ENV" = =QUORATE_JOB_LOGIN ]; then unset QUORATE_CREDS_ENV; fi
+      if [ -z "$QUORATE_JOB_REPOSITORY" ]; then
+        echo "error: the image has no repository, because this project has no container registry" >&2
+        echo "hint: set the input \`repository\`, and put its login into the variable DOCKER_AUTH_CONFIG" >&2
+        exit 2
+      fi
     - |
       mkdir -p quorate-images
       failed=0
@@ -413,8 +425,10 @@ quorate:assemble:
     QUORATE_JOB_PACKAGE: { value: "$[[ inputs.package-name ]]", expand: false }
     QUORATE_JOB_POLICY: { value: "$[[ inputs.policy ]]", expand: false }
     QUORATE_JOB_POLICY_REF: { value: "$[[ inputs.policy-ref ]]", expand: false }
+    QUORATE_JOB_COMMIT_TIME: { value: "$[[ inputs.commit-time ]]", expand: false }
   script:
     - *install
+    - *registry
     - &policy |
       # A release is never judged by its own policy: all files are those of the default branch.
       ref="${QUORATE_JOB_POLICY_REF:-$CI_DEFAULT_BRANCH}"
@@ -428,13 +442,14 @@ quorate:assemble:
       fi
     - |
       mkdir -p quorate-indexes
-      failed=0
+      failed=0 seconds=''
+      if [ "$QUORATE_JOB_COMMIT_TIME" != false ]; then seconds="$(git show --no-patch --format=%ct "$CI_COMMIT_SHA")"; fi
       for images in quorate-images/*; do
         if [ ! -d "$images" ]; then continue; fi
         name="${images##*/}" repository="$QUORATE_JOB_REPOSITORY"
         if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/$name"; fi
         quorate assemble "--descriptor=$images" "--policy=$QUORATE_JOB_POLICY" "--digest-file=quorate-indexes/$name" \
-          -- "$repository:git-$CI_COMMIT_SHA" || failed=$?
+          ${seconds:+"--commit-time=$seconds"} -- "$repository:git-$CI_COMMIT_SHA" || failed=$?
       done
       # For later jobs, if `package-name` names one image.
       if [ -n "$QUORATE_JOB_PACKAGE" ] && [ -f quorate-indexes/image ]; then cp quorate-indexes/image quorate-index; fi
@@ -471,6 +486,7 @@ quorate:promote:
     QUORATE_JOB_RECORD_KEY: { value: "$[[ inputs.record-key ]]", expand: false }
   script:
     - *install
+    - *registry
     - *policy
     - |
       mkdir -p quorate-pages
