@@ -86,8 +86,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     );
     let needs = [Peer::CheckJsonschema];
     trials.push(peers.trial("actions::files_are_as_their_schemas_say", needs, |[check]| schemas(check)));
-    let needs = [Peer::CheckJsonschema, Peer::Nix];
-    trials.push(peers.trial("actions::a_pipeline_of_gitlab", needs, |[check, nix]| gitlab(check, nix)));
+    trials.push(peers.trial("actions::gitlab_has_the_same_build_script", [], |[]| compare_build_scripts()));
     trials
 }
 
@@ -206,7 +205,7 @@ impl<'a> Checkout<'a> {
     }
 
     /// Commits an empty release page without a program, and creates `record.key`.
-    fn with_page_and_record_key(&self) {
+    pub(crate) fn with_page_and_record_key(&self) {
         fs::copy(Path::new(ROOT).join("crates/page/page.html"), self.path("repository/empty.html")).unwrap();
         self.git(&["add", "empty.html"]);
         self.git(&["commit", "-q", "-m", "an empty page"]);
@@ -229,7 +228,7 @@ impl<'a> Checkout<'a> {
     }
 
     /// Has the stand-in for Nix leave to the real one what is evaluated.
-    fn evaluates_with(&mut self, nix: &Path) {
+    pub(crate) fn evaluates_with(&mut self, nix: &Path) {
         let store = settings(&self.path("nix"));
         self.environment.extend(store);
         self.environment.push(("REAL_NIX", nix.display().to_string()));
@@ -258,7 +257,7 @@ impl<'a> Checkout<'a> {
     }
 
     /// `PATH`, with our program and the stand-ins first.
-    fn programs(&self) -> OsString {
+    pub(crate) fn programs(&self) -> OsString {
         let binary = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().unwrap();
         let stubs = Path::new(ROOT).join("tests/peers/actions/stubs/bin");
         let path = std::env::var_os("PATH").unwrap();
@@ -269,7 +268,7 @@ impl<'a> Checkout<'a> {
     }
 
     /// The digest that a tag names, in a registry that asks who is there.
-    fn tag(&self, tag: &str) -> Option<String> {
+    pub(crate) fn tag(&self, tag: &str) -> Option<String> {
         let login = [("LOGIN", "ci:secret")];
         let run = self.shop.quorate_with(&["resolve", &self.shop.at(tag), "--creds-env", "LOGIN"], &login);
         (run.code == 0).then(|| run.stdout.trim().to_owned())
@@ -752,6 +751,12 @@ fn separate(act: &Path) {
         assert!(!seen.contains(secret), "{secret}: {seen}");
     }
 
+    // In another run, the build ignores its system.
+    fs::remove_dir_all(checkout.path("artifacts/build")).unwrap();
+    checkout.variables.push(("SYSTEM", ARM64.1.into()));
+    checkout.run("separate.yml").exits(1).says("the image is for linux/amd64, and `--system aarch64-linux`");
+    assert_eq!(checkout.shop.bed.log.size(), 1);
+
     fs::remove_file(checkout.path("seen/env")).unwrap();
     checkout.variables.push(("WHERE", "image".into()));
     checkout.run("separate.yml").exits(1).says("Move the line `build:` to the action .forgejo/actions/build");
@@ -981,246 +986,12 @@ fn schemas(check: &Path) {
 }
 
 /// The component of GitLab.
-const GITLAB: &str = "templates/quorate/template.yml";
+pub(crate) const GITLAB: &str = "templates/quorate/template.yml";
 
-/// Puts a value for every `$[[ inputs.NAME ]]`.
-fn fill(part: &mut Value, value: &dyn Fn(&str) -> Value) {
-    match part {
-        Value::Array(parts) => parts.iter_mut().for_each(|part| fill(part, value)),
-        Value::Object(parts) => parts.values_mut().for_each(|part| fill(part, value)),
-        Value::String(text) => {
-            let input = text.strip_prefix("$[[ inputs.").and_then(|text| text.strip_suffix(" ]]"));
-            if let Some(input) = input {
-                *part = value(input);
-            } else {
-                assert!(!text.contains("$[["), "an input alone makes a value: {text}");
-            }
-        }
-        _ => {}
-    }
-}
-
-/// The documents of a YAML file.
-pub(crate) fn yaml(check: &Path, file: &Path) -> Value {
-    let script = "import json, sys; from ruamel.yaml import YAML; \
-                  print(json.dumps(list(YAML(typ='safe').load_all(open(sys.argv[1])))))";
-    let mut python = Command::new(check.with_file_name("python"));
-    serde_json::from_slice(&succeed(python.args(["-c", script]).arg(file).current_dir(ROOT))).unwrap()
-}
-
-/// The jobs of a component, as GitLab puts inputs into them.
-pub(crate) fn jobs(check: &Path, component: &Path, inputs: &Value) -> Value {
-    let mut parts = yaml(check, component);
-    let declared = parts[0]["spec"]["inputs"].as_object().unwrap().clone();
-    fill(&mut parts[1], &|input| {
-        let value = inputs.get(input).or(declared[input].get("default"));
-        value.unwrap_or_else(|| panic!("the input {input} is missing")).clone()
-    });
-    parts[1].take()
-}
-
-/// A pipeline of the component with these inputs.
-fn pipeline(checkout: &Checkout, check: &Path, inputs: &Value) -> Result<String, (i32, String)> {
-    let sigstore = json!({
-        "QUORATE_TRUSTED_ROOT": "trusted_root.json", "QUORATE_SIGNING_CONFIG": "signing_config.json",
-    });
-    run_jobs(checkout, &jobs(check, Path::new(GITLAB), inputs), &sigstore)
-}
-
-/// A pipeline of GitLab with its `variables`, job after job, each in a checkout of its own with the artifacts of those
-/// before it. Returns the log of all jobs, or the exit code and log of the job that failed.
-pub(crate) fn run_jobs(
-    checkout: &Checkout,
-    jobs: &Value,
-    variables: &Value,
-) -> Result<String, (i32, String)> {
-    let commit = checkout.git(&["rev-parse", "HEAD"]);
-    let (host, repository) = (checkout.shop.host(), checkout.path("repository").display().to_string());
-    let predefined = [
-        ("GITLAB_CI", "true"),
-        ("CI_COMMIT_SHA", &commit),
-        ("CI_COMMIT_BRANCH", "main"),
-        ("CI_DEFAULT_BRANCH", "main"),
-        ("CI_REPOSITORY_URL", &repository),
-        ("CI_JOB_URL", "https://gitlab.example/acme/app/-/jobs/7"),
-        ("CI_PROJECT_URL", "https://gitlab.example/acme/app"),
-        ("CI_REGISTRY", &host),
-        ("CI_REGISTRY_IMAGE", &checkout.shop.repository()),
-        ("CI_REGISTRY_USER", "ci"),
-        ("CI_REGISTRY_PASSWORD", "secret"),
-        // These are the project's own. They win over those of a job.
-        ("TAGS", "stolen"),
-        ("POLICY_DIGEST", "any"),
-        ("SYSTEM", "riscv64-linux"),
-    ];
-    // From the last to the first: some names begin as others do.
-    let expanded = |text: &str| {
-        predefined
-            .iter()
-            .rev()
-            .fold(text.to_owned(), |text, (name, value)| text.replace(&format!("${name}"), value))
-    };
-    let mut log = String::new();
-    let kept = tempfile::tempdir().unwrap();
-    let systems = jobs["quorate:image"]["parallel"]["matrix"][0]["QUORATE_JOB_SYSTEM"].as_array().unwrap();
-    let each = |job| systems.iter().map(move |system| (job, system.as_str().unwrap()));
-    let builds = each("quorate:build").chain(each("quorate:image"));
-    for (name, system) in builds.chain([("quorate:assemble", ""), ("quorate:promote", "")]) {
-        let job = &jobs[name];
-        let folder = tempfile::tempdir().unwrap();
-        checkout.git(&["clone", "-q", ".", folder.path().to_str().unwrap()]);
-        copy(kept.path(), folder.path());
-        let script: Vec<&str> =
-            job["script"].as_array().unwrap().iter().map(|line| line.as_str().unwrap()).collect();
-        let mut command = Command::new("bash");
-        command
-            .args(["-e", "-o", "pipefail", "-c", &script.join("\n")])
-            .current_dir(folder.path())
-            .env_clear()
-            .env("PATH", checkout.programs())
-            .env("HOME", checkout.shop.folder())
-            .envs(predefined)
-            .envs(variables.as_object().unwrap().iter().map(|(name, value)| (name, value.as_str().unwrap())))
-            .envs(checkout.environment.iter().cloned())
-            .env("QUORATE_JOB_SYSTEM", system);
-        // This variable is for one environment, or for all jobs.
-        if checkout.variables.contains(&("SCOPE", "all".into())) || job["environment"]["name"] == "quorate" {
-            command.env("BUILDER_KEY", &checkout.secrets[0].1);
-        }
-        for (name, value) in job["variables"].as_object().unwrap() {
-            if let Some(text) = value.as_str() {
-                command.env(name, expanded(text));
-                continue;
-            }
-            assert_eq!(value["expand"], false, "{name}");
-            // In quotes, GitLab makes a text of every input.
-            match &value["value"] {
-                Value::String(text) => command.env(name, text),
-                other => command.env(name, other.to_string()),
-            };
-        }
-        let output = command.output().unwrap();
-        if !output.status.success() {
-            return Err((output.status.code().unwrap(), format!("{name}: {}", said(&output))));
-        }
-        for path in job["artifacts"]["paths"].as_array().into_iter().flatten() {
-            let path = path.as_str().unwrap();
-            let from = folder.path().join(path);
-            if from.is_dir() {
-                copy(&from, &kept.path().join(path));
-            } else if from.exists() {
-                fs::copy(&from, kept.path().join(path)).unwrap();
-            }
-        }
-        log += &said(&output);
-    }
-    copy(&kept.path().join("quorate-pages"), &checkout.path("artifacts"));
-    Ok(log)
-}
-
-fn gitlab(check: &Path, nix: &Path) {
-    let auth = Auth::Basic { user: "ci".into(), password: "secret".into() };
-    let mut checkout = Checkout::new(check, RegistryOptions { auth, ..RegistryOptions::default() });
-    checkout.evaluates_with(nix);
-    let policy = checkout.path("repository/quorate.toml");
-    fs::write(&policy, checkout.shop.policy(1)).unwrap();
-    checkout.git(&["commit", "-q", "-a", "-m", "one builder is enough"]);
-    let inputs = json!({
-        "job-image": "registry.example/nix", "package-name": "app-image", "builder": "github",
-        "key": "env:BUILDER_KEY", "tags": "latest,1.4.2", "wait": "1s", "promote-if": "$CI_COMMIT_TAG",
-    });
-    let script = fs::read_to_string(Path::new(ROOT).join(".github/actions/build/build.sh")).unwrap();
-    assert_eq!(
-        jobs(check, Path::new(GITLAB), &inputs)["quorate:build"]["variables"]["QUORATE_JOB_SCRIPT"]["value"],
-        script
-    );
-    let with = |name: &str, value: &str| {
-        let mut inputs = inputs.clone();
-        inputs[name] = value.into();
-        inputs
-    };
-    // What is refused: nothing is run, and no tag moves.
-    let planted = checkout.path("planted").display().to_string();
-    for (name, value, says) in [
-        ("policy-digest", format!("sha256:{}", "0".repeat(64)), "not the pinned"),
-        ("policy-digest", String::new(), "--policy-digest"),
-        ("tags", format!("$(touch {planted})"), "is not a tag"),
-        ("tags", "--allow-rollback".to_owned(), "is not a tag"),
-        ("wait", format!("`touch {planted}`"), "--wait"),
-        ("policy", format!("\"; touch {planted}; \""), "cannot read"),
-        ("builder", format!("'; touch {planted}; '"), "cannot be a slot"),
-    ] {
-        let (code, said) = pipeline(&checkout, check, &with(name, &value)).unwrap_err();
-        assert_eq!(code, 2, "{name}: {said}");
-        assert!(said.contains(says), "{name}: {said}");
-        assert!(!Path::new(&planted).exists(), "{name}: {said}");
-        assert_eq!(checkout.tag("latest"), None, "{name}");
-    }
-    // The key is for all jobs, and so for the code that is built.
-    checkout.variables.push(("SCOPE", "all".into()));
-    let (code, said) = pipeline(&checkout, check, &inputs).unwrap_err();
-    assert!(code == 2 && said.contains("set the environment scope of BUILDER_KEY to `quorate`"), "{said}");
-    checkout.variables.pop();
-    // Another branch has the policy, which wants two builders, and the commit does not change it.
-    checkout.git(&["checkout", "-q", "-b", "strict", "HEAD~"]);
-    checkout.git(&["checkout", "-q", "main"]);
-    let (code, said) = pipeline(&checkout, check, &with("policy-ref", "strict")).unwrap_err();
-    assert!(code == 1 && said.contains("1 of 2"), "{said}");
-    let (code, said) = pipeline(&checkout, check, &with("policy", "absent.toml")).unwrap_err();
-    assert!(code == 2 && said.contains("absent.toml"), "{said}");
-    assert_eq!(checkout.tag("latest"), None);
-
-    // An image from before is only replaced if the pipeline names it, and not in a dry run.
-    checkout.shop.push("latest", "amd64", "from before");
-    let (code, said) = pipeline(&checkout, check, &inputs).unwrap_err();
-    assert!(code == 1 && said.contains("tag-unverified"), "{said}");
-    let before = checkout.tag("latest").unwrap();
-    let mut inputs = with("adopt", &before);
-    checkout.with_page_and_record_key();
-    inputs["page"] = "empty.html".into();
-    inputs["record-key"] = checkout.path("record.key").to_str().into();
-    inputs["dry-run"] = true.into();
-    pipeline(&checkout, check, &inputs).unwrap();
-    assert_eq!(checkout.tag("latest"), Some(before));
-    assert!(!checkout.path("artifacts/app.html").exists());
-    inputs["dry-run"] = false.into();
-    let log = pipeline(&checkout, check, &inputs).unwrap();
-    let read = |file| fs::read_to_string(checkout.path(file)).unwrap();
-    assert!(read("artifacts/app.html").contains("\"bundle\":"));
-    for text in ["record  signed and attached", "/-/jobs/7/artifacts/file/quorate-pages/app.html"] {
-        assert!(log.contains(text), "{text}");
-    }
-    let commit = checkout.git(&["rev-parse", "HEAD"]);
-    let released = checkout.tag("latest").expect("latest names the release");
-    for tag in ["1.4.2", &format!("git-{commit}")] {
-        assert_eq!(checkout.tag(tag), Some(released.clone()), "{tag}");
-    }
-
-    // Nobody names the images: the flake has them, and each has a repository of its own.
-    let repository = checkout.shop.repository();
-    let below = checkout.shop.policy(1).replace(&format!("\"{repository}\""), &format!("\"{repository}/*\""));
-    fs::write(&policy, below).unwrap();
-    let flake = |packages: &str| {
-        let flake = format!("{{ outputs = _: {{ packages = {{ {packages} }}; }}; }}\n");
-        checkout.shop.write("repository/flake.nix", flake);
-        checkout.git(&["add", "-A"]);
-        checkout.git(&["commit", "-q", "-m", packages]);
-    };
-    let named = |image: &str| {
-        let image = format!("{repository}/{image}:latest");
-        let login = [("LOGIN", "ci:secret")];
-        checkout.shop.quorate_with(&["resolve", &image, "--creds-env", "LOGIN"], &login).code == 0
-    };
-    let found = with("package-name", "");
-    let both = "app-image = 1; tool-image = throw \"built\"; tool = 2;";
-    flake(&format!("x86_64-linux = {{ {both} }}; aarch64-linux = {{ {both} }};"));
-    pipeline(&checkout, check, &found).unwrap();
-    assert!(named("app") && named("tool"));
-    flake("x86_64-linux = { a-image = 1; broken-image = 1; c-image = 1; };");
-    let (_, said) = pipeline(&checkout, check, &found).unwrap_err();
-    assert!(said.starts_with("quorate:build"), "{said}");
-    checkout.shop.bed.registry.clear_log();
-    flake("x86_64-linux.tool = 1;");
-    pipeline(&checkout, check, &found).unwrap();
-    assert!(checkout.shop.bed.registry.writes().is_empty());
+/// The component has no files of its own, so it contains a copy of the build script.
+fn compare_build_scripts() {
+    let read = |file: &str| fs::read_to_string(Path::new(ROOT).join(file)).unwrap();
+    let indent = |line: &str| if line == "\n" { line.to_owned() } else { format!("        {line}") };
+    let script: String = read(".github/actions/build/build.sh").split_inclusive('\n').map(indent).collect();
+    assert!(read(GITLAB).contains(&format!("      value: |\n{script}      expand: false\n")));
 }

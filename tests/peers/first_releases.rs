@@ -1,19 +1,22 @@
-//! Five projects, each from `quorate init` through the files that it generated: two releases, a hotfix and a withdrawal.
+//! Projects from `quorate init` through the files that it generated: two releases, a hotfix and a withdrawal.
 //!
-//! The jobs run as in [`crate::actions`]: with act or the GitLab runner of that module, and with stand-ins for docker,
-//! buildah and cargo. Nix is real.
+//! act and gitlab-ci-local run the jobs, with stand-ins for docker, buildah and cargo. Nix is real. [`crate::forge`] has such
+//! a project on a real Gitea.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Auth, Issuer, RegistryOptions};
 use serde_json::json;
 
-use crate::actions::{Checkout, files, jobs, parse, run_jobs, yaml};
+use crate::actions::{Checkout, files, parse};
+use crate::gitlab::GitLab;
 use crate::peers::{Peer, Peers};
 use crate::shop::{self, AMD64, ARM64, GITHUB, Run, Shop};
 
@@ -46,8 +49,8 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial(&name("a_dockerfile_on_github_with_a_latest"), [Peer::Act], |[act]| dockerfile(act)),
         peers.trial(&name("a_flake_on_github"), [Peer::Act, Peer::Nix], |[act, nix]| flake(act, nix)),
-        peers.trial(&name("a_private_gitlab"), [Peer::CheckJsonschema], |[check]| gitlab(check)),
-        peers.trial(&name("forgejo"), [Peer::Act], |[act]| forgejo(act)),
+        peers.trial(&name("a_gitlab_without_a_registry"), [Peer::Node, Peer::ForgeModules], gitlab),
+        peers.trial(&name("forgejo_with_an_external_registry"), [Peer::Act], |[act]| forgejo(act)),
         peers.trial(&name("docker_hub"), [Peer::Act], |[act]| docker_hub(act)),
         peers.trial(
             &name("github_parses_the_generated_files"),
@@ -236,17 +239,17 @@ fn forgejo(act: &Path) {
         ("FORGEJO_ACTIONS", "true"),
         ("GITHUB_SERVER_URL", "https://codeberg.org"),
         ("GITHUB_REPOSITORY", "acme/app"),
-        // For the stand-in for docker.
-        ("SYSTEM", AMD64.1),
     ];
     project.checkout.environment.extend(runner.map(|(name, value)| (name, value.to_owned())));
-    project.releases(|checkout, _| workflow(checkout, ".forgejo"));
+    project.tag("1.0.0");
+    workflow(&project.checkout, ".forgejo");
+    project.quorate(&["verify"], "latest").exits(0);
 }
 
 /// The job image has no `quorate`, so each pipeline compiles it from the repository that `init` was installed from.
-fn gitlab(check: &Path) {
+fn gitlab(programs: [&Path; 2]) {
     let mut project =
-        Project::new(check, "https://gitlab.example/acme/app", "ci", basic("ci")).with_dockerfile();
+        Project::new(programs[0], "https://gitlab.example/acme/app", "ci", basic("ci")).with_dockerfile();
     let installed = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let program = installed.path().join("bin/quorate");
     fs::create_dir(installed.path().join("bin")).unwrap();
@@ -256,17 +259,17 @@ fn gitlab(check: &Path) {
     project.checkout.shop.write("repository/.gitlab-ci.yml", "include: .gitlab/release-images.yml\n");
     let options =
         ["--platform", "amd64", "--public-key", "../github.key.pub", "--job-image", "a.example/ci:1"];
-    project.init(&program, &[&options[..], &["--offline"]].concat());
+    let next = project.init(&program, &[&options[..], &["--offline"]].concat());
+    assert!(next.contains("BUILDER_KEY") && next.contains("DOCKER_AUTH_CONFIG"), "{next}");
     project.checkout.installed = false;
     project.checkout.environment.push(("QUORATE_BINARY", PROGRAM.to_owned()));
 
-    let repository = project.checkout.path("repository");
-    let generated = yaml(check, &repository.join(".gitlab/release-images.yml"))[0].take();
-    let include = &generated["include"][0];
-    let jobs = jobs(check, &repository.join(include["local"].as_str().unwrap()), &include["inputs"]);
+    let logins = json!({"auths": {project.checkout.shop.host(): {"auth": STANDARD.encode("ci:secret")}}});
     project.releases(|checkout, git_tag| {
-        checkout.environment.push(("CI_COMMIT_TAG", git_tag.to_owned()));
-        let log = run_jobs(checkout, &jobs, &generated["variables"]).unwrap();
+        let mut gitlab = GitLab::new(checkout, programs);
+        gitlab.set_for("quorate", "DOCKER_AUTH_CONFIG", &logins.to_string());
+        gitlab.set("CI_COMMIT_TAG", git_tag);
+        let log = gitlab.create_pipeline(checkout).run(&[]).passes();
         assert_eq!(log.matches("cargo in ").count(), 1, "{log}");
         assert!(!log.contains("note: using the policy"), "each command gets the input `policy`: {log}");
         log

@@ -1,6 +1,6 @@
 //! The API server of Kubernetes asks the webhook, and people hear the answer from `kubectl`.
 //!
-//! No node runs what is created here. There is no network of a cluster either, so the Service that the
+//! These tests need no root; `cluster.rs` has a complete cluster. No node runs what is created here. There is no network of a cluster either, so the Service that the
 //! webhook is behind leads to this machine, and to another port; the API server takes the name, the
 //! certificate and the path as everywhere.
 
@@ -30,22 +30,6 @@ pub(crate) const PEERS: [Peer; 3] = [Peer::Etcd, Peer::KubeApiserver, Peer::Kube
 pub(crate) const TOKEN: &str = "of-the-test";
 const CLUSTER: &str = "version = 1\n\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n\n[[exempt]]\n\
                        repository = \"docker.io/library/*\"\nreason = \"official images\"\n";
-/// As GKE has it: outside of `kube-system`, Pods of these classes need a quota for them.
-const ADMISSION: &str = "\
-apiVersion: apiserver.config.k8s.io/v1
-kind: AdmissionConfiguration
-plugins:
-  - name: ResourceQuota
-    configuration:
-      apiVersion: apiserver.config.k8s.io/v1
-      kind: ResourceQuotaConfiguration
-      limitedResources:
-        - resource: pods
-          matchScopes:
-            - scopeName: PriorityClass
-              operator: In
-              values: [system-node-critical, system-cluster-critical]
-";
 const REFUSED: &str = "Error from server (Forbidden): admission webhook \"validate.quorate.dev\" denied the \
                        request: ";
 
@@ -63,11 +47,8 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("kubernetes::the_login_for_ecr_renews_itself", PEERS, |peers| {
             logged_in(&Cluster::start(peers));
         }),
-        peers.trial("kubernetes::the_webhook_is_admitted_where_few_pods_are", PEERS, |peers| {
+        peers.trial("kubernetes::the_jobs_are_admitted_in_the_namespace_of_the_webhook", PEERS, |peers| {
             admitted(&Cluster::start(peers));
-        }),
-        peers.trial("kubernetes::the_manual_leads_to_a_warning", PEERS, |peers| {
-            followed(&Cluster::start(peers));
         }),
         peers.trial("kubernetes::gatekeeper_is_as_strict_as_the_webhook", [Peer::Gatekeeper], |[program]| {
             gatekeeper(program);
@@ -104,7 +85,6 @@ impl Cluster {
         let key = crate::project::quorate().args(["key", "generate"]).arg(file("accounts.key")).output();
         assert!(key.unwrap().status.success());
         fs::write(file("tokens"), format!("{TOKEN},admin,1,system:masters\n")).unwrap();
-        fs::write(file("admission.yaml"), ADMISSION).unwrap();
         let mut command = Command::new(server);
         command.args([
             "--etcd-servers",
@@ -114,7 +94,6 @@ impl Cluster {
         ]);
         command.arg(format!("--secure-port={}", address.port())).arg("--cert-dir").arg(file("certificates"));
         command.arg("--token-auth-file").arg(file("tokens")).arg("--authorization-mode=RBAC");
-        command.arg("--admission-control-config-file").arg(file("admission.yaml"));
         command
             .args(["--service-account-issuer=https://127.0.0.1", "--service-cluster-ip-range=10.0.0.0/24"]);
         command.arg("--service-account-signing-key-file").arg(file("accounts.key"));
@@ -262,7 +241,7 @@ fn watched(cluster: &Cluster) {
     assert!(shop.path("state.json").exists());
 }
 
-/// The Pods of the printed objects and of the examples, in the namespace that they are for.
+/// The Pods of the jobs meet the security level of their namespace.
 fn admitted(cluster: &Cluster) {
     let shop = Shop::open();
     let _serving = cluster.install(&shop);
@@ -276,7 +255,6 @@ fn admitted(cluster: &Cluster) {
         let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "one", "namespace": namespace }, "spec": spec });
         said(&cluster.given(&["create", "--dry-run=server", "-f", "-"], pod.to_string().as_bytes()))
     };
-    let webhook = template("deployment/quorate", "/spec/template");
     for job in ["quorate-monitor", "ecr-login"] {
         let pod = template(&format!("cronjob/{job}"), "/spec/jobTemplate/spec/template");
         assert_eq!(create("quorate", &pod), "pod/one created (server dry run)\n", "{job}");
@@ -284,113 +262,6 @@ fn admitted(cluster: &Cluster) {
     let plain = json!({ "containers": [{ "name": "app", "image": "nginx" }] });
     let refused = create("quorate", &plain);
     assert!(refused.contains("violates PodSecurity \"restricted"), "{refused}");
-
-    // The quota needs a status, which a controller writes in a whole cluster.
-    let status = json!({ "status": { "hard": { "pods": "100" }, "used": { "pods": "0" } } }).to_string();
-    let patch = [
-        "patch",
-        "resourcequota",
-        "quorate",
-        "-n=quorate",
-        "--subresource=status",
-        "--type=merge",
-        "--patch",
-    ];
-    cluster.does(&[&patch[..], &[&status]].concat());
-    let refused = create("default", &webhook);
-    assert!(refused.contains("insufficient quota to match these scopes"), "{refused}");
-    let deadline = Instant::now() + Duration::from_secs(60);
-    loop {
-        let heard = create("quorate", &webhook);
-        if heard == "pod/one created (server dry run)\n" {
-            break;
-        }
-        assert!(heard.contains("status unknown for quota") && Instant::now() < deadline, "{heard}");
-        sleep(Duration::from_millis(200));
-    }
-}
-
-/// The blocks of a section of the manual, each with its language.
-fn blocks(section: &str) -> Vec<(String, String)> {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/kubernetes.md");
-    let page = fs::read_to_string(page).unwrap();
-    let (_, text) = page.split_once(&format!("\n## {section}\n")).unwrap();
-    let text = text.split("\n## ").next().unwrap();
-    let block = |block: &str| {
-        let (language, lines) = block.split_once('\n').unwrap();
-        (language.to_owned(), lines.to_owned())
-    };
-    text.split("\n```").skip(1).step_by(2).map(block).collect()
-}
-
-/// Every command of the manual from nothing to the first warning. Only the program in the image is another one, and no
-/// node runs it.
-fn followed(cluster: &Cluster) {
-    const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-    let shop = Shop::open();
-    shop.write("cluster.toml", "version = 1\n");
-    shop.write("program", quorate_bed::image::minimal_elf("amd64"));
-    let programs = shop.path("programs");
-    fs::create_dir_all(&programs).unwrap();
-    fs::create_dir_all(shop.path(".ci")).unwrap();
-    let stand_in = |name: &str, text: String| {
-        shop.write(name, format!("#!/bin/bash\nset -eu\n{text}\n"));
-        fs::set_permissions(shop.path(name), fs::Permissions::from_mode(0o755)).unwrap();
-    };
-    let archive = "mkdir -p \"$2\"; cp program \"$2/quorate-x86_64\"";
-    stand_in(
-        ".ci/dist",
-        format!("if [ \"$1\" = archive ]; then {archive}; else exec '{ROOT}/.ci/dist' \"$@\"; fi"),
-    );
-    stand_in("programs/rustup", String::new());
-    stand_in("programs/git", format!("exec {} -C '{ROOT}' \"$@\"", which("git")));
-    let command = cluster.command(&[]);
-    let words: Vec<String> = [command.get_program()]
-        .into_iter()
-        .chain(command.get_args())
-        .map(|word| format!("'{}'", word.to_str().unwrap()))
-        .collect();
-    stand_in("programs/kubectl", format!("[ \"$1\" = rollout ] || exec {} \"$@\"", words.join(" ")));
-
-    let real = |text: &str| text.replace("ghcr.io/acme/", &format!("{}/acme/", shop.host()));
-    let (mut script, mut warning) = ("set -eux\n".to_owned(), None);
-    for (language, block) in blocks("Warn about images") {
-        match language.as_str() {
-            "sh" => script += &(real(&block) + "\n"),
-            "console" => {
-                script.extend(block.lines().filter_map(|line| Some(real(line.strip_prefix("$ ")?) + "\n")));
-            }
-            "text" => warning = warning.or(Some(block)),
-            _ => {}
-        }
-    }
-    shop.write("script", &script);
-    let mut run = shop.script("bash".as_ref(), &["script"]);
-    let path =
-        run.get_envs().find(|(name, _)| *name == "PATH").and_then(|(_, path)| path).unwrap().to_owned();
-    let path = [programs].into_iter().chain(std::env::split_paths(&path));
-    let output =
-        run.env("PATH", std::env::join_paths(path).unwrap()).env("TOKEN", "of-a-bot").output().unwrap();
-    assert!(output.status.success(), "{script}\n{}", said(&output));
-
-    let serving = Serving::with_certificate("webhook", &shop, &[]);
-    cluster.lead_service_to(&serving);
-    let warning = warning.unwrap();
-    let (command, expected) = warning.strip_prefix("$ kubectl ").unwrap().split_once('\n').unwrap();
-    let command: Vec<&str> = command.split(' ').collect();
-    let lines = |text: &str| text.lines().map(str::to_owned).collect::<std::collections::BTreeSet<_>>();
-    let deadline = Instant::now() + Duration::from_secs(30);
-    while lines(&cluster.says(&command)) != lines(expected) {
-        assert!(Instant::now() < deadline, "{}", cluster.says(&command));
-        sleep(Duration::from_millis(200));
-    }
-}
-
-/// Where a program is.
-fn which(name: &str) -> String {
-    let path = std::env::var_os("PATH").unwrap();
-    let found = std::env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file());
-    found.unwrap().display().to_string()
 }
 
 fn judged(cluster: &Cluster) {

@@ -16,6 +16,8 @@ pub(crate) enum Peer {
     Distribution,
     /// A forge with a registry: no referrers API.
     Gitea,
+    /// Runs the jobs of Gitea Actions.
+    GiteaRunner,
     /// A registry with the referrers API.
     Olareg,
     /// Clients of registries.
@@ -81,17 +83,26 @@ pub(crate) enum Peer {
     CheckJsonschema,
     /// A `node_modules` folder that has GitHub's own parser of workflows.
     WorkflowParser,
+    /// A `node_modules` folder that has the packages of `forge/package.json`.
+    ForgeModules,
     /// Builds programs.
     Go,
     /// What a cluster keeps its objects in.
     Etcd,
     /// The server of a cluster that is asked for everything, and asks webhooks.
     KubeApiserver,
-    /// Its client.
+    KubeControllerManager,
+    KubeScheduler,
+    KubeProxy,
+    Kubelet,
+    Coredns,
+    /// The client of Kubernetes.
     Kubectl,
     /// What pulls images on a node, 2.1 or later.
     Containerd,
-    /// Speaks to it as the kubelet does.
+    /// Starts the containers of containerd.
+    ContainerdShim,
+    /// Speaks to containerd as the kubelet does.
     Crictl,
     /// Gatekeeper's engine, without a cluster: `kubernetes/gatekeeper`.
     Gatekeeper,
@@ -104,10 +115,11 @@ pub(crate) enum Peer {
 }
 
 impl Peer {
-    const ALL: [Self; 46] = [
+    const ALL: &[Self] = &[
         Self::DockerRegistry,
         Self::Distribution,
         Self::Gitea,
+        Self::GiteaRunner,
         Self::Olareg,
         Self::Skopeo,
         Self::Crane,
@@ -141,11 +153,18 @@ impl Peer {
         Self::Zizmor,
         Self::CheckJsonschema,
         Self::WorkflowParser,
+        Self::ForgeModules,
         Self::Go,
         Self::Etcd,
         Self::KubeApiserver,
+        Self::KubeControllerManager,
+        Self::KubeScheduler,
+        Self::KubeProxy,
+        Self::Kubelet,
+        Self::Coredns,
         Self::Kubectl,
         Self::Containerd,
+        Self::ContainerdShim,
         Self::Crictl,
         Self::Gatekeeper,
         Self::Vectors,
@@ -159,6 +178,7 @@ impl Peer {
             Self::DockerRegistry => "docker-registry",
             Self::Distribution => "distribution",
             Self::Gitea => "gitea",
+            Self::GiteaRunner => "gitea-runner",
             Self::Olareg => "olareg",
             Self::Skopeo => "skopeo",
             Self::Crane => "crane",
@@ -192,11 +212,18 @@ impl Peer {
             Self::Zizmor => "zizmor",
             Self::CheckJsonschema => "check-jsonschema",
             Self::WorkflowParser => "workflow-parser",
+            Self::ForgeModules => "forge-modules",
             Self::Go => "go",
             Self::Etcd => "etcd",
             Self::KubeApiserver => "kube-apiserver",
+            Self::KubeControllerManager => "kube-controller-manager",
+            Self::KubeScheduler => "kube-scheduler",
+            Self::KubeProxy => "kube-proxy",
+            Self::Kubelet => "kubelet",
+            Self::Coredns => "coredns",
             Self::Kubectl => "kubectl",
             Self::Containerd => "containerd",
+            Self::ContainerdShim => "containerd-shim-runc-v2",
             Self::Crictl => "crictl",
             Self::Gatekeeper => "gatekeeper",
             Self::Vectors => "vectors",
@@ -213,6 +240,7 @@ impl Peer {
             Self::PythonSigstore
                 | Self::NodeSigstore
                 | Self::WorkflowParser
+                | Self::ForgeModules
                 | Self::Node
                 | Self::Python
                 | Self::Vectors
@@ -244,7 +272,7 @@ impl Peers {
             serde_json::from_slice::<BTreeMap<String, PathBuf>>(&text).expect("QUORATE_BED names a JSON file")
         });
         let mut found = BTreeMap::new();
-        for peer in Peer::ALL {
+        for &peer in Peer::ALL {
             let place = match &bed {
                 _ if peer == Peer::Vectors => env::var_os("QUORATE_VECTORS").map(PathBuf::from),
                 Some(bed) => bed.get(&peer.name().replace('-', "_")).cloned(),
@@ -264,7 +292,7 @@ impl Peers {
             .map(str::trim)
             .filter(|name| !name.is_empty())
             .map(|name| {
-                let known = Peer::ALL.into_iter().find(|peer| peer.name() == name);
+                let known = Peer::ALL.iter().copied().find(|peer| peer.name() == name);
                 known.unwrap_or_else(|| panic!("QUORATE_BED_REQUIRE names `{name}`, which is no peer"))
             })
             .collect();

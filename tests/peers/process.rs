@@ -1,15 +1,16 @@
 //! Servers that nobody here wrote, each in a process of its own.
 
-use std::fs;
+use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use std::{env, fs};
 
-/// How long one may take to start, on a busy machine too; it takes a tenth of a second.
-const START: Duration = Duration::from_secs(60);
+/// After this, a server is not going to start, even on a busy machine.
+const START: Duration = Duration::from_secs(300);
 
 /// Linux gives away ports from 32768 on.
 const FIRST_PORT: u32 = 12_000;
@@ -59,6 +60,16 @@ impl Drop for Process {
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
+}
+
+/// Creates a folder with links to these programs, and returns a `PATH` that begins with it.
+pub(crate) fn path_with(folder: &Path, programs: &[&Path]) -> OsString {
+    fs::create_dir_all(folder).unwrap();
+    for program in programs {
+        std::os::unix::fs::symlink(program, folder.join(program.file_name().unwrap())).unwrap();
+    }
+    let path = env::var_os("PATH").unwrap();
+    env::join_paths([folder.to_owned()].into_iter().chain(env::split_paths(&path))).unwrap()
 }
 
 /// An address that was free just now, for a program that has to be told one. Its port is none that the system gives

@@ -171,7 +171,7 @@ fn download() {
     .exits(0);
     let jobs = [
         "TEMP=$(mktemp -d -p .) FOLDER= EARLIER= KEEP= BUILD_WITH=cargo GITHUB_PATH=path bash .github/actions/setup/setup.sh",
-        r"export TMPDIR=$PWD; . <(sed -n '/- &install/,/- |$/ s/^      //p' templates/quorate/template.yml); quorate",
+        r"export TMPDIR=$PWD; . <(sed -n '/- &install/,/^    - / s/^      //p' templates/quorate/template.yml); quorate",
     ];
     let all = |code: i32, text: &str| {
         for job in jobs {

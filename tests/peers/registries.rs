@@ -21,8 +21,8 @@ use crate::proxy;
 const NAME: &str = "registry.example";
 /// The name of every machine for itself.
 const LOOPBACK: &str = "localhost";
-const USER: &str = OWNER;
-const PASSWORD: &str = "secret";
+pub(crate) const USER: &str = OWNER;
+pub(crate) const PASSWORD: &str = "secret";
 /// The password as `htpasswd -B` writes it.
 const HASHED: &str = "$2y$05$hIiYYRJt2SkUmIJv/lOVJevbiJj3b2QkaE7AnWDQFh5xt2MdUFw66";
 
@@ -121,7 +121,7 @@ impl Registry {
         })
     }
 
-    /// That of Gitea, which has no referrers API. Only its one user may write to it.
+    /// That of Gitea, which has no referrers API. Only its one user, the administrator, may write to it.
     pub(crate) fn gitea(program: &Path) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let address = free_address();
@@ -130,10 +130,11 @@ impl Registry {
              I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true\n\
              [server]\nHTTP_ADDR = 127.0.0.1\nHTTP_PORT = {}\nROOT_URL = http://{address}/\n\
              OFFLINE_MODE = true\nDISABLE_SSH = true\n\
-             [database]\nDB_TYPE = sqlite3\n\
-             [security]\nINSTALL_LOCK = true\n\
+             [database]\nDB_TYPE = sqlite3\nSQLITE_JOURNAL_MODE = WAL\nSQLITE_TIMEOUT = 60000\n\
+             [security]\nINSTALL_LOCK = true\nMIN_PASSWORD_LENGTH = 6\n\
              [indexer]\nISSUE_INDEXER_TYPE = db\n\
-             [cron]\nENABLED = false\n",
+             [actions]\nDEFAULT_ACTIONS_URL = self\n\
+             [cron.update_checker]\nENABLED = false\n",
             address.port()
         );
         fs::write(folder.path().join("app.ini"), settings).unwrap();
@@ -145,7 +146,7 @@ impl Registry {
         };
         succeed(&mut gitea(&["migrate"]));
         let user = ["admin", "user", "create", "--username", USER, "--password", PASSWORD];
-        let more = ["--email", "ci@registry.example", "--must-change-password=false"];
+        let more = ["--admin", "--email", "ci@registry.example", "--must-change-password=false"];
         succeed(&mut gitea(&[&user[..], &more].concat()));
         let mut command = gitea(&["web"]);
         let mut registry = Self::run(folder, &mut command, |_| {

@@ -17,6 +17,15 @@ pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     }
 }
 
+/// Waits until a condition holds that takes a request or a process to check.
+#[track_caller]
+pub fn poll_until(what: &str, mut holds: impl FnMut() -> bool) {
+    wait_until(what, || {
+        std::thread::sleep(Duration::from_millis(250));
+        holds()
+    });
+}
+
 /// Reads the stderr of a process up to the end of `text`. The rest stays in the pipe.
 #[track_caller]
 pub fn wait_for_message(child: &mut Child, text: &str) {

@@ -1,0 +1,388 @@
+//! A complete Kubernetes cluster, with kubelet, controllers, DNS and containerd. The commands of the manual install the
+//! webhook, which runs as Pods.
+//!
+//! Each test starts this program again inside the namespaces of its cluster: see the scripts in the folder `cluster`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, iter};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use libtest_mimic::Trial;
+use quorate_bed::image::Image;
+use serde_json::{Value, json};
+
+use crate::peers::{Peer, Peers};
+use crate::process::path_with;
+use crate::project::{said, succeed};
+use crate::reproducible::architecture;
+use crate::shop::waiting::poll_until;
+use crate::shop::{Run, Shop};
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+const PEERS: [Peer; 11] = [
+    Peer::Etcd,
+    Peer::KubeApiserver,
+    Peer::KubeControllerManager,
+    Peer::KubeScheduler,
+    Peer::KubeProxy,
+    Peer::Kubelet,
+    Peer::Kubectl,
+    Peer::Containerd,
+    Peer::ContainerdShim,
+    Peer::Coredns,
+    Peer::DockerRegistry,
+];
+/// The registry that takes the place of ghcr.io in the manual. It needs the login `bot:secret`.
+const REGISTRY: &str = "registry.test";
+const REPOSITORY: &str = "registry.test/acme/app";
+const MISSING_VOTE: &str = "1 vote is missing";
+/// The lines of the log of each server that a failed test prints.
+const LOG_LINES: usize = 15;
+
+type Scenario = fn(&Cluster);
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    let scenarios: [(&str, Scenario); 2] = [
+        ("cluster::only_approved_images_run", run_only_approved_images),
+        ("outages::the_webhook_survives_a_dead_node_and_a_power_cut", survive_outages),
+    ];
+    let trial = |(name, scenario): (&'static str, Scenario)| {
+        peers.trial(name, PEERS, move |programs| match env::var_os("CLUSTER_FOLDER") {
+            Some(folder) => scenario(&Cluster::prepare(folder.as_ref())),
+            None => run_in_new_cluster(name, &programs),
+        })
+    };
+    scenarios.map(trial).into()
+}
+
+/// Starts a control plane, and runs the test with this name inside its namespaces.
+fn run_in_new_cluster(name: &str, programs: &[&Path]) {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = Command::new(format!("{ROOT}/tests/peers/cluster/cluster"));
+    command.arg("run").arg(folder.path()).arg(env::current_exe().unwrap()).args(["--exact", name]);
+    // Without the proxies and logins of this machine.
+    command.env_clear().env("PATH", path_with(&folder.path().join("bin"), programs));
+    let run = Run::of(command.envs(env::var_os("QUORATE_BED").map(|file| ("QUORATE_BED", file))));
+    let has_passed = run.code == 0 && run.stdout.contains("test result: ok. 1 passed");
+    assert!(has_passed, "{}\n{}", read_ends_of_logs(&folder.path().join("log")), run.stderr);
+}
+
+fn read_ends_of_logs(folder: &Path) -> String {
+    let read_end = |file: PathBuf| {
+        let log = String::from_utf8_lossy(&fs::read(&file).unwrap()).into_owned();
+        let end: Vec<&str> = log.lines().skip(log.lines().count().saturating_sub(LOG_LINES)).collect();
+        format!("== {}\n{}\n", file.display(), end.join("\n"))
+    };
+    fs::read_dir(folder).into_iter().flatten().map(|entry| read_end(entry.unwrap().path())).collect()
+}
+
+fn run_only_approved_images(cluster: &Cluster) {
+    let approved = cluster.release("1", &["github", "garnix"]);
+    let unapproved = cluster.release("2", &["github"]);
+    cluster.run_script("cluster-node up 1");
+    cluster.install_webhook();
+
+    // At first, the webhook only warns.
+    poll_until("the warning", || {
+        let answer = cluster.kubectl(&format!("run probe --image={} --dry-run=server", unapproved.reference));
+        answer.contains("Warning: ") && answer.contains(MISSING_VOTE)
+    });
+    cluster.deploy("default", "warned", &unapproved);
+    cluster.wait_for_rollout("default", "warned");
+
+    cluster.refuse_images();
+    cluster.assert_runs("approved", &approved);
+    cluster.assert_is_refused("unapproved", &unapproved);
+
+    // The webhook does not see the Pods of `kube-system`, but containerd asks before each pull.
+    cluster.check_images_on_node();
+    cluster.deploy("kube-system", "unapproved", &cluster.release("3", &["github"]));
+    poll_until("the refusal of the node", || {
+        let events = cluster.kubectl("get events --namespace=kube-system --field-selector=reason=Failed");
+        events.contains("image verifier") && events.contains(MISSING_VOTE)
+    });
+    cluster.deploy("kube-system", "approved", &cluster.release("4", &["github", "garnix"]));
+    cluster.wait_for_rollout("kube-system", "approved");
+}
+
+fn survive_outages(cluster: &Cluster) {
+    let approved = cluster.release("1", &["github", "garnix"]);
+    let unapproved = cluster.release("2", &["github"]);
+    cluster.run_script("cluster-node up 1; cluster-node up 2");
+    cluster.install_webhook();
+    cluster.refuse_images();
+    assert_eq!(cluster.list_nodes_of_webhook(), ["node1", "node2"]);
+
+    cluster.run_script("cluster-node down 2");
+    poll_until("one replica", || cluster.list_nodes_of_webhook() == ["node1"]);
+    cluster.assert_runs("approved", &approved);
+    cluster.assert_is_refused("unapproved", &unapproved);
+    poll_until("a replacement of the replica", || cluster.list_nodes_of_webhook() == ["node1", "node1"]);
+
+    // The webhook must not block its own start.
+    cluster.run_script("cluster-node down 1");
+    poll_until("no replica", || cluster.list_nodes_of_webhook().is_empty());
+    cluster.run_script("cluster-node up 1");
+    cluster.assert_runs("approved-later", &approved);
+    cluster.assert_is_refused("unapproved-later", &unapproved);
+}
+
+/// The running cluster, and the folder of its administrator.
+struct Cluster {
+    /// Has the keys, the policy and the signing services. Its registry is not used.
+    shop: Shop,
+    /// The file with the authority of the registries.
+    authority: String,
+}
+
+/// An index in the registry.
+struct Release {
+    reference: String,
+    digest: String,
+}
+
+impl Cluster {
+    /// Writes the policy and the login, and pushes the image that each Pod needs for its sandbox.
+    fn prepare(folder: &Path) -> Self {
+        let cluster = Self { shop: Shop::open(), authority: folder.join("ca.crt").display().to_string() };
+        let Self { shop, .. } = &cluster;
+        let policy = shop.policy(2).replace(&shop.repository(), REPOSITORY);
+        shop.write("quorate.toml", policy.replace("amd64\", \"linux/arm64", architecture().0));
+        let logins = json!({ "auths": { REGISTRY: { "auth": STANDARD.encode("bot:secret") } } });
+        shop.write("config.json", logins.to_string());
+        shop.write("pause.tar", build_idle_image("pause").docker_archive());
+        cluster.run_script("quorate push pause.tar open.test/system/pause:1");
+        cluster
+    }
+
+    fn script(&self, text: &str) -> Command {
+        let mut command = self.shop.script("bash".as_ref(), &["-euo", "pipefail", "-c", text]);
+        // Compression would only take time.
+        command.envs([
+            ("QUORATE_CA_FILE", &*self.authority),
+            ("QUORATE_COMPRESS", "none"),
+            ("TOKEN", "secret"),
+        ]);
+        command
+    }
+
+    /// Runs lines of bash that must succeed, and returns their stdout and stderr.
+    #[track_caller]
+    fn run_script(&self, text: &str) -> String {
+        let run = Run::of(&mut self.script(text));
+        assert!(run.code == 0, "{text}\n{}{}\n{}", run.stdout, run.stderr, self.describe());
+        run.stdout + &run.stderr
+    }
+
+    #[track_caller]
+    fn kubectl(&self, arguments: &str) -> String {
+        self.run_script(&format!("kubectl {arguments}"))
+    }
+
+    #[track_caller]
+    fn list(&self, arguments: &str) -> Vec<Value> {
+        let listed = succeed(&mut self.script(&format!("kubectl get {arguments} --output=json")));
+        serde_json::from_slice::<Value>(&listed).unwrap()["items"].as_array().unwrap().clone()
+    }
+
+    fn describe(&self) -> String {
+        let script =
+            "kubectl get pods,events --all-namespaces; kubectl logs --namespace=quorate deployment/quorate";
+        said(&self.script(script).output().unwrap())
+    }
+
+    /// Pushes the candidate `git-COMMIT`, with the votes of these builders.
+    fn release(&self, commit: &str, builders: &[&str]) -> Release {
+        let (image, reference) = (build_idle_image(commit), format!("{REPOSITORY}:git-{commit}"));
+        self.shop.write("app.tar", image.docker_archive());
+        self.run_script(&format!(
+            "quorate push app.tar {reference}-image; quorate assemble {reference} {reference}-image --digest-file=digest"
+        ));
+        for builder in builders {
+            let options = ["--ca-file", &self.authority];
+            self.shop
+                .attest_as(&reference, builder, architecture().1, &image.config_digest, &options)
+                .exits(0);
+        }
+        Release { reference, digest: fs::read_to_string(self.shop.path("digest")).unwrap().trim().to_owned() }
+    }
+
+    /// Runs the commands of "Warn about images", and waits for the warning that the section ends with.
+    fn install_webhook(&self) {
+        self.shop.write("cluster.toml", "version = 1\n");
+        self.run_script(&format!("strip -o quorate '{}'; mkdir dist", env!("CARGO_BIN_EXE_quorate")));
+        // The static program takes as long to build as all tests take to run. So the image has the program of the tests.
+        self.shop.write("dist/image", build_image(&self.shop.path("quorate"), &[], "").docker_archive());
+        let builds_image = |line: &&str| line.starts_with("rustup ") || line.starts_with(".ci/dist ");
+        let commands = read_commands("Warn about images");
+        let commands: Vec<&str> = commands.lines().filter(|line| !builds_image(line)).collect();
+        self.run_script(&format!(
+            "export GIT_DIR=\"$(git -C '{ROOT}' rev-parse --absolute-git-dir)\"\n{}",
+            commands.join("\n")
+        ));
+        self.wait_for_rollout("quorate", "quorate");
+
+        let example = read_blocks("Warn about images", "text").remove(0);
+        let (command, expected) = example.strip_prefix("$ ").unwrap().split_once('\n').unwrap();
+        poll_until("the warning of the manual", || {
+            let answer = self.run_script(command);
+            expected.lines().all(|line| answer.contains(line))
+        });
+    }
+
+    /// Applies the cluster file of "Refuse images", and waits until the webhook has it.
+    fn refuse_images(&self) {
+        self.shop.write("cluster.toml", read_blocks("Refuse images", "toml").remove(0));
+        let commands = read_commands("Warn about images");
+        self.run_script(&commands[commands.find("quorate webhook manifests").unwrap()..]);
+        self.kubectl("create namespace shop");
+        // Each replica reads the new file at its own time, so the test asks each of them.
+        let pod = json!({ "kind": "Pod", "spec": { "containers": [{ "name": "app", "image": "other.test/app:1" }] } });
+        let kind = json!({ "group": "", "version": "v1", "kind": "Pod" });
+        let request =
+            json!({ "uid": "1", "operation": "CREATE", "namespace": "shop", "kind": kind, "object": pod });
+        let review =
+            json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request });
+        self.shop.write("review.json", review.to_string());
+        for replica in self.list("pods --namespace=quorate") {
+            let port = &replica["spec"]["containers"][0]["ports"][0]["containerPort"];
+            let address = replica["status"]["podIP"].as_str().unwrap();
+            let ask =
+                format!("curl --silent --insecure --json @review.json https://{address}:{port}/validate");
+            poll_until("a refusal", || self.run_script(&ask).contains(r#""allowed":false"#));
+        }
+    }
+
+    /// Runs the commands of "Check images on the nodes" on the first node.
+    fn check_images_on_node(&self) {
+        let section = "Check images on the nodes";
+        let settings = read_blocks(section, "toml").remove(0).replace("registry.k8s.io", "open.test");
+        self.shop.write("cluster.toml", settings);
+        let optional_files = format!(
+            "install -D -m 644 -t /etc/quorate config.json '{}'; cp root.json /etc/quorate/trusted_root.json\n",
+            self.authority
+        );
+        self.shop.write("node.sh", optional_files + &read_blocks(section, "sh").concat());
+        self.run_script("cluster-node run 1 env -i PATH=\"/usr/local/bin:$PATH\" bash -euo pipefail node.sh");
+    }
+
+    /// Creates a Deployment with one Pod.
+    fn deploy(&self, namespace: &str, name: &str, release: &Release) {
+        let labels = json!({ "app": name });
+        let pod = json!({
+            "containers": [{ "name": "app", "image": release.reference }], "imagePullSecrets": [{ "name": name }],
+        });
+        let deployment = json!({
+            "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": name },
+            "spec": { "selector": { "matchLabels": labels }, "template": { "metadata": { "labels": labels }, "spec": pod } },
+        });
+        self.shop.write("deployment.json", deployment.to_string());
+        self.kubectl(&format!(
+            "create secret docker-registry {name} --namespace={namespace} --from-file=.dockerconfigjson=config.json"
+        ));
+        // The API server keeps its connections to a replica on a dead node, until a request on them fails.
+        let apply = format!("kubectl apply --namespace={namespace} --filename=deployment.json");
+        poll_until("an answer of the webhook", || {
+            let run = Run::of(&mut self.script(&apply));
+            assert!(run.code == 0 || run.stderr.contains("failed calling webhook"), "{}", run.stderr);
+            run.code == 0
+        });
+    }
+
+    #[track_caller]
+    fn wait_for_rollout(&self, namespace: &str, name: &str) {
+        self.kubectl(&format!("rollout status deployment/{name} --namespace={namespace} --timeout=5m"));
+    }
+
+    /// Asserts that a Deployment in the namespace `shop` runs, by the approved digest.
+    #[track_caller]
+    fn assert_runs(&self, name: &str, release: &Release) {
+        self.deploy("shop", name, release);
+        self.wait_for_rollout("shop", name);
+        let pod = &self.list(&format!("pods --namespace=shop --selector=app={name}"))[0];
+        assert_eq!(
+            pod["spec"]["containers"][0]["image"],
+            format!("{}@{}", release.reference, release.digest)
+        );
+        assert_eq!(
+            pod["status"]["containerStatuses"][0]["imageID"],
+            format!("{REPOSITORY}@{}", release.digest)
+        );
+    }
+
+    /// Asserts that a Deployment in the namespace `shop` gets no Pod, and that the events have the reason.
+    #[track_caller]
+    fn assert_is_refused(&self, name: &str, release: &Release) {
+        self.deploy("shop", name, release);
+        let list_pods = || self.list(&format!("pods --namespace=shop --selector=app={name}"));
+        let is_refusal = |event: &Value| {
+            let [object, message] =
+                [&event["involvedObject"]["name"], &event["message"]].map(Value::to_string);
+            object.starts_with(&format!("\"{name}-")) && message.contains(MISSING_VOTE)
+        };
+        poll_until("the refusal of the webhook", || {
+            assert!(list_pods().is_empty(), "{}", self.describe());
+            self.list("events --namespace=shop --field-selector=reason=FailedCreate").iter().any(is_refusal)
+        });
+        assert!(list_pods().is_empty(), "{}", self.describe());
+    }
+
+    /// The node of each replica of the webhook that is ready, in alphabetical order.
+    fn list_nodes_of_webhook(&self) -> Vec<String> {
+        let slices =
+            self.list("endpointslices --namespace=quorate --selector=kubernetes.io/service-name=quorate");
+        let endpoints = slices.iter().filter_map(|slice| slice["endpoints"].as_array()).flatten();
+        let ready = endpoints.filter(|endpoint| endpoint["conditions"]["ready"] == true);
+        let mut nodes: Vec<String> =
+            ready.map(|endpoint| endpoint["nodeName"].as_str().unwrap().into()).collect();
+        nodes.sort();
+        nodes
+    }
+}
+
+/// An image of a program and its libraries, with the user and the entrypoint of `.ci/dist image`.
+fn build_image(program: &Path, arguments: &[&str], version: &str) -> Image {
+    let libraries = String::from_utf8(succeed(Command::new("ldd").arg(program))).unwrap();
+    let libraries = libraries.split_whitespace().filter_map(|word| word.strip_prefix('/'));
+    let place = format!("bin/{}", program.file_name().unwrap().display());
+    let mut contents = vec![(&*place, fs::read(program).unwrap())];
+    contents.extend(libraries.map(|library| (library, fs::read(format!("/{library}")).unwrap())));
+    let files: Vec<_> = contents.iter().map(|(path, content)| (*path, &content[..], 0o755)).collect();
+    let image = Image::build("linux", architecture().0, None, &files);
+    let entrypoint = format!("/{place}");
+    let entrypoint: Vec<&str> = iter::once(&*entrypoint).chain(arguments.iter().copied()).collect();
+    let mut config: Value = serde_json::from_slice(&image.config).unwrap();
+    config["config"] =
+        json!({ "User": "65532:65532", "Entrypoint": entrypoint, "Labels": { "version": version } });
+    image.with_config(config.to_string().into_bytes())
+}
+
+fn build_idle_image(version: &str) -> Image {
+    build_image("/bin/sleep".as_ref(), &["infinity"], version)
+}
+
+/// The code blocks of a section of docs/kubernetes.md, each with its language, for the registry of the cluster.
+fn read_section(section: &str) -> Vec<(String, String)> {
+    let page = fs::read_to_string(format!("{ROOT}/docs/kubernetes.md")).unwrap().replace("ghcr.io", REGISTRY);
+    let (_, text) = page.split_once(&format!("\n## {section}\n")).unwrap();
+    let blocks = text.split("\n## ").next().unwrap().split("\n```").skip(1).step_by(2);
+    let blocks = blocks.map(|block| block.split_once('\n').unwrap());
+    blocks.map(|(language, lines)| (language.to_owned(), format!("{lines}\n"))).collect()
+}
+
+fn read_blocks(section: &str, language: &str) -> Vec<String> {
+    read_section(section).into_iter().filter(|block| block.0 == language).map(|block| block.1).collect()
+}
+
+/// All commands of a section, as one script.
+fn read_commands(section: &str) -> String {
+    let extract = |(language, lines): (String, String)| match &*language {
+        "sh" => lines,
+        "console" => lines.split_inclusive('\n').filter_map(|line| line.strip_prefix("$ ")).collect(),
+        _ => String::new(),
+    };
+    read_section(section).into_iter().map(extract).collect()
+}

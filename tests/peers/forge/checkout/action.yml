@@ -1,0 +1,18 @@
+name: checkout
+description: Stand-in for actions/checkout. Fetches one commit from the forge with the token of the job, and stores no login.
+inputs:
+  ref: { description: The git ref instead of the ref of the run, default: "" }
+  persist-credentials: { description: Ignored, default: "false" }
+runs:
+  using: composite
+  steps:
+    - shell: bash
+      env:
+        REF: ${{ inputs.ref }}
+        TOKEN: ${{ github.token }}
+      run: |
+        git init --quiet .
+        git config remote.origin.url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+        login="Authorization: Basic $(printf 'x-access-token:%s' "$TOKEN" | base64 --wrap=0)"
+        git -c "http.extraHeader=$login" fetch --quiet --depth=1 origin "${REF:-$GITHUB_REF}"
+        git checkout --quiet --force --detach FETCH_HEAD

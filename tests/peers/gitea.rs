@@ -1,0 +1,231 @@
+//! Gitea as a forge: its API, its web forms and its runner.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use quorate_bed::client;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::process::{Process, path_with};
+use crate::project::succeed;
+use crate::registries::{PASSWORD, Registry, USER};
+use crate::shop::git;
+use crate::shop::waiting::poll_until;
+
+/// The third-party actions of the generated workflow. The folder `forge` has a stand-in for each.
+const ACTIONS: [&str; 3] = ["checkout", "upload-artifact", "download-artifact"];
+/// The branch that has the stand-in. It cannot have the pinned commit of the real action.
+const STAND_IN_BRANCH: &str = "stand-in";
+
+/// A running Gitea, as its administrator [`USER`] uses it.
+pub(crate) struct Gitea {
+    server: Registry,
+    token: String,
+    folder: TempDir,
+}
+
+impl Gitea {
+    /// Starts Gitea, and pushes the stand-ins for third-party actions. `modules` has the npm packages of `forge`.
+    pub(crate) fn start(program: &Path, modules: &Path) -> Self {
+        let server = Registry::gitea(program);
+        let mut gitea = Self { server, token: String::new(), folder: tempfile::tempdir().unwrap() };
+        gitea.token = gitea.create_token(USER, "all");
+        gitea.call("POST", "orgs", &json!({ "username": "actions" }));
+        for action in ACTIONS {
+            let folder = gitea.folder.path().join(action);
+            let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/peers/forge").join(action);
+            fs::create_dir(&folder).unwrap();
+            fs::copy(source.join("action.yml"), folder.join("action.yml")).unwrap();
+            fs::write(folder.join("library"), modules.join("@actions/artifact").to_str().unwrap()).unwrap();
+            git(&folder, &["init", "--quiet", "--initial-branch", STAND_IN_BRANCH]);
+            git(&folder, &["add", "."]);
+            git(&folder, &["commit", "--quiet", "--message", action]);
+            let origin = gitea.create_repository("actions", action);
+            git(&folder, &["remote", "add", "origin", &origin]);
+            gitea.push(&folder, STAND_IN_BRANCH);
+        }
+        gitea
+    }
+
+    pub(crate) fn host(&self) -> &str {
+        self.server.host()
+    }
+
+    /// Sends a request to the API, and returns the body of the answer. `Value::Null` is a request without a body.
+    #[track_caller]
+    fn send(&self, authorization: &str, method: &str, path: &str, body: &Value) -> Vec<u8> {
+        let headers = [("Authorization", authorization), ("Content-Type", "application/json")];
+        let body = if body.is_null() { String::new() } else { body.to_string() };
+        let answer =
+            client::send(self.host(), method, &format!("/api/v1/{path}"), &headers, body.as_bytes()).unwrap();
+        let text = String::from_utf8_lossy(&answer.body);
+        assert!(answer.status < 300, "{method} {path}: {} {text}", answer.status);
+        answer.body
+    }
+
+    /// Calls the API as the administrator. An answer without a body is `Value::Null`.
+    #[track_caller]
+    pub(crate) fn call(&self, method: &str, path: &str, body: &Value) -> Value {
+        let answer = self.send(&format!("token {}", self.token), method, path, body);
+        if answer.is_empty() { Value::Null } else { serde_json::from_slice(&answer).unwrap() }
+    }
+
+    /// Creates an access token with one scope, for a user whose password is [`PASSWORD`].
+    pub(crate) fn create_token(&self, user: &str, scope: &str) -> String {
+        let login = format!("Basic {}", STANDARD.encode(format!("{user}:{PASSWORD}")));
+        let request = json!({ "name": scope, "scopes": [scope] });
+        let token = self.send(&login, "POST", &format!("users/{user}/tokens"), &request);
+        serde_json::from_slice::<Value>(&token).unwrap()["sha1"].as_str().unwrap().to_owned()
+    }
+
+    /// Creates a public repository, and returns its URL.
+    pub(crate) fn create_repository(&self, organisation: &str, name: &str) -> String {
+        let created = self.call("POST", &format!("orgs/{organisation}/repos"), &json!({ "name": name }));
+        created["clone_url"].as_str().unwrap().to_owned()
+    }
+
+    /// Pushes a branch or tag of a checkout to its `origin`.
+    pub(crate) fn push(&self, checkout: &Path, name: &str) {
+        let login = format!("http.extraHeader=Authorization: token {}", self.token);
+        git(checkout, &["-c", &login, "push", "--quiet", "origin", name]);
+    }
+
+    /// Logs in, and submits a web form. Gitea 1.25 has no API to run jobs again, or for clean-up rules.
+    #[track_caller]
+    pub(crate) fn submit_form(&self, path: &str, fields: &str) {
+        let mut cookies = BTreeMap::<String, String>::new();
+        let login = format!("user_name={USER}&password={PASSWORD}");
+        // The page after the login sets the token against forged requests.
+        for (method, path, body) in [("POST", "user/login", &*login), ("GET", "", ""), ("POST", path, fields)]
+        {
+            let cookie: Vec<String> = cookies.iter().map(|(name, value)| format!("{name}={value}")).collect();
+            let headers = [
+                ("Cookie", &*cookie.join("; ")),
+                ("X-Csrf-Token", cookies.get("_csrf").map_or("", String::as_str)),
+                ("Content-Type", "application/x-www-form-urlencoded"),
+            ];
+            let answer = client::send(self.host(), method, &format!("/{path}"), &headers, body.as_bytes());
+            let answer = answer.unwrap();
+            assert!(
+                answer.status < 400,
+                "{path}: {} {}",
+                answer.status,
+                String::from_utf8_lossy(&answer.body)
+            );
+            for (_, cookie) in answer.headers.iter().filter(|(name, _)| name == "set-cookie") {
+                let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
+                cookies.insert(name.to_owned(), value.to_owned());
+            }
+        }
+    }
+
+    /// Starts a runner whose jobs run on this machine. They get `quorate`, `node` and the programs on `PATH`, but no other
+    /// variables of the test.
+    pub(crate) fn start_runner(&self, [program, node, bwrap]: [&Path; 3], labels: &[&str]) -> Process {
+        let home = self.folder.path().join("runner");
+        let path = path_with(&home.join("bin"), &[env!("CARGO_BIN_EXE_quorate").as_ref(), node]);
+        let labels: Vec<String> = labels.iter().map(|label| format!("{label}:host")).collect();
+        let config = json!({
+            "runner": {
+                "capacity": labels.len(), "labels": labels,
+                "fetch_interval": "250ms", "fetch_interval_max": "250ms", "fetch_timeout": "5m",
+            },
+            // The cache server would listen on all interfaces.
+            "cache": { "enabled": false },
+            "host": { "workdir_parent": home.join("work") },
+        });
+        fs::write(home.join("config.yaml"), config.to_string()).unwrap();
+        let runner = |action: &str| {
+            // In a process namespace, all jobs end with the runner.
+            let mut command = Command::new(bwrap);
+            command.args(["--dev-bind", "/", "/", "--proc", "/proc", "--unshare-pid", "--die-with-parent"]);
+            command.arg(program).args(["--config", "config.yaml", action]).current_dir(&home);
+            command.env_clear().env("PATH", &path).env("HOME", &home);
+            command
+        };
+        let token = self.call("POST", "admin/actions/runners/registration-token", &Value::Null);
+        let (url, token) = (format!("http://{}", self.host()), token["token"].as_str().unwrap());
+        succeed(runner("register").args(["--no-interactive", "--instance", &url, "--token", token]));
+        Process::start(&mut runner("daemon"), &home.join("log"), |_| Some(())).0
+    }
+
+    /// Waits until the push of a git tag has started a run of a workflow.
+    pub(crate) fn find_run<'a>(&'a self, repository: &'a str, git_tag: &str) -> WorkflowRun<'a> {
+        let mut found = None;
+        poll_until("a run of the workflow", || {
+            let runs = self.call("GET", &format!("repos/{repository}/actions/runs"), &Value::Null);
+            let is_for_tag = |run: &&Value| run["path"].as_str().unwrap().ends_with(&format!("/{git_tag}"));
+            found = runs["workflow_runs"].as_array().into_iter().flatten().find(is_for_tag).cloned();
+            found.is_some()
+        });
+        let [id, number] = ["id", "run_number"].map(|field| found.as_ref().unwrap()[field].as_u64().unwrap());
+        WorkflowRun { gitea: self, repository, id, number }
+    }
+}
+
+/// Points the third-party actions in a workflow or action at their stand-ins.
+pub(crate) fn use_stand_ins(file: &Path) {
+    let rewrite = |line: &str| match line.split_once('@') {
+        Some((action, _)) if action.contains("uses: actions/") => format!("{action}@{STAND_IN_BRANCH}\n"),
+        _ => format!("{line}\n"),
+    };
+    let text: String = fs::read_to_string(file).unwrap().lines().map(rewrite).collect();
+    fs::write(file, text).unwrap();
+}
+
+/// One run of a workflow.
+pub(crate) struct WorkflowRun<'a> {
+    gitea: &'a Gitea,
+    repository: &'a str,
+    /// The number in the API, which counts the runs of all repositories.
+    id: u64,
+    /// The number in web addresses.
+    number: u64,
+}
+
+impl WorkflowRun<'_> {
+    /// The jobs, in the order of the web page.
+    fn list_jobs(&self) -> Vec<Value> {
+        let path = format!("repos/{}/actions/runs/{}/jobs", self.repository, self.id);
+        let mut jobs = self.gitea.call("GET", &path, &Value::Null)["jobs"].as_array().unwrap().clone();
+        jobs.sort_by_key(|job| job["id"].as_u64());
+        jobs
+    }
+
+    fn read_log(&self, job: &Value) -> String {
+        let path = format!("repos/{}/actions/jobs/{}/logs", self.repository, job["id"]);
+        let log = self.gitea.send(&format!("token {}", self.gitea.token), "GET", &path, &Value::Null);
+        String::from_utf8_lossy(&log).into_owned()
+    }
+
+    /// Waits until a job has ended, asserts its conclusion, and returns its log.
+    #[track_caller]
+    pub(crate) fn wait_for_job(&self, name: &str, conclusion: &str) -> String {
+        let find = |jobs: &[Value]| jobs.iter().find(|job| job["name"] == name).unwrap().clone();
+        poll_until(&format!("the end of the job {name}"), || {
+            find(&self.list_jobs())["status"] == "completed"
+        });
+        let jobs = self.list_jobs();
+        let job = find(&jobs);
+        let has_run = |other: &&Value| other["conclusion"] == "failure" || other["conclusion"] == "success";
+        let logs = || jobs.iter().filter(has_run).map(|job| self.read_log(job)).collect::<String>();
+        assert_eq!(job["conclusion"], conclusion, "the job {name} of run {}\n{}", self.number, logs());
+        self.read_log(&job)
+    }
+
+    /// Presses "Re-run all jobs".
+    pub(crate) fn rerun_all_jobs(&self) {
+        self.gitea.submit_form(&format!("{}/actions/runs/{}/rerun", self.repository, self.number), "");
+    }
+
+    pub(crate) fn rerun_job(&self, name: &str) {
+        let index = self.list_jobs().iter().position(|job| job["name"] == name).unwrap();
+        let path = format!("{}/actions/runs/{}/jobs/{index}/rerun", self.repository, self.number);
+        self.gitea.submit_form(&path, "");
+    }
+}
