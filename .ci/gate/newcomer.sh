@@ -1,0 +1,71 @@
+# shellcheck shell=bash
+# A machine that never built the project: a new clone, an empty cargo home, and only the programs that the README lists.
+
+# What the README lists in addition to Rust and git: a C compiler with its binutils, and a POSIX shell with
+# the usual utilities.
+readonly COMPILER='cc gcc ar as ld nm objcopy ranlib strip'
+readonly SHELL_AND_UTILITIES='sh awk basename cat chmod cmp cp cut date dd diff dirname env expr false find
+    grep head id kill ln ls mkdir mkfifo mktemp mv od printf pwd rm rmdir sed sleep sort tail tar tee test
+    touch tr true uname uniq wc xargs'
+
+# Continues in a clone, with a cargo home that only has the settings for package registries.
+start_afresh() {
+    local home="${CARGO_HOME:-$HOME/.cargo}" clone="$cache/quorate" file folder
+    exec 9>"$cache/lock"
+    if ! flock --nonblock 9; then
+        echo "another run uses $clone"
+        exit 1
+    fi
+    # Always the same path: compiled crates that are kept depend on it.
+    rm -rf "$clone"
+    trap 'rm -rf "$scratch" "$cache/quorate"' EXIT
+    git clone --quiet . "$clone"
+    git -C "$clone" checkout --quiet --detach "$(git rev-parse HEAD)"
+    for folder in "$scratch/cargo" "$cache/cargo"; do
+        mkdir -p "$folder"
+        for file in "$home"/config{,.toml}; do
+            if [[ -e $file ]]; then cp "$file" "$folder"; fi
+        done
+    done
+    export CARGO_HOME="$scratch/cargo" CARGO_INCREMENTAL=0
+    cd "$clone"
+}
+
+# Runs a command with the crates that earlier runs compiled from the same lock file.
+with_kept_crates() {
+    if ((${#chosen[@]} == 0)); then
+        made crates Cargo.lock <(rustc --version) -- true
+        export CARGO_HOME="$cache/cargo" CARGO_TARGET_DIR="$made"
+    else
+        # `fuzz` is a workspace of its own, and would get another folder.
+        export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$PWD/target}"
+    fi
+    "$@"
+}
+
+# The commands below "Install, try, test" in the README, one a line, without their comments.
+readme_commands() {
+    awk '/^## / { here = $0 == "## Install, try, test" } /^```/ { code = here && $0 == "```sh"; next } code' \
+        README.md | sed 's/ *#.*//'
+}
+
+# Runs a command of the README with only the programs that the README lists: as_a_newcomer COMMAND
+as_a_newcomer() {
+    local programs="$scratch/programs" rust name place
+    rust="$(rustc --print sysroot)/bin"
+    mkdir -p "$programs" "$scratch/home"
+    ln -sf "$rust"/{cargo,rustc,rustdoc} "$programs"
+    for name in git $COMPILER $SHELL_AND_UTILITIES; do
+        if ! place="$(type -P "$name")"; then
+            echo "$name is missing"
+            return 1
+        fi
+        ln -sf "$place" "$programs"
+    done
+    sha256sum Cargo.lock >"$scratch/lock"
+    echo "\$ $1"
+    env -u QUORATE_VECTORS -u QUORATE_BED -u QUORATE_BED_REQUIRE \
+        CARGO_HOME="${CARGO_HOME:-$HOME/.cargo}" HOME="$scratch/home" PATH="$programs" sh -c "$1"
+    # It is committed and complete.
+    sha256sum --check --quiet "$scratch/lock"
+}

@@ -1,0 +1,119 @@
+# shellcheck shell=bash
+# Runs stages, and prints the summary.
+
+failures=0
+declare -A besides
+skipped=()
+table=()
+
+# Has tests print how long they took. The option is unstable, so the harness must take itself for a nightly one.
+make_runner() {
+    cat >"$scratch/runner" <<'RUNNER'
+#!/bin/sh
+case $1 in
+*/deps/signing_program-* | */deps/contract-* | */deps/peers-*) exec "$@" ;;
+*/deps/*) RUSTC_BOOTSTRAP=1 exec "$@" -Z unstable-options --report-time ;;
+*) exec "$@" ;;
+esac
+RUNNER
+    chmod +x "$scratch/runner"
+    local host
+    host="$(rustc -vV | sed -n 's/^host: //p' | tr 'a-z-' 'A-Z_')"
+    export "CARGO_TARGET_${host}_RUNNER=$scratch/runner"
+}
+
+wanted() {
+    ((${#chosen[@]} == 0)) || [[ " ${chosen[*]} " == *" $1 "* ]]
+}
+
+# Runs a function with the processor time that nothing else wants.
+when_idle() {
+    chrt --idle --pid 0 "$BASHPID" 2>/dev/null || renice -n 19 "$BASHPID" >/dev/null
+    "$@"
+}
+
+# Runs a stage, and notes how it ended and how long it took.
+run_stage() {
+    local current_stage=$1 start=$SECONDS
+    shift
+    set +e
+    (
+        set -e
+        "$@"
+    )
+    echo "$? $((SECONDS - start))" >"$scratch/$current_stage.end"
+}
+
+# Ends a stage that this machine cannot run. The summary has the reason: skip_stage REASON
+skip_stage() {
+    echo "$1" | tee "$scratch/$current_stage.skipped"
+    exit 0
+}
+
+# Takes a stage that has ended into the table.
+note() {
+    local status seconds result=ok
+    read -r status seconds <"$scratch/$1.end"
+    if ((status)); then
+        result="FAILED ($status)"
+        failures=$((failures + 1))
+    elif [[ -e $scratch/$1.skipped ]]; then
+        result="SKIPPED: $(<"$scratch/$1.skipped")"
+        skipped+=("$1")
+    fi
+    table+=("$(printf '%-16s %5d s  %s' "$1" "$seconds" "$result")")
+}
+
+# stage NAME COMMAND…: runs it, and shows what it prints.
+stage() {
+    if wanted "$1"; then
+        printf '\n=== %s\n' "$1"
+        run_stage "$@" 2>&1 | tee "$scratch/$1.log"
+        note "$1"
+    fi
+}
+
+# The same beside what follows, until `joined NAME`.
+beside() {
+    if wanted "$1"; then
+        run_stage "$@" >"$scratch/$1.log" 2>&1 &
+        besides[$1]=$!
+    fi
+}
+
+joined() {
+    if wanted "$1"; then
+        wait "${besides[$1]}"
+        printf '\n=== %s\n' "$1"
+        cat "$scratch/$1.log"
+        note "$1"
+    fi
+}
+
+# The sum of the result lines of a stage: passed, failed, ignored.
+count() {
+    awk '/^test result: / { passed += $4; failed += $6; ignored += $8 }
+        END { print passed + 0, failed + 0, ignored + 0 }' "$scratch/$1.log"
+}
+
+summary() {
+    local name counted passed=0 failed=0 ignored=0
+    printf '\n=== summary\n'
+    printf '%s\n' "${table[@]}" | sort -k2,2 -n -r
+    printf '%-16s %5d s\n' 'in all' "$SECONDS"
+    printf '\nthe ten slowest tests\n'
+    sed -nE 's/^(test|time) (.*[^ ])( \.\.\. ok)? <([0-9.]+)s>$/\4 s  \2/p' "$scratch"/*.log | sort -n -r | head || true
+    printf '\n'
+    for name in tests slow peers cluster contract kubernetes outages; do
+        if [[ ! -e $scratch/$name.log ]]; then continue; fi
+        read -ra counted < <(count "$name")
+        printf '%s: %d run, %d failed, %d ignored\n' \
+            "$name" $((counted[0] + counted[1])) "${counted[1]}" "${counted[2]}"
+        passed=$((passed + counted[0])) failed=$((failed + counted[1]))
+        # `tests` leaves out what `slow` runs.
+        if [[ $name != tests ]]; then ignored=$((ignored + counted[2])); fi
+    done
+    if ((failures)); then echo "stages that failed: $failures"; fi
+    if ((${#skipped[@]})); then echo "stages that were skipped: ${skipped[*]}"; fi
+    printf '%d passed, %d failed, %d skipped\n' "$passed" "$failed" "$ignored"
+}

@@ -1,0 +1,184 @@
+# shellcheck shell=bash
+# The checks of the gate. `.ci/run` has their names and their order.
+
+readonly CONTRACT=examples/contract
+# For builds that run few tests. There, optimising the core takes longer than it saves.
+readonly UNOPTIMISED=(--config profile.dev.package.quorate-core.opt-level=0)
+
+# The peers of each stage. A test that lacks one fails.
+readonly PEERS='docker-registry skopeo nix bash mandoc openssl node node-sigstore python-sigstore python3 merkle-vectors
+    unit-tests just act zizmor check-jsonschema workflow-parser buildah bwrap olareg distribution gitea gitea-runner
+    forge-modules crane regctl oras manifest-tool buildx image-spec log-entries cosign fulcio ct-log rekor-server
+    timestamp-server aics-witness aics-tlog nix2container go'
+readonly CLUSTER_PEERS='etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl containerd
+    containerd-shim-runc-v2 coredns docker-registry'
+readonly KUBERNETES_PEERS='etcd kube-apiserver kubectl containerd crictl gatekeeper'
+
+check_toolchain() {
+    local wanted have
+    wanted="$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)"
+    have="$(rustc --version | cut -d' ' -f2)"
+    cargo --version
+    rustc --version
+    cargo fmt --version
+    cargo clippy --version
+    if [[ $(printf '%s\n' "$wanted" "$have" | sort -V | head -1) != "$wanted" ]]; then
+        echo "rustc is $have; Cargo.toml wants $wanted"
+        return 1
+    fi
+}
+
+check_scripts() {
+    shellcheck --external-sources --check-sourced .ci/{dist,packages,page,publish,run} examples/rebuilder/rebuild tests/peers/forge/build \
+        tests/peers/cluster/{cluster,cluster-node,control-plane}
+}
+
+check_licenses() {
+    made cargo-deny .ci/requirements.txt -- make_cargo_deny
+    PATH="$made/bin:$PATH" cargo deny --log-level error check bans licenses sources
+}
+
+# The slow tests of the integration program, which `cargo test` leaves out. The stage `page` runs the signed vectors.
+slow_tests() {
+    cargo test --test it -- --ignored slow_ --skip signed_vectors:: | tee "$scratch/ran"
+    some_passed
+}
+
+# A filter that matches no test passes, too.
+some_passed() {
+    grep -q '^test result: ok\. [1-9]' "$scratch/ran"
+}
+
+# Runs tests of `tests/peers`: run_peer_tests 'PEER PEER…' ARGUMENT…
+run_peer_tests() {
+    local required
+    required="$(xargs <<<"$1" | tr ' ' ,)"
+    # docker is compared if it is there.
+    write_bed "$scratch/bed.json" "$required,docker"
+    cat "$scratch/bed.json"
+    QUORATE_BED="$scratch/bed.json" QUORATE_BED_REQUIRE="$required" QUORATE_VECTORS="$vectors" \
+        cargo test --test peers -- "${@:2}" | tee "$scratch/ran"
+    some_passed
+}
+
+# The tests with registries, clients, verifiers and a forge.
+with_peers() {
+    local required=$PEERS
+    if [[ -n $vectors && (-d $vectors || ${CI:-} == true || -n ${QUORATE_VECTORS-}) ]]; then
+        required+=' vectors'
+    else
+        echo "without the golden data"
+    fi
+    run_peer_tests "$required" --test-threads "$((3 * $(nproc)))" --skip cluster:: --skip outages::
+}
+
+# Tests in a complete cluster: with_cluster FILTER
+with_cluster() {
+    local obstacle
+    if ! obstacle="$(tests/peers/cluster/cluster check)"; then skip_stage "$obstacle"; fi
+    run_peer_tests "$CLUSTER_PEERS" "$1"
+}
+
+# The tests with single parts of a cluster. They need no root.
+with_kubernetes() {
+    install_crictl_and_gatekeeper
+    run_peer_tests "$KUBERNETES_PEERS" kubernetes::
+}
+
+# The contract that counts votes, on a chain of its own, by a build that knows it.
+with_contract() {
+    made contract "$CONTRACT/package-lock.json" -- make_node_modules "$CONTRACT"
+    (with_kept_crates cargo clippy --features anchor-evm --test contract -- -D warnings)
+    QUORATE_CONTRACT_TOOLS="$made/node_modules" cargo test "${UNOPTIMISED[@]}" --features anchor-evm --test contract |
+        tee "$scratch/ran"
+    grep -q '^test result: ok\. [1-9][0-9]* passed; 0 failed; 0 ignored' "$scratch/ran"
+    cargo test "${UNOPTIMISED[@]}" --features anchor-evm --test it released::stored_files_open | tee "$scratch/ran"
+    some_passed
+}
+
+# The release page, in Node and Chromium.
+test_page() {
+    rustup target add wasm32-wasip1
+    (with_kept_crates .ci/page build "$scratch/page.html")
+    .ci/page test "$scratch/page.html"
+}
+
+# The archive and the packages of a release. They contain the program of the tests, because the published program takes
+# as long to build as all tests take to run.
+make_packages() {
+    mkdir "$scratch/dist"
+    strip -o "$scratch/quorate" "${CARGO_TARGET_DIR:-target}/debug/quorate"
+    .ci/dist bundle "$scratch/quorate" "$(uname -m)-unknown-linux-musl" "$scratch/dist"
+    .ci/dist packages "$scratch/dist"
+    (cd "$scratch/dist" && sha256sum --check SHA256SUMS ./*.sha256)
+}
+
+# release_with PROGRAM
+release_with() {
+    cargo run --example quickstart -- --program "$1" | tee "$scratch/released"
+    grep -q '^All steps went as they should' "$scratch/released"
+}
+
+# The static program for this machine releases an image.
+release_with_static_program() {
+    rustup target add "$(uname -m)-unknown-linux-musl"
+    .ci/dist archive "$scratch/static"
+    release_with "$scratch/static/quorate-$(uname -m)"
+}
+
+# The static program for arm64, in an emulator, releases an image on servers of this machine.
+release_on_arm64() {
+    local target=aarch64-unknown-linux-musl
+    rustup target add "$target"
+    export "CARGO_TARGET_AARCH64_UNKNOWN_LINUX_MUSL_RUNNER=qemu-aarch64-static"
+    .ci/dist archive "$scratch/arm64" "$target"
+    printf '#!/bin/sh\nexec qemu-aarch64-static %q "$@"\n' "$scratch/arm64/quorate-aarch64" >"$scratch/quorate"
+    chmod +x "$scratch/quorate"
+    release_with "$scratch/quorate"
+}
+
+# Installs each package of a release with its own installer, as NAME/bin/quorate: install_packages_of_release FOLDER
+install_packages_of_release() {
+    mkdir -p archive/bin debian npm
+    tar --extract --gzip --file "$1"/*.tar.gz --directory archive/bin --strip-components=1
+    grep -q '^===== ring ' archive/bin/THIRD-PARTY-LICENSES
+    python3 -m venv wheel
+    wheel/bin/pip install --quiet --no-index --find-links "$1" quorate
+    npm install --prefix npm --offline --no-audit --no-fund --ignore-scripts "$1"/*.tgz
+    ln -s node_modules/.bin npm/bin
+    dpkg --root="$PWD/debian" --log=/dev/null --force-not-root --force-bad-path --install "$1"/*.deb
+    ln -s usr/bin debian/bin
+}
+
+# Installed from a crate, from a repository and from each package, `quorate` releases an image outside a
+# checkout. Debug builds take a fifth of the time.
+install_elsewhere() {
+    local here="$PWD" away="$scratch/away" built="$PWD/target/elsewhere" version archive way install crate
+    version="$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml | head -1)"
+    install=(cargo install "${UNOPTIMISED[@]}" --debug --locked --target-dir "$built")
+    rm -rf "$built"
+    mkdir -p "$away" "$built/debug"
+    cargo package --package quorate --package quorate-core --no-verify --locked --target-dir "$scratch"
+    for archive in "$scratch/package"/quorate-{,core-}"$version.crate"; do
+        tar --extract --gzip --file "$archive" --directory "$away"
+    done
+    # No registry has `quorate-core`: it comes from its own package.
+    sed -i '/^name = "quorate-core"$/,/^$/ { /^source = /d; /^checksum = /d }' "$away/quorate-$version/Cargo.lock"
+    crate=(--config "patch.crates-io.quorate-core.path='$away/quorate-core-$version'")
+    # What it depends on is built. Not itself: cargo takes one source of quorate for the other.
+    cargo build --example quickstart
+    cp --archive target/debug/.fingerprint "$built/debug"
+    cp --archive --link target/debug/{build,deps} "$built/debug"
+    rm -r "$built/debug"/{.fingerprint/quorate-*,deps/*quorate*}
+    (cd "$away" && "${install[@]}" "${crate[@]}" --path "quorate-$version" --root crate)
+    rm -r "$built/debug/.fingerprint"/quorate-*
+    (cd "$away" && "${install[@]}" --git "file://$here" --root git quorate)
+    (cd "$away" && install_packages_of_release "$scratch/dist")
+    for way in "$away"/*/bin; do
+        echo "a release by the quorate of $(basename "$(dirname "$way")")"
+        (cd "$away" && "$here/target/debug/examples/quickstart" --program "$way/quorate") >"$scratch/released" ||
+            { cat "$scratch/released" && return 1; }
+        tail -1 "$scratch/released"
+    done
+    rm -r "$built" "$away"
+}
