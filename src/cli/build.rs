@@ -200,10 +200,8 @@ impl BuildArguments {
         let mut builds = Vec::new();
         for system in systems {
             let options = self.of_system(system)?;
-            let content = Content {
-                config_digest: options.config_digest(registry).await?,
-                nar_hash: options.nar_hash()?,
-            };
+            let config_digest = options.config_digest(registry).await?;
+            let content = Content { config_digest, nar_hash: options.nar_hash(config_digest)? };
             let build = Build {
                 commit: commit.clone(),
                 system,
@@ -290,9 +288,10 @@ impl BuildArguments {
 }
 
 impl SystemBuild<'_> {
-    /// The given or the computed narHash. They must be equal.
-    fn nar_hash(&self) -> Result<NarHash, Error> {
-        let computed = self.result.map(Built::path).or(self.metadata.map(PathBuf::as_path)).map(|path| {
+    /// The given or the computed narHash. They must be equal. A build that left only metadata has the narHash of its
+    /// image ID, unless one is given: the metadata of buildx differs in each run.
+    fn nar_hash(&self, config_digest: Digest) -> Result<NarHash, Error> {
+        let computed = self.result.map(Built::path).map(|path| {
             let failed = |error| Error::request(format!("cannot hash `{}`", shown(path))).because(error);
             tree::store_path(path).and_then(|path| tree::nar_hash(&path)).map_err(failed)
         });
@@ -301,6 +300,7 @@ impl SystemBuild<'_> {
                 Err(Error::request(format!("`--nar-hash` is {given}, but `--result` has {computed}")))
             }
             (_, Some(hash)) | (Some(hash), None) => Ok(hash),
+            (None, None) if self.metadata.is_some() => Ok(pushed_config::hash_image_id(config_digest)),
             (None, None) => {
                 Err(Error::request("one of `--result`, `--nar-hash` and `--build-metadata` is required"))
             }

@@ -4,6 +4,8 @@ use std::path::Path;
 
 use crate::error::Error;
 use crate::files;
+use crate::nix::NarHash;
+use crate::nix::nar::NarHasher;
 use crate::oci::handover::Pushed;
 use crate::oci::{Digest, ImageIndex, Manifest, Repository, System, media_type};
 use crate::registry::{Access, Registry};
@@ -48,4 +50,13 @@ pub async fn config_digest(
     };
     let manifest = Manifest::parse(raw.bytes).map_err(|error| unusable().because(error))?;
     Ok(manifest.config.digest)
+}
+
+/// The narHash of a file that contains only the digest of the configuration, as `--iidfile` writes it.
+pub(crate) fn hash_image_id(config_digest: Digest) -> NarHash {
+    let (id, mut hasher) = (config_digest.to_string(), NarHasher::default());
+    hasher.file(false, id.len() as u64);
+    hasher.content(id.as_bytes());
+    hasher.end_file(id.len() as u64);
+    hasher.finish()
 }

@@ -1041,8 +1041,26 @@ fn the_image_can_be_named_by_the_metadata_of_its_build() {
     attest("garnix", "metadata.json").exits(0);
     shop.write("id", &release.images[1].config_digest);
     attest("basement", "id").exits(1).says("config-differs");
-    let policy = shop.policy(2).replacen("quorum = 2", "quorum = 2\nagree = \"image\"", 1);
-    shop.write("quorate.toml", policy);
     let judged = shop.quorate(&["verify", &release.reference, "--platform", "linux/amd64"]);
     assert!(judged.exits(0).stdout.contains("✓ approved"), "the files differ, and the images do not");
+
+    // A repeated job of buildx has other metadata, and signs nothing again.
+    let rerun = format!(
+        r#"{{"buildx.build.ref":"b/b0/2","containerimage.config.digest":"{}"}}"#,
+        image.config_digest
+    );
+    shop.write("metadata.json", rerun);
+    shop.bed.registry.clear_log();
+    attest("garnix", "metadata.json").exits(0);
+    assert!(shop.bed.registry.writes().is_empty());
+    // The narHash is that of the image ID in a file, or the given one.
+    shop.write("id", &image.config_digest);
+    let hash_of = |file: &str| shop.quorate(&["nar-hash", file]).exits(0).stdout.trim().to_owned();
+    let predicate =
+        ["predicate", "--builder", "github", "--system", AMD64.1, "--build-metadata", "metadata.json"];
+    let of = ["--commit", COMMIT, "--sequence", "1763700000"];
+    let stated = |more: &[&str]| shop.quorate(&[&predicate[..], &of, more].concat()).exits(0).stdout;
+    assert!(stated(&[]).contains(&hash_of("id")));
+    let of_the_file = hash_of("metadata.json");
+    assert!(stated(&["--nar-hash", &of_the_file]).contains(&of_the_file));
 }
