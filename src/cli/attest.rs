@@ -168,6 +168,9 @@ impl Arguments {
                 Report::Unfinished(unfinished) => error = error.or(Some(unfinished.error)),
             }
         }
+        if *store != self.image.repository && !self.no_attach {
+            notes.push(format!("`verify` and `promote` find the vote only with `--evidence-from {store}`"));
+        }
         Ok(match error {
             None => Finished { notes, outputs, ..Finished::yes(text, json) },
             Some(error) => Finished::no(text, json, error),

@@ -32,7 +32,9 @@ fn votes_in_another_repository_count_if_it_is_named() {
         // An equal vote is not attached twice.
         shop.bed.registry.clear_log();
         let again = ["--attach-to", &there, "-o", "json"];
-        let again = shop.attest(&release, "github", AMD64.1, &again).exits(0).json();
+        let again = shop.attest(&release, "github", AMD64.1, &again).exits(0);
+        assert!(again.stderr.contains(&format!("--evidence-from {there}")), "{}", again.stderr);
+        let again = again.json();
         assert_eq!((&again["outcome"], &again["name"]), (&"already".into(), &shop.repository().into()));
         assert!(shop.bed.registry.writes().is_empty());
 
