@@ -34,6 +34,10 @@ on:
         description: The digest of an index that an earlier job pushed. Then nothing is assembled
         type: string
         default: ""
+      commit-time:
+        description: Writes the time of the commit into the index, as its creation time
+        type: boolean
+        default: true
       adopt:
         description: >-
           The digest of an image from before the project used quorate. Tags such as `latest` may move away from this image
@@ -144,6 +148,17 @@ jobs:
       digest: ${{ inputs.digest || steps.index.outputs.digest }}
       quorate: ${{ steps.setup.outputs.built }}
     steps:
+      # Only the time is read from this commit. The next checkout replaces its files.
+      - if: inputs.commit-time && inputs.digest == ''
+        uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          ref: ${{ github.sha }}
+          persist-credentials: false
+      - id: commit
+        if: inputs.commit-time && inputs.digest == ''
+        run: |
+          time="$(git show --no-patch --format=%ct HEAD)"
+          echo "time=$time" >>"$GITHUB_OUTPUT"
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ inputs.policy-ref || github.event.repository.default_branch }}
@@ -170,6 +185,7 @@ jobs:
             ${{ inputs.arch && format('{0}/{1}{2}:git-{3}', inputs.registry,
             inputs.namespace && format('{0}/', inputs.namespace) || '', inputs.image-name, github.sha) || '' }}
           arch: ${{ inputs.arch }}
+          commit-time: ${{ steps.commit.outputs.time }}
           policy: ${{ inputs.policy }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}

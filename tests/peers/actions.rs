@@ -395,6 +395,12 @@ fn a_release(act: &Path) {
     for tag in ["1.4.2", &format!("git-{commit}")] {
         assert_eq!(shop.named(tag), Some(released.clone()), "{tag}");
     }
+    let index = quorate_bed::client::manifest(&shop.host(), "acme/app", "latest").unwrap().body;
+    let created =
+        serde_json::from_slice::<Value>(&index).unwrap()["annotations"]["org.opencontainers.image.created"]
+            .take();
+    let created: jiff::Timestamp = created.as_str().unwrap().parse().unwrap();
+    assert_eq!(created.as_second().to_string(), checkout.git(&["show", "--no-patch", "--format=%ct"]));
     for (architecture, _) in [AMD64, ARM64] {
         let pushed = shop.named(&format!("git-{commit}-{architecture}")).unwrap();
         assert_eq!(shop.named(&format!("candidate-{architecture}")), Some(pushed), "{architecture}");

@@ -36,6 +36,11 @@ inputs:
   commit:
     description: The commit that every image must say it was built from
     default: ""
+  commit-time:
+    description: >-
+      The creation time of the index, in seconds since 1970, as `git show -s --format=%ct` prints it. Tools such as
+      Kargo order images by it
+    default: ""
   policy:
     description: The policy whose tags are not to be written, and whose platforms there must be
     default: ""
@@ -84,6 +89,7 @@ runs:
         TAGS: ${{ inputs.tags }}
         PLATFORMS: ${{ inputs.platforms }}
         COMMIT: ${{ inputs.commit }}
+        COMMIT_TIME: ${{ inputs.commit-time }}
         POLICY: ${{ inputs.policy }}
         LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: >-
@@ -97,6 +103,7 @@ runs:
         ${TAGS:+"--tag=$TAGS"}
         ${PLATFORMS:+"--platforms=$PLATFORMS"}
         ${COMMIT:+"--commit=$COMMIT"}
+        ${COMMIT_TIME:+"--commit-time=$COMMIT_TIME"}
         ${POLICY:+"--policy=$POLICY"}
         ${LOGIN:+--creds-env=LOGIN}
         -- "$TARGET"
