@@ -37,6 +37,7 @@ mod monitor;
 mod mutations;
 mod nar;
 mod nix;
+mod page_upload;
 mod peers;
 mod process;
 mod production;
@@ -118,6 +119,7 @@ fn main() -> ExitCode {
     trials.extend(keyless::trials(&peers));
     trials.extend(mutations::trials(&peers));
     trials.extend(cosign::trials(&peers));
+    trials.extend(page_upload::trials(&peers));
     trials.extend(witnesses::trials(&peers));
     trials.extend(release_keyless::trials(&peers));
     trials.extend(conformance_cli::trials(&peers));

@@ -1,0 +1,47 @@
+//! The script that attaches a release page, in a repository with immutable releases.
+
+use std::path::Path;
+use std::process::Command;
+use std::{env, fs};
+
+use libtest_mimic::Trial;
+
+use crate::peers::{Peer, Peers};
+use crate::project::succeed;
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    vec![
+        peers
+            .trial("a_release_is_published_after_it_has_its_page", [Peer::Bash], |[bash]| attach_pages(bash)),
+    ]
+}
+
+fn attach_pages(bash: &Path) {
+    let (root, folder) = (Path::new(env!("CARGO_MANIFEST_DIR")), tempfile::tempdir().unwrap());
+    let path = |name: &str| folder.path().join(name);
+    let attach = |name: &str| {
+        fs::write(path(name), "<html></html>").unwrap();
+        let programs = format!(
+            "{}:{}",
+            root.join("tests/peers/actions/stubs/forge").display(),
+            env::var("PATH").unwrap()
+        );
+        let mut script = Command::new(bash);
+        script.arg(root.join(".github/actions/page/attach.sh")).arg(path(name)).env("PATH", programs);
+        script.env("SEEN", folder.path()).env("RELEASES", "https://api.example/repos/acme/app/releases");
+        String::from_utf8(succeed(script.env("TAG", "v1.4.2").env("TOKEN", "release-secret"))).unwrap()
+    };
+    fs::write(path("immutable"), "").unwrap();
+    assert_eq!(attach("app.html"), "https://downloads.example/app.html\n");
+    assert!(path("release/app.html").exists() && !path("draft").exists());
+    assert!(attach("late.html").contains("::warning title=quorate::the page is not attached"));
+
+    // A draft of the project gets the page, and stays a draft.
+    fs::write(path("draft"), "Release notes").unwrap();
+    attach("prepared.html");
+    assert!(path("release/prepared.html").exists() && path("draft").exists());
+    // A job that ended before it published its own draft is repeated.
+    fs::write(path("draft"), "<!-- created by quorate -->").unwrap();
+    assert!(attach("prepared.html").contains("keeps its earlier page"));
+    assert!(!path("draft").exists());
+}
