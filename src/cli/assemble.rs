@@ -21,14 +21,12 @@ use crate::oci::{
     Annotations, Place, Platform, Reference, Repository, Store, System, Tag, Target, media_type,
     reference::ReferenceError,
 };
-use crate::ops::assemble::{IndexType, Request, run};
+use crate::ops::assemble::{CREATED, IndexType, Request, run};
 use crate::policy::ImageRule;
 use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;
 use crate::report::assemble::{self as report, Assembled, Report};
 
-/// The annotation for the creation time (image-spec, `annotations.md`).
-const CREATED: &str = "org.opencontainers.image.created";
 const LATEST_OF_THE_ACTION: &str = "docker/metadata-action adds this tag by default: set its \
      `flavor: latest=false`; `quorate promote` moves `latest`";
 
@@ -38,7 +36,7 @@ const OTHER_PLATFORMS: &str = "the policy has several images in this repository,
 /// Combine the images of all platforms into one image index
 ///
 /// The configuration of each image determines its platform. The same images always give the same index. If a source is
-/// an index, its images are used; attestations, SBOMs and other artifacts are left out.
+/// an index, its images are used. Their provenance and SBOMs become referrers of the images.
 ///
 /// `assemble` never writes `latest` or other release tags: only `promote` does. The first line of the output is the index
 /// by digest.

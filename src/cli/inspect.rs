@@ -15,7 +15,7 @@ use crate::registry::Access;
 use crate::report::inspect as report;
 use crate::terminal::Printer;
 
-/// Show an image with its platforms and votes
+/// Show an image with its platforms, votes and other attachments
 ///
 /// With `--policy`, all votes are verified. Only `quorate verify` checks whether the image is approved.
 #[derive(Args)]

@@ -51,6 +51,7 @@ const COPYING: u64 = 600;
 /// Checks the image like `verify`. Only an approved image gets tags. By default, `latest` follows the newest release, and
 /// version tags never move; `[[image.tag]]` rules in the policy change this.
 #[derive(Args)]
+#[allow(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 #[command(after_help = "\
 Examples:
   quorate promote ghcr.io/acme/app:git-0123abc --wait 30m
@@ -85,11 +86,14 @@ pub(super) struct Arguments {
     /// there, the tag stays too.
     #[arg(long, value_name = "TAG", env = "QUORATE_UNTAG", conflicts_with = "to")]
     untag: Vec<List<Tag>>,
-    /// Copy the image with its votes to this repository, and move the tags there
+    /// Copy the image with its votes and attachments to this repository, and move the tags there
     ///
     /// The policy rule of this repository applies. Its `names` must contain the original repository.
     #[arg(long, value_name = "REPOSITORY", value_parser = named::<Repository>, env = "QUORATE_TO")]
     to: Option<Repository>,
+    /// With `--to`: do not copy SBOMs, signatures and other attachments
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NO_ATTACHMENTS")]
+    no_attachments: bool,
     /// Sign a record of the promotion and attach it to the image
     ///
     /// The record is an SLSA verification summary, for tools that can only check one signature.
@@ -238,7 +242,8 @@ impl Arguments {
 
     async fn extra_options(&self) -> ExtraOptions {
         // The checkout only tells which votes to wait for.
-        ExtraOptions { checkout: if self.wait.is_some() { git::head().await } else { None } }
+        let checkout = if self.wait.is_some() { git::head().await } else { None };
+        ExtraOptions { checkout, no_attachments: self.no_attachments }
     }
 
     fn old(&self) -> Result<BTreeMap<Tag, Old>, Error> {

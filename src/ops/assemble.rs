@@ -1,28 +1,25 @@
 //! `assemble`: puts the per-architecture images of a release together into one index.
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 
-use super::stop::Stop;
+use super::assemble_sources::{MAX_IMAGES, SourceContent, read_sources};
+use super::attachment_copy::keep_index_artifacts;
+use super::stop::{Stop, join_in_order};
 use crate::error::Error;
 use crate::image::layout::Layout;
 use crate::image::{images, layers};
-use crate::oci::handover::{Source, Stated};
+use crate::oci::handover::Source;
 use crate::oci::release::{self, Expected, Fault, Image, Refusal};
-use crate::oci::{Annotations, Config, Descriptor, Digest, Manifest, Place, Store, Tag, media_type};
+use crate::oci::{Annotations, ImageIndex, Store, Tag, media_type};
 use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{self, Registry};
 use crate::report::assemble::{Assembled, Report};
 
-/// The maximum number of sources, and of images in a source index.
-const MAX_IMAGES: usize = 64;
+/// The annotation for the creation time (image-spec, `annotations.md`).
+pub(crate) const CREATED: &str = "org.opencontainers.image.created";
 
 /// The maximum number of candidate tags.
 const MAX_TAGS: usize = 100;
-
-/// The hint for a file that names a missing image.
-const MISSING_IMAGE_HINT: &str = "check that the build pushes to this repository (`push: true`). If the file belongs to \
-    another image, keep the files of each image separate: with \
-                          actions/download-artifact, `pattern: digests-app-*` selects the files of one image";
 
 /// The media type of an index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,13 +52,6 @@ pub struct Request {
     pub dry_run: bool,
 }
 
-/// The images of one source, and its artifacts that are left out.
-#[derive(Default)]
-struct SourceImages {
-    images: Vec<Image>,
-    left_out: Vec<Digest>,
-}
-
 /// Assembles the index.
 ///
 /// # Errors
@@ -89,58 +79,94 @@ pub async fn run(registry: &Registry, request: Request) -> Result<Report, Error>
 }
 
 async fn assemble(registry: &Registry, request: Request) -> Result<Assembled, Stop> {
-    let taken = all(request.sources.iter().map(|source| take(registry, source))).await?;
-    let (images, left_out): (Vec<_>, Vec<_>) =
-        taken.into_iter().map(|taken| (taken.images, taken.left_out)).unzip();
-    let images = images.concat();
-    let (index, sources) = release::assemble(&images, &request.expected, &request.annotations)?;
+    let SourceContent { images, artifacts, recompressed } = read_sources(registry, &request.sources).await?;
+    let (mut index, sources) = release::assemble(&images, &request.expected, &request.annotations)?;
     if request.check_content {
-        all(images.iter().map(|image| content(registry, image))).await?;
+        join_in_order(images.iter().map(|image| check_content(registry, image))).await?;
     }
-    let mut done = Assembled {
-        tags: request.tags.iter().map(|tag| tag.tag().clone()).collect(),
-        store: request.store,
-        index,
-        sources,
-        left_out: left_out.concat(),
-        dry_run: request.dry_run,
-        new_versions: Vec::new(),
-    };
     if request.index_type == Some(IndexType::Docker) {
-        done.index = done.index.to_docker().map_err(|error| {
+        index = index.to_docker().map_err(|error| {
             Error::request("the index cannot be written with Docker's media type")
                 .because(error)
                 .hint("leave out the annotations and `--commit-time`, or write an OCI index")
         })?;
     }
-    if request.dry_run {
-        return Ok(done);
+    let (here, elsewhere): (Vec<&Image>, Vec<&Image>) =
+        images.iter().partition(|image| image.place.store() == request.store);
+    if !request.dry_run {
+        let elsewhere: Vec<_> =
+            elsewhere.iter().map(|image| (image.place.store(), &image.manifest)).collect();
+        images::bring(registry, &elsewhere, &request.store).await?;
     }
-    let elsewhere: Vec<_> = images
-        .iter()
-        .map(|image| (image.place.store(), &image.manifest))
-        .filter(|(store, _)| *store != done.store)
-        .collect();
-    images::bring(registry, &elsewhere, &done.store).await?;
-    let error = match write(registry, &done, &request.tags).await {
-        Ok(new_versions) => return Ok(Assembled { new_versions, ..done }),
-        Err(error) => error,
+    // A job that waits for the tag of the index finds the attachments, too.
+    let attachments = Box::pin(keep_index_artifacts(
+        registry,
+        &artifacts,
+        &index.manifests,
+        &request.store,
+        request.dry_run,
+    ))
+    .await;
+    let mut done = Assembled {
+        tags: request.tags.iter().map(|tag| tag.tag().clone()).collect(),
+        store: request.store.clone(),
+        index,
+        sources,
+        left_out: artifacts.iter().map(|(_, artifact)| artifact.digest).chain(recompressed.clone()).collect(),
+        dry_run: request.dry_run,
+        recompressed,
+        attachments,
+        new_versions: Vec::new(),
+        warnings: Vec::new(),
     };
-    // Some registries accept Docker manifests only in a Docker manifest list.
-    let docker = done.index.manifests.iter().all(|child| child.media_type == media_type::DOCKER_MANIFEST);
-    if request.index_type.is_some() || !docker || !is_refused(&error) {
-        return Err(error.into());
+    if !request.dry_run {
+        let (written, warnings) = join(
+            write_index(registry, &mut done, &request),
+            store_by_digest(registry, &here, &request.store),
+        )
+        .await;
+        written?;
+        done.warnings.extend(warnings);
     }
-    match done.index.to_docker() {
-        Ok(list) => done.index = list,
-        Err(why) => {
-            return Err(error
-                .hint(format!("the images have Docker's media types, and the index may need one: {why}"))
-                .into());
-        }
-    }
-    done.new_versions = write(registry, &done, &request.tags).await?;
     Ok(done)
+}
+
+/// Stores the images that the target already has by digest, so that they outlast their tags. Returns a warning for each
+/// failure.
+async fn store_by_digest(registry: &Registry, images: &[&Image], store: &Store) -> Vec<String> {
+    let Store::Repository(repository) = store else { return Vec::new() };
+    let pushes = images.iter().map(|Image { manifest, .. }| async move {
+        let error = registry.retain_manifest(repository, &manifest.media_type, manifest.bytes()).await.err()?;
+        Some(format!(
+            "{} could not be stored by digest, so some registries delete it with its tag: {error}; run the same command \
+             again",
+            manifest.digest()
+        ))
+    });
+    join_all(pushes).await.into_iter().flatten().collect()
+}
+
+/// Writes the index. Some registries accept Docker manifests only in a Docker manifest list, which then replaces it.
+async fn write_index(registry: &Registry, done: &mut Assembled, request: &Request) -> Result<(), Error> {
+    let docker = done.index.manifests.iter().all(|child| child.media_type == media_type::DOCKER_MANIFEST);
+    done.new_versions = match write(registry, done, &request.tags).await {
+        Err(error) if request.index_type.is_none() && docker && is_refused(&error) => {
+            // The ready workflows always pass a time, and a manifest list cannot contain it.
+            let mut annotations = done.index.annotations.clone();
+            if annotations.remove(CREATED).is_some() {
+                done.warnings
+                    .push("a Docker manifest list has no creation time, so the time is left out".to_owned());
+            }
+            let list = ImageIndex::assemble(done.index.manifests.clone(), annotations)
+                .and_then(|index| index.to_docker());
+            done.index = list.map_err(|why| {
+                error.hint(format!("the images have Docker's media types, and the index may need one: {why}"))
+            })?;
+            write(registry, done, &request.tags).await?
+        }
+        written => written?,
+    };
+    Ok(())
 }
 
 /// Whether the registry refused the request.
@@ -149,15 +175,8 @@ fn is_refused(error: &Error) -> bool {
     matches!(source, Some(registry::Error::Refused { .. }))
 }
 
-/// Runs all futures concurrently. Returns their results, or the first error in input order.
-async fn all<T>(
-    work: impl IntoIterator<Item = impl Future<Output = Result<T, Stop>>>,
-) -> Result<Vec<T>, Stop> {
-    join_all(work).await.into_iter().collect()
-}
-
 /// Checks the layers of an image against its configuration and platform.
-async fn content(registry: &Registry, image: &Image) -> Result<(), Stop> {
+async fn check_content(registry: &Registry, image: &Image) -> Result<(), Stop> {
     let store = image.place.store();
     let read = layers::bind(registry, &store, &image.manifest, &image.config, layers::Depth::Read).await?;
     let programs = read.map_err(|unbound| Refusal {
@@ -201,74 +220,4 @@ async fn write(registry: &Registry, done: &Assembled, tags: &[CandidateTag]) -> 
         .because(error)
         .hint("run the same command again: the same images give the same index")),
     }
-}
-
-/// Reads the images of a source. A refusal names the file that listed the source.
-async fn take(registry: &Registry, source: &Source) -> Result<SourceImages, Stop> {
-    read(registry, source).await.map_err(|stop| match (stop, &source.stated.by) {
-        (Stop::Refused(Refusal { fault, detail }), Some(by)) => {
-            Stop::Refused(Refusal { fault, detail: format!("{detail} (`{by}` names it)") })
-        }
-        (stop, _) => stop,
-    })
-}
-
-async fn read(registry: &Registry, source: &Source) -> Result<SourceImages, Stop> {
-    let Source { place, stated } = source;
-    let raw = images::look(registry, place).await?.ok_or_else(|| match &stated.by {
-        None => images::absent(place)
-            .hint("push the image first; images with other names can be given after TARGET"),
-        Some(by) => Error::request(format!("there is no image `{place}`, which `{by}` names"))
-            .hint(MISSING_IMAGE_HINT),
-    })?;
-    release::as_stated(place, stated, &raw.media_type, raw.bytes.len())?;
-    if !media_type::is_index(&raw.media_type) {
-        let image = image(registry, place, &[stated], release::manifest(place, raw.bytes)?).await?;
-        return Ok(SourceImages { images: vec![image], left_out: Vec::new() });
-    }
-    let children = release::flatten(place, raw.bytes)?;
-    if children.images.len() > MAX_IMAGES {
-        return Err(Error::request(format!(
-            "`{place}` is an index of {} images, and at most {MAX_IMAGES} are read",
-            children.images.len()
-        ))
-        .hint("name the images that you mean")
-        .into());
-    }
-    let read = all(children.images.iter().map(|child| flattened(registry, source, child))).await?;
-    let mut left_out: Vec<Digest> = children.attestations.iter().map(|child| child.digest).collect();
-    let artifacts = children.images.iter().zip(&read).filter(|(_, image)| image.is_none());
-    left_out.extend(artifacts.map(|(child, _)| child.digest));
-    let images: Vec<Image> = read.into_iter().flatten().collect();
-    if images.is_empty() {
-        Err(release::without_images(place).into())
-    } else {
-        Ok(SourceImages { images, left_out })
-    }
-}
-
-/// Reads a child of a source that is an index; `None` if it is an artifact.
-async fn flattened(registry: &Registry, source: &Source, child: &Descriptor) -> Result<Option<Image>, Stop> {
-    let Source { place, stated } = source;
-    let raw = images::manifest(registry, &place.store(), child.digest).await?;
-    let raw = raw.ok_or_else(|| release::absent(place, child.digest))?;
-    let listed = Stated::from(child);
-    release::as_stated(place, &listed, &raw.media_type, raw.bytes.len())?;
-    if release::is_artifact(child, &raw.bytes) {
-        return Ok(None);
-    }
-    // Errors name the child instead of the index.
-    let manifest = release::manifest(&place.at_digest(child.digest), raw.bytes)?;
-    Ok(Some(image(registry, place, &[stated, &listed], manifest).await?))
-}
-
-/// Reads an image whose manifest was fetched from `place`.
-async fn image(
-    registry: &Registry,
-    place: &Place,
-    stated: &[&Stated],
-    manifest: Manifest,
-) -> Result<Image, Stop> {
-    let config = images::blob(registry, &place.store(), &manifest.config, Config::MAX_BYTES).await?;
-    Ok(Image::new(place, stated, manifest, config.as_deref())?)
 }

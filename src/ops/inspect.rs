@@ -1,17 +1,20 @@
 //! `inspect`: an image and everything that is attached to it, as the registry returns them.
 
-use futures_util::future::{try_join, try_join_all};
+use std::collections::BTreeSet;
+
+use futures_util::future::{try_join, try_join_all, try_join3};
 use tokio::sync::OnceCell;
 
 use super::gather::{MAX_CHILDREN, PREDICATE_TYPES, predicate_types, prove, resolve};
 use crate::attestation::{Bundle, Rejection, Trusts};
 use crate::error::Error;
+use crate::oci::attachment::list_cosign_tags;
 use crate::oci::{
     Config, Descriptor, Digest, ImageIndex, Manifest, Reference, Repository, Slot, Target, media_type,
 };
 use crate::policy::Policy;
 use crate::registry::{Collected, RawManifest, Referrers, Registry};
-use crate::report::inspect::{Image, Inspected, Node, Seen, Standing};
+use crate::report::inspect::{Image, Inspected, Node, Seen, Standing, TAG_ANNOTATION};
 
 /// The annotation in which image tools write the commit.
 const REVISION: &str = "org.opencontainers.image.revision";
@@ -165,7 +168,45 @@ impl Inspection<'_> {
         Ok(self.registry.referrers(self.repository, digest).await?)
     }
 
+    /// Reads the votes on a manifest, and lists its other attachments.
     async fn collect(&self, digest: Digest, listed: Referrers) -> Result<Collected, Error> {
+        let by_api = matches!(listed, Referrers::Listed(_));
+        let tagged_referrers = async {
+            // Without the referrers API, the search for votes reads this tag.
+            if !by_api {
+                return Ok(Vec::new());
+            }
+            Ok(self.registry.list_tagged_referrers(self.repository, digest).await?)
+        };
+        let known: BTreeSet<Digest> = match &listed {
+            Referrers::Listed(entries) => entries.iter().map(|entry| entry.digest).collect(),
+            Referrers::Unsupported => BTreeSet::new(),
+        };
+        let (mut collected, tagged_referrers, cosign_tags) =
+            try_join3(self.collect_votes(digest, listed), tagged_referrers, self.read_cosign_tags(digest))
+                .await?;
+        collected.others.extend(tagged_referrers.into_iter().filter(|entry| !known.contains(&entry.digest)));
+        // Only cosign's tags have this annotation in the report.
+        for referrer in &mut collected.others {
+            referrer.annotations.remove(TAG_ANNOTATION);
+        }
+        collected.others.extend(cosign_tags);
+        Ok(collected)
+    }
+
+    /// The manifests under cosign's tags, each with its tag as an annotation.
+    async fn read_cosign_tags(&self, subject: Digest) -> Result<Vec<Descriptor>, Error> {
+        let reads = list_cosign_tags(subject).map(|tag| async move {
+            let found = self.registry.fetch_cosign_tag(self.repository, &tag).await?;
+            Ok::<_, Error>(found.map(|bytes| Descriptor {
+                annotations: [(TAG_ANNOTATION.to_owned(), tag.to_string())].into(),
+                ..Descriptor::of(&media_type::of_document(&bytes).unwrap_or_default(), &bytes)
+            }))
+        });
+        Ok(try_join_all(reads).await?.into_iter().flatten().collect())
+    }
+
+    async fn collect_votes(&self, digest: Digest, listed: Referrers) -> Result<Collected, Error> {
         let types = match self.judge {
             Some((policy, _)) => predicate_types(policy, self.repository),
             None => PREDICATE_TYPES.to_vec(),

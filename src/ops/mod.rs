@@ -5,6 +5,9 @@
 pub mod anchor;
 pub(crate) mod answer;
 pub mod assemble;
+mod assemble_sources;
+mod attachment_copy;
+mod attachment_search;
 pub mod attest;
 pub mod audit;
 mod audit_signatures;

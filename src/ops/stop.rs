@@ -1,5 +1,7 @@
 //! Why work on images ends early.
 
+use futures_util::future::join_all;
+
 use crate::error::Error;
 use crate::oci::release::Refusal;
 
@@ -20,4 +22,11 @@ impl From<Error> for Stop {
     fn from(error: Error) -> Self {
         Self::Failed(error)
     }
+}
+
+/// Runs all futures concurrently. Returns their results, or the first error in input order.
+pub(super) async fn join_in_order<T>(
+    work: impl IntoIterator<Item = impl Future<Output = Result<T, Stop>>>,
+) -> Result<Vec<T>, Stop> {
+    join_all(work).await.into_iter().collect()
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::{try_join, try_join_all};
 
 use crate::attestation::predicate::DISSENT_V1;
+use crate::oci::attachment::{PREDICATE_TYPE, describe_referrer, may_have_predicate_type};
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Slot, Tag, media_type};
 use crate::reason::Reason;
 
@@ -22,8 +23,6 @@ const MAX_BUNDLE: u64 = 1024 * 1024;
 pub(super) const MAX_BUNDLE_MANIFEST: u64 = 3 * 1024 * 1024 / 2;
 /// The most attestations that are read for one subject.
 pub(crate) const MAX_ATTESTATIONS: usize = 200;
-/// The annotation in which Sigstore's tools store the predicate type of a bundle.
-const PREDICATE_TYPE: &str = "dev.sigstore.bundle.predicateType";
 
 /// The result of attaching a bundle.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,8 +72,8 @@ pub struct Skipped {
 enum ReadManifest {
     Bundle(Digest, Vec<u8>),
     Skipped(Skipped),
-    /// Another kind of artifact, which is not reported.
-    Other,
+    /// Another kind of artifact, with its descriptor if it is a referrer of the subject.
+    Other(Option<Descriptor>),
 }
 
 impl Registry {
@@ -125,7 +124,7 @@ impl Registry {
             (written, Some(note))
         } else {
             let (_, written) = try_join(by_digest, slot_tags.write(&manifest)).await?;
-            let note = self.add_to_fallback(repository, subject.digest, &manifest).await.err().map(|why| {
+            let note = self.add_to_fallback(repository, subject.digest, &[&manifest]).await.err().map(|why| {
                 format!("the shared referrers tag was not updated, so other tools may not find this attestation: {why}")
             });
             (written, note)
@@ -281,7 +280,7 @@ impl Registry {
                     bundles.insert(digest, bytes);
                 }
                 ReadManifest::Skipped(one) => skipped.push(one),
-                ReadManifest::Other => {}
+                ReadManifest::Other(referrer) => others.extend(referrer),
             }
         }
         skipped.sort_by_key(|one| one.digest);
@@ -328,21 +327,23 @@ impl Registry {
         let manifest = match Manifest::parse(fetched.bytes) {
             Ok(manifest) => manifest,
             // An entry without a type may be anything, such as a child of another tool's index.
-            Err(_) if !hinted => return Ok(ReadManifest::Other),
+            Err(_) if !hinted => return Ok(ReadManifest::Other(None)),
             Err(error) => return skip(error.to_string()),
         };
+        let is_referrer = manifest.subject.as_ref().is_some_and(|stated| stated.digest == subject);
+        let other = || Ok(ReadManifest::Other(is_referrer.then(|| describe_referrer(&manifest))));
         if manifest.artifact_type.as_deref() != Some(media_type::BUNDLE) {
             return if hinted {
                 skip("its artifact type is not the type of a bundle".to_owned())
             } else {
-                Ok(ReadManifest::Other)
+                other()
             };
         }
-        if manifest.subject.as_ref().map(|s| s.digest) != Some(subject) {
+        if !is_referrer {
             return skip("it is about another image".to_owned());
         }
-        if !may_be_about(&manifest.annotations, predicate_types) {
-            return Ok(ReadManifest::Other);
+        if !may_have_predicate_type(&manifest.annotations, predicate_types) {
+            return other();
         }
         let [layer] = manifest.layers.as_slice() else {
             return skip(format!("it has {} layers, not one", manifest.layers.len()));
@@ -384,11 +385,6 @@ fn may_be_bundle(entry: &Descriptor, predicate_types: &[&str]) -> bool {
         None | Some("" | media_type::EMPTY | media_type::BUNDLE) => true,
         Some(_) => false,
     };
-    kind && may_be_about(&entry.annotations, predicate_types) && media_type::is_manifest(&entry.media_type)
-}
-
-/// Whether the annotations allow one of these predicate types. An empty list allows all types.
-fn may_be_about(annotations: &BTreeMap<String, String>, predicate_types: &[&str]) -> bool {
-    let stated = annotations.get(PREDICATE_TYPE);
-    predicate_types.is_empty() || stated.is_none_or(|stated| predicate_types.contains(&stated.as_str()))
+    kind && may_have_predicate_type(&entry.annotations, predicate_types)
+        && media_type::is_manifest(&entry.media_type)
 }

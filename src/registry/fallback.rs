@@ -4,10 +4,9 @@
 //! Registries have no atomic update, so concurrent writers can lose entries. `quorate` therefore stores votes
 //! under its own tags, and only updates this index for other tools.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
 
+use crate::oci::attachment::describe_referrer;
 use crate::oci::json::{Shape, parse};
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag, media_type};
 
@@ -32,7 +31,7 @@ impl Registry {
     ///
     /// # Errors
     /// When the tag cannot be read, or the response is not JSON.
-    pub(super) async fn fallback_entries(
+    pub(crate) async fn fallback_entries(
         &self,
         repository: &Repository,
         subject: Digest,
@@ -44,6 +43,8 @@ impl Registry {
             return Ok(Vec::new());
         };
         match entries(&found.bytes) {
+            // The entries of an aliased index are its images.
+            _ if found.digest == subject => Ok(Vec::new()),
             Ok(entries) if entries.len() > MAX_ENTRIES => {
                 let what = format!("the referrers tag of {repository}@{subject}");
                 Err(Error::TooMany { what, limit: MAX_ENTRIES })
@@ -55,15 +56,15 @@ impl Registry {
         }
     }
 
-    /// Adds `manifest` to the referrers tag, and keeps all existing entries.
+    /// Adds `manifests` to the referrers tag, and keeps all existing entries.
     ///
     /// # Errors
     /// The reason as text. Only other tools need this entry, so a failure is not fatal.
-    pub(super) async fn add_to_fallback(
+    pub(crate) async fn add_to_fallback(
         &self,
         repository: &Repository,
         subject: Digest,
-        manifest: &Manifest,
+        manifests: &[&Manifest],
     ) -> Result<(), String> {
         let tag = tag(subject).ok_or_else(|| "its name is not a valid tag".to_owned())?;
         let words = |error: Error| error.to_string();
@@ -76,7 +77,7 @@ impl Registry {
             }
         };
         let (mut index, mut delays) = (read_index().await?, retry::delays());
-        while let Some(bytes) = merged(index.as_ref(), manifest)? {
+        while let Some(bytes) = merged(index.as_ref(), manifests)? {
             let delay = delays.next().ok_or("other clients write to it at the same time")?;
             self.put_tag(repository, &tag, media_type::INDEX, &bytes).await.map_err(words)?;
             // A concurrent writer that read the old index may overwrite this entry. The read after the wait detects
@@ -93,8 +94,8 @@ impl Registry {
     }
 }
 
-/// The index with `manifest` added; `None` if it contains the manifest already.
-fn merged(now: Option<&RawManifest>, manifest: &Manifest) -> Result<Option<Vec<u8>>, String> {
+/// The index with `manifests` added; `None` if it contains all of them already.
+fn merged(now: Option<&RawManifest>, manifests: &[&Manifest]) -> Result<Option<Vec<u8>>, String> {
     let mut index = match now {
         None => json!({"schemaVersion": 2, "mediaType": media_type::INDEX, "manifests": []}),
         Some(raw) if raw.media_type == media_type::INDEX => {
@@ -102,7 +103,6 @@ fn merged(now: Option<&RawManifest>, manifest: &Manifest) -> Result<Option<Vec<u
         }
         Some(raw) => return Err(format!("it is a {}, not an index", raw.media_type)),
     };
-    let digest = manifest.digest().to_string();
     if let Some(list @ Value::Null) = index.get_mut("manifests") {
         *list = json!([]);
     }
@@ -110,20 +110,24 @@ fn merged(now: Option<&RawManifest>, manifest: &Manifest) -> Result<Option<Vec<u
         .get_mut("manifests")
         .and_then(Value::as_array_mut)
         .ok_or_else(|| "it contains no `manifests`".to_owned())?;
-    if entries.iter().any(|entry| entry.get("digest").and_then(Value::as_str) == Some(&digest)) {
+    let known = entries.len();
+    for new in manifests.iter().map(|manifest| describe_referrer(manifest)) {
+        if entries.iter().all(|entry| entry.get("digest") != Some(&json!(new.digest))) {
+            entries.push(json!({
+                "mediaType": new.media_type,
+                "digest": new.digest,
+                "size": new.size,
+                "artifactType": new.artifact_type,
+                "annotations": new.annotations,
+            }));
+        }
+    }
+    if entries.len() == known {
         return Ok(None);
     }
-    if entries.len() >= MAX_ENTRIES {
+    if entries.len() > MAX_ENTRIES {
         return Err(format!("it is full: {MAX_ENTRIES} entries"));
     }
-    let annotations: &BTreeMap<String, String> = &manifest.annotations;
-    entries.push(json!({
-        "mediaType": manifest.media_type,
-        "digest": digest,
-        "size": manifest.bytes().len(),
-        "artifactType": manifest.artifact_type,
-        "annotations": annotations,
-    }));
     let bytes = serde_json::to_vec(&index).map_err(|error| error.to_string())?;
     if bytes.len() as u64 > MAX_MANIFEST {
         return Err("it would be larger than 4 MiB".to_owned());
@@ -133,6 +137,8 @@ fn merged(now: Option<&RawManifest>, manifest: &Manifest) -> Result<Option<Vec<u
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
 
     #[test]
@@ -154,20 +160,22 @@ mod tests {
         let theirs = raw(
             r#"{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[{"mediaType":"x/y","digest":"sha512:00","size":1,"new":true}],"annotations":{"a":"b"}}"#,
         );
-        let bytes = merged(Some(&theirs), &ours).unwrap().unwrap();
+        let bytes = merged(Some(&theirs), &[&ours]).unwrap().unwrap();
         let index: Value = serde_json::from_slice(&bytes).unwrap();
         assert_eq!(index["annotations"]["a"], "b");
         assert_eq!(index["manifests"][0]["new"], true);
         assert_eq!(index["manifests"][1]["artifactType"], media_type::BUNDLE);
         assert_eq!(index["manifests"][1]["annotations"]["k"], "v");
         let again = raw(std::str::from_utf8(&bytes).unwrap());
-        assert_eq!(merged(Some(&again), &ours), Ok(None));
-        let bytes = merged(None, &ours).unwrap().unwrap();
+        assert_eq!(merged(Some(&again), &[&ours]), Ok(None));
+        let bytes = merged(None, &[&ours]).unwrap().unwrap();
         assert_eq!(entries(&bytes).unwrap().len(), 1);
         assert_eq!(
-            merged(Some(&raw(r#"{"manifests":null}"#)), &ours).unwrap().map(|b| entries(&b).unwrap().len()),
+            merged(Some(&raw(r#"{"manifests":null}"#)), &[&ours])
+                .unwrap()
+                .map(|b| entries(&b).unwrap().len()),
             Some(1)
         );
-        assert!(merged(Some(&raw(r#"{"layers":[]}"#)), &ours).is_err());
+        assert!(merged(Some(&raw(r#"{"layers":[]}"#)), &[&ours]).is_err());
     }
 }

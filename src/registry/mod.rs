@@ -15,6 +15,7 @@
 //! is absent. All other failures are an `Err`, and never count as absent.
 
 mod address;
+mod attachments;
 mod auth;
 mod blob;
 mod bundles;

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
+use super::attachments::{self, AttachmentJson, AttachmentResult, describe_skipped};
 use super::json::{DescriptorJson, ImageJson, RefusedJson, document, json_types, strings, value};
 use super::markdown;
 use super::style::{short, shortened, wrap};
@@ -35,12 +36,18 @@ pub struct Assembled {
     pub index: ImageIndex,
     /// The source of each image, in the order of the index.
     pub sources: Vec<Place>,
-    /// Attestations of BuildKit and other artifacts that were left out.
+    /// The entries of source indexes that the index does not list, such as attestations of BuildKit.
     pub left_out: Vec<Digest>,
     /// Whether this was a dry run.
     pub dry_run: bool,
     /// Version tags that did not exist before.
     pub(crate) new_versions: Vec<Tag>,
+    /// The images in `left_out`. Their source also has them with gzip layers.
+    pub(crate) recompressed: Vec<Digest>,
+    /// The artifacts of source indexes that belong to an image.
+    pub(crate) attachments: Vec<AttachmentResult>,
+    /// Problems that did not stop the command.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Assembled {
@@ -50,9 +57,10 @@ impl Assembled {
         })
     }
 
-    /// Notes on new version tags.
+    /// Notes on new version tags, and on problems that did not stop the command.
     pub(crate) fn notes(&self) -> impl Iterator<Item = String> {
-        self.new_versions.iter().map(super::unapproved)
+        let versions = self.new_versions.iter().map(super::unapproved);
+        versions.chain(self.warnings.iter().cloned()).chain(describe_skipped(&self.attachments))
     }
 
     /// The reference of the index by digest.
@@ -84,8 +92,21 @@ pub fn text(report: &Report) -> String {
         wrap(&mut text, "  ", 4, &format!("{platform}  {}{}", short(child.digest), shortened(&place)));
     }
     for digest in &done.left_out {
-        let _ = writeln!(text, "  left out {}, which is not an image", short(digest));
+        if done.recompressed.contains(digest) {
+            let _ = writeln!(
+                text,
+                "  left out {}: its source has the same image with gzip layers",
+                short(digest)
+            );
+        } else if !done.attachments.iter().any(|attachment| attachment.name.index_entry == Some(*digest)) {
+            let _ = writeln!(
+                text,
+                "  left out {}, an artifact that belongs to no image of the index",
+                short(digest)
+            );
+        }
     }
+    attachments::write_text(&mut text, 2, &done.attachments);
     if !done.tags.is_empty() {
         let tags: Vec<&str> = done.tags.iter().map(Tag::as_str).collect();
         let verb = if done.dry_run { "would be tagged" } else { "tagged" };
@@ -103,6 +124,7 @@ json_types! {
         annotations: BTreeMap<String, String>,
         manifests: Vec<ChildJson>,
         left_out: Vec<String>,
+        attachments: Vec<AttachmentJson>,
     }
     struct ChildJson {
         platform: String,
@@ -141,6 +163,7 @@ pub fn json(report: &Report) -> Value {
         annotations: done.index.annotations.clone(),
         manifests: manifests.collect(),
         left_out: strings(&done.left_out),
+        attachments: done.attachments.iter().map(AttachmentJson::from).collect(),
     };
     document(MEDIA_TYPE, body)
 }
@@ -165,6 +188,7 @@ pub fn markdown(report: &Report) -> String {
                 let tags: Vec<String> = done.tags.iter().map(|tag| format!("`{tag}`")).collect();
                 let _ = writeln!(text, "\nTags: {}", tags.join(", "));
             }
+            attachments::write_markdown(&mut text, &done.attachments);
             text
         }
     }

@@ -9,12 +9,16 @@ use super::json::{DescriptorJson, ImageJson, document, json_types, optional};
 use super::style::{commit, count, short, shortened};
 
 use crate::attestation::{Claim, Statement};
+use crate::oci::attachment::{PREDICATE_TYPE, find_attested_image};
 use crate::oci::{Descriptor, Digest, Repository};
 use crate::reason::Reason;
 use crate::text::in_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.inspect.v1+json";
+
+/// The annotation of an entry in [`Node::others`] with the tag under which cosign stored it.
+pub(crate) const TAG_ANNOTATION: &str = "org.opencontainers.image.ref.name";
 
 /// An image as the registry has it.
 #[derive(Debug)]
@@ -38,7 +42,8 @@ pub struct Node {
     pub children: Vec<Node>,
     /// The attached votes and attestations.
     pub evidence: Vec<Seen>,
-    /// Other attachments (referrers).
+    /// Other attachments: referrers, and the manifests under cosign's tags. Such a manifest has its tag in the annotation
+    /// `org.opencontainers.image.ref.name`.
     pub others: Vec<Descriptor>,
 }
 
@@ -113,14 +118,17 @@ fn branches(text: &mut String, indent: &str, node: &Node) {
         lines.push((format!("configuration {} for {}", image.config, image.platform), None));
     }
     lines.extend(node.evidence.iter().map(|seen| (sentence(seen), None)));
-    lines.extend(node.others.iter().map(|other| {
-        let kind = other.artifact_type.as_deref().unwrap_or(&other.media_type);
-        (format!("{kind}  {}", other.digest), None)
-    }));
+    lines.extend(
+        node.others.iter().map(|other| (format!("{}  {}", describe_attachment(other), other.digest), None)),
+    );
     for child in &node.children {
         let Descriptor { platform, artifact_type, .. } = &child.descriptor;
         let platform = platform.as_ref().map(ToString::to_string);
-        let kind = platform.or(artifact_type.clone()).unwrap_or_else(|| "no platform".to_owned());
+        let attested =
+            find_attested_image(&child.descriptor).filter(|_| platform.as_deref() == Some("unknown/unknown"));
+        let attestation = attested.map(|image| format!("BuildKit's attestation of {image}"));
+        let kind =
+            attestation.or(platform).or(artifact_type.clone()).unwrap_or_else(|| "no platform".to_owned());
         lines.push((kind, Some(child)));
     }
     let last = lines.len().saturating_sub(1);
@@ -131,6 +139,18 @@ fn branches(text: &mut String, indent: &str, node: &Node) {
             let _ = writeln!(text, "{indent}{trunk}{}", below.descriptor.digest);
             branches(text, &format!("{indent}{trunk}"), below);
         }
+    }
+}
+
+/// The kind of an attachment: cosign's tag, or its type with the predicate type of a bundle.
+fn describe_attachment(other: &Descriptor) -> String {
+    if let Some((_, ending)) = other.annotations.get(TAG_ANNOTATION).and_then(|tag| tag.rsplit_once('.')) {
+        return format!("cosign's tag .{ending}");
+    }
+    let kind = other.artifact_type.as_deref().unwrap_or(&other.media_type);
+    match other.annotations.get(PREDICATE_TYPE) {
+        Some(predicate_type) => format!("{kind} ({predicate_type})"),
+        None => kind.to_owned(),
     }
 }
 
@@ -167,6 +187,8 @@ json_types! {
         #[serde(flatten)]
         descriptor: DescriptorJson,
         artifact_type: Option<&'a str>,
+        predicate_type: Option<&'a String>,
+        tag: Option<&'a String>,
     }
     struct SeenJson<'a> {
         bundle: String,
@@ -202,6 +224,8 @@ fn tree_json(node: &Node) -> TreeJson<'_> {
     let referrers = node.others.iter().map(|other| ReferrerJson {
         descriptor: other.into(),
         artifact_type: other.artifact_type.as_deref(),
+        predicate_type: other.annotations.get(PREDICATE_TYPE),
+        tag: other.annotations.get(TAG_ANNOTATION),
     });
     TreeJson {
         descriptor: (&node.descriptor).into(),

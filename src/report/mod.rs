@@ -4,6 +4,7 @@
 
 pub mod anchor;
 pub mod assemble;
+pub(crate) mod attachments;
 pub mod attest;
 pub mod audit;
 pub mod compare;

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::anchor::{Anchored, AnchoredJson};
+use super::attachments::{self, AttachmentJson, AttachmentResult};
 use super::attest::Attached;
 use super::document::{Document, Field, Table};
 use super::json::{ErrorJson, document, json_types, optional, value};
@@ -43,6 +44,8 @@ pub struct Report {
     pub dry_run: bool,
     /// What was copied from another repository.
     pub copied: Option<Copied>,
+    /// The SBOMs, signatures and other attachments in the other repository.
+    pub(crate) attachments: Vec<AttachmentResult>,
     /// The signed record of the promotion, with `--record`.
     pub record: Option<Record>,
     /// The entry in each release log of the policy.
@@ -270,6 +273,7 @@ impl Report {
             named: false,
             dry_run,
             copied: None,
+            attachments: Vec::new(),
             record: None,
             anchored: Vec::new(),
             untagged: Vec::new(),
@@ -300,6 +304,7 @@ impl Report {
             copied.images += before.images;
             copied.attestations += before.attestations;
         }
+        attachments::include_earlier_copies(&mut self.attachments, &earlier.attachments);
         self
     }
 
@@ -375,6 +380,7 @@ impl Report {
     pub fn notes(&self) -> Vec<String> {
         let Some(approval) = self.verdict.approval() else { return Vec::new() };
         let mut notes = self.remarks.clone();
+        notes.extend(attachments::describe_skipped(&self.attachments));
         for version in approval.pending_versions() {
             notes.push(format!(
                 "{version} has the same image, but no quorum, so it got no tag; to wait for its votes, add \
@@ -539,6 +545,7 @@ pub fn text(report: &Report, style: Style) -> String {
     for step in steps {
         let _ = writeln!(text, "{step}");
     }
+    attachments::write_text(&mut text, 0, &report.attachments);
     let width = report.tags.iter().map(|tag| tag.tag.as_str().len()).max().unwrap_or(0);
     for tag in &report.tags {
         let (symbol, line) = report.line(tag);
@@ -578,6 +585,7 @@ pub fn markdown(report: &Report) -> String {
     for step in report.steps() {
         let _ = writeln!(text, "\n{step}");
     }
+    attachments::write_markdown(&mut text, &report.attachments);
     if let Some(url) = &report.page_url {
         let _ = writeln!(text, "\nRelease page: <{url}>");
     }
@@ -617,7 +625,7 @@ json_types! {
         Already { bundle: String, time: Option<String> },
         Attached { bundle: String, time: Option<String>, log_index: Option<u64>, manifest: String, place: &'a str },
     }
-    struct CopiedJson { from: String, images: usize, attestations: usize }
+    struct CopiedJson { from: String, images: usize, attestations: usize, attachments: Vec<AttachmentJson> }
 }
 
 /// The JSON document of `promote`.
@@ -639,6 +647,7 @@ pub fn json(report: &Report) -> Value {
             from: copied.from.to_string(),
             images: copied.images,
             attestations: copied.attestations,
+            attachments: report.attachments.iter().map(AttachmentJson::from).collect(),
         }),
         error: report.unfinished.as_ref().map(Into::into),
     };

@@ -260,23 +260,37 @@ fn an_index_among_the_sources_is_replaced_by_its_images() {
 }
 
 #[test]
+fn images_are_stored_by_digest_too() {
+    let shop = shop();
+    let [amd64, arm64] = ["git-1-amd64", "git-1-arm64"].map(|tag| shop.named(tag).unwrap());
+    // A registry may refuse to take a manifest twice. Other failures are noted.
+    shop.bed.registry.fault(Fault::status(400).method("PUT").path(&amd64));
+    shop.bed.registry.fault(Fault::status(501).method("PUT").path(&arm64).times(1));
+    let run = || assemble(&shop, &shop.at("git-1"), &["git-1-amd64", "git-1-arm64"], &[]).exits(0).stderr;
+    let notes = run();
+    assert!(notes.contains("could not be stored by digest") && !notes.contains(&amd64[..19]), "{notes}");
+    shop.bed.registry.clear_log();
+    assert_eq!(run(), "");
+    assert!(
+        shop.bed.registry.writes().iter().any(|put| put.path.ends_with(&arm64) && put.status == Some(201))
+    );
+}
+
+#[test]
 fn an_index_with_unsuitable_entries_is_refused() {
     let shop = shop();
     let amd64 = crate::shop::build("amd64", "hello");
     let size = amd64.manifest.len();
     let good = entry(&amd64.manifest_digest, size, "linux/amd64");
     let inner = index(std::slice::from_ref(&good));
-    let inner_digest = put(&shop, "inner", INDEX, &inner);
+    put(&shop, "inner", INDEX, &inner);
     let with = |key: &str, value: Value| {
         let mut entry = good.clone();
         entry[key] = value;
         entry
     };
     let absent = format!("sha256:{}", "0".repeat(64));
-    let mut nested = entry(&inner_digest, inner.to_string().len(), "linux/amd64");
-    nested["mediaType"] = INDEX.into();
     for (name, entry, reason) in [
-        ("nested", nested, "source-nested"),
         (
             "schema1",
             with("mediaType", json!("application/vnd.docker.distribution.manifest.v1+json")),
@@ -498,6 +512,7 @@ fn the_images_must_be_of_one_commit() {
         &["assemble", &target, &good, &silent, "--commit", OTHER_COMMIT],
         "revision-mismatch",
     );
+    refused(&shop, &["assemble", &target, &good, &shop.at("other-arm64")], 1, "from its base image");
     refused_option(&shop, &["assemble", &target, &good, &silent, "--commit", "main"], "not a commit");
 }
 
@@ -619,20 +634,28 @@ fn an_index_is_written_as_a_manifest_list_if_necessary() {
     });
     push(&shop, &image, "blobs");
     put(&shop, "docker-amd64", DOCKER, &serde_json::from_slice(&image.manifest).unwrap());
-    let refused = || {
+    let refused = |tag: &str| {
         let answer =
             Answer::status(400).body("application/json", r#"{"errors":[{"code":"MANIFEST_INVALID"}]}"#);
-        shop.bed
-            .registry
-            .fault(Fault::new(FaultAction::Status(answer)).method("PUT").path("manifests").times(1));
+        let path = format!("manifests/{tag}");
+        shop.bed.registry.fault(Fault::new(FaultAction::Status(answer)).method("PUT").path(&path).times(1));
     };
-    refused();
+    refused("both");
     let list = assemble(&shop, &shop.at("both"), &["docker-amd64"], &platform).exits(0);
     assert!(list.stderr.contains("`--index-type docker`"), "{}", list.stderr);
     assert_eq!(kind("both").as_deref(), Some(LIST));
+    // The time is left out with a note. Other annotations are not.
+    refused("timed");
+    let timed = [&platform[..], &["--commit-time", "1763700000"]].concat();
+    let list = assemble(&shop, &shop.at("timed"), &["docker-amd64"], &timed).exits(0);
+    assert!(list.stderr.contains("the time is left out"), "{}", list.stderr);
+    assert_eq!(shop.named("timed"), shop.named("both"));
+    refused("none");
+    assemble(&shop, &shop.at("none"), &["docker-amd64"], &[&timed[..], &["--annotation", "a=b"]].concat())
+        .exits(3);
     // The type is not changed if it was requested, or if all images are OCI images.
     for (source, more) in [("docker-amd64", &["--index-type", "oci"][..]), ("oci-amd64", &[])] {
-        refused();
+        refused("none");
         assemble(&shop, &shop.at("none"), &[source], &[&platform[..], more].concat()).exits(3);
         assert!(shop.named("none").is_none());
     }
@@ -683,11 +706,11 @@ fn the_index_gets_every_candidate_tag() {
     let document = assemble(&shop, &shop.repository(), &images, &["--tag", "only"]).exits(0).json();
     assert_eq!((&document["tags"], shop.named("only")), (&json!(["only"]), Some(digest.clone())));
 
-    // Without a tag, the index is written once, by its digest.
+    // Without a tag, the index is written once, by its digest, as its two images are.
     shop.bed.registry.clear_log();
     assert_eq!(assemble(&shop, &shop.repository(), &images, &[]).exits(0).json()["tags"], json!([]));
     let writes: Vec<String> = shop.bed.registry.writes().iter().map(|write| write.path.clone()).collect();
-    assert_eq!(writes, [format!("/v2/acme/app/manifests/{digest}")]);
+    assert_eq!((writes.len(), writes.iter().filter(|path| path.ends_with(&digest)).count()), (3, 1));
 
     let (target, source) = (shop.at("git-1"), shop.at("git-1-amd64"));
     let evidence = format!("sha256-{}.q-github.0", "0".repeat(64));

@@ -48,6 +48,7 @@ const PAGES: &[&str] = &[
     "docs/github-actions.md",
     "docs/other-ci.md",
     "docs/nix.md",
+    "docs/other-tools.md",
     "docs/concepts.md",
     "docs/comparison.md",
     MONITOR,

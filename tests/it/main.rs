@@ -19,6 +19,7 @@ mod upstream;
 mod anchor;
 mod anchored;
 mod assemble;
+mod attachments;
 mod attest;
 mod audit;
 mod bad_input;

@@ -82,11 +82,12 @@ fn assemble() {
             arguments.extend(sources[..n].iter().map(String::as_str));
             arguments
         };
-        trial.costs(&shop, &assemble(2), 7, 5);
-        trial.costs(&shop, &assemble(8), 19, 5);
+        // Each image is stored by digest while the index is written.
+        trial.costs(&shop, &assemble(2), 7 + 2, 5);
+        trial.costs(&shop, &assemble(8), 19 + 8, 5);
         // An index among the sources adds one step, however many images it has.
         let again = shop.at("again");
-        trial.costs(&shop, &["assemble", &again, &target, "--platforms", &platforms[8]], 20, 6);
+        trial.costs(&shop, &["assemble", &again, &target, "--platforms", &platforms[8]], 20 + 8, 6);
     });
 }
 
@@ -171,7 +172,8 @@ fn attest_and_inspect() {
     measured(|trial| {
         // With the referrers API, votes that are not listed are searched for at the same time as older
         // signatures: this is one more request, but no more round trip.
-        for (referrers, attest, list) in [(true, (13, 9), (6, 4)), (false, (20, 14), (12, 4))] {
+        // `inspect` also reads cosign's three tags, and the referrers tag.
+        for (referrers, attest, list) in [(true, (13, 9), (6 + 4, 4)), (false, (20, 14), (12 + 3, 4))] {
             let shop = bearer(referrers);
             let release = shop.release("git-1", "hello");
             let image = &release.images[0];

@@ -37,6 +37,7 @@ mod monitor;
 mod mutations;
 mod nar;
 mod nix;
+mod other_tools;
 mod page_upload;
 mod peers;
 mod process;
@@ -119,6 +120,7 @@ fn main() -> ExitCode {
     trials.extend(keyless::trials(&peers));
     trials.extend(mutations::trials(&peers));
     trials.extend(cosign::trials(&peers));
+    trials.extend(other_tools::trials(&peers));
     trials.extend(page_upload::trials(&peers));
     trials.extend(witnesses::trials(&peers));
     trials.extend(release_keyless::trials(&peers));

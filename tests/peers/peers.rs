@@ -45,6 +45,8 @@ pub(crate) enum Peer {
     Bwrap,
     /// A client of Sigstore: signs and verifies attestations.
     Cosign,
+    /// The command line of the admission controller.
+    Kyverno,
     /// The certificate authority of the Sigstore project.
     Fulcio,
     /// A certificate transparency log, from `tools/ct-log`.
@@ -134,6 +136,7 @@ impl Peer {
         Self::Just,
         Self::Bwrap,
         Self::Cosign,
+        Self::Kyverno,
         Self::Fulcio,
         Self::CtLog,
         Self::RekorServer,
@@ -193,6 +196,7 @@ impl Peer {
             Self::Just => "just",
             Self::Bwrap => "bwrap",
             Self::Cosign => "cosign",
+            Self::Kyverno => "kyverno",
             Self::Fulcio => "fulcio",
             Self::CtLog => "ct-log",
             Self::RekorServer => "rekor-server",

@@ -11,6 +11,7 @@ use crate::clock;
 use crate::error::Error;
 use crate::files::journal::Journal;
 use crate::oci::Repository;
+use crate::ops::attachment_copy::copy_attachments;
 use crate::ops::context::{Judged, Location};
 use crate::ops::copy;
 use crate::ops::expected::not_lowered;
@@ -36,10 +37,15 @@ impl Promotion<'_> {
     ) -> Result<JudgedRelease, EarlyEnd> {
         let (source, destination) = (&self.request.image.repository, self.request.destination());
         let (mut judged, mut copied) = (self.judge_in(source, image.clone()).await?, None);
+        let mut attachments = Vec::new();
         if source != destination && judged.verdict.approval().is_some() && !self.request.dry_run {
             journal.note("copying", json!({ "from": source.to_string() }))?;
             let context = self.context.with_deadline(self.request.copying);
             copied = Some(copy::copy_release(&context, source, destination, &judged.gathered).await?);
+            if !self.options.no_attachments {
+                attachments =
+                    Box::pin(copy_attachments(&context, source, destination, &judged.gathered)).await;
+            }
             let copy = resolve(&self.step_context().registry, &destination.at_digest(image.digest)).await?;
             judged = self.judge_in(destination, copy).await?;
         }
@@ -49,7 +55,8 @@ impl Promotion<'_> {
             Vec::from_iter(judged.is_without_origin().then(|| Note::OriginUnread.text().to_owned()));
         let Judged { gathered, verdict, .. } = judged;
         let named = !self.request.tags.is_empty();
-        let report = Report { named, copied, remarks, ..Report::new(verdict, self.request.dry_run) };
+        let report =
+            Report { named, copied, attachments, remarks, ..Report::new(verdict, self.request.dry_run) };
         let Some(approval) = report.verdict.approval().cloned() else {
             return Err(EarlyEnd::Reported(Box::new(report)));
         };

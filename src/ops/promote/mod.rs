@@ -45,6 +45,7 @@ type Progress<'a> = &'a (dyn Fn(&str) + Sync);
 /// A request, and the settings that all its steps share.
 struct Promotion<'a> {
     request: &'a Request<'a>,
+    options: &'a ExtraOptions,
     context: Context<'a>,
     expected: Expected,
     commit_hints: CommitHints,
@@ -99,6 +100,7 @@ pub(crate) async fn run_with_options(
     let purpose = Purpose::Promote(request.tags.clone());
     let promotion = Promotion {
         request,
+        options,
         named_tags: request.named_tags(policy)?,
         expected: expected(
             policy,

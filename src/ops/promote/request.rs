@@ -61,6 +61,8 @@ pub struct Request<'a> {
 pub(crate) struct ExtraOptions {
     /// The commit that is checked out in the current folder.
     pub(crate) checkout: Option<Commit>,
+    /// Whether a copy of the release leaves its SBOMs, signatures and other attachments behind.
+    pub(crate) no_attachments: bool,
 }
 
 impl Request<'_> {

@@ -85,8 +85,13 @@ impl Tuf {
 
     /// Publishes a `SigningConfig` under the name of a target.
     pub fn publish_target(&self, name: &'static str, signing_config: &Value) {
+        self.publish_file(name, signing_config.to_string().into_bytes());
+    }
+
+    /// Publishes any file under the name of a target.
+    pub fn publish_file(&self, name: &'static str, content: Vec<u8>) {
         self.change(|publisher, files| {
-            publisher.targets.insert(name, signing_config.to_string().into_bytes());
+            publisher.targets.insert(name, content);
             publisher.publish(files);
         });
     }

@@ -5,6 +5,8 @@
 //! written.
 
 pub mod annotations;
+#[doc(hidden)]
+pub mod attachment;
 pub mod choice;
 pub mod descriptor;
 pub mod difference;

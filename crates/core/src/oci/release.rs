@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::attachment::BUILDKIT_REFERENCE_TYPE;
 use super::handover::Stated;
 use super::index::IndexError;
 use super::layer::Machine;
@@ -13,8 +14,8 @@ use crate::reason::codes;
 
 /// The label or manifest annotation that names the source commit (image-spec, `annotations.md`).
 const REVISION: &str = "org.opencontainers.image.revision";
-/// The annotation with which BuildKit marks index entries that are not images.
-const BUILDKIT_REFERENCE: &str = "vnd.docker.reference.type";
+/// The most indexes around an index inside a source.
+const MAX_NESTING: usize = 4;
 
 codes! {
     /// Why images do not make a release.
@@ -26,10 +27,10 @@ codes! {
     NotAnImage = "source-not-an-image", "name the image, not something that is attached to it";
     /// A manifest, index or configuration is malformed or absent, or has external URLs.
     Malformed = "source-malformed", "build the image again, and push it";
-    /// A source is an index that contains an index.
+    /// A source has too many levels of indexes inside indexes.
     Nested = "source-nested", "name the images, or the index that contains them";
     /// A tag ends in another architecture or system than the image is for.
-    SuffixMismatch = "suffix-mismatch", "find out which build pushed under the wrong tag";
+    SuffixMismatch = "suffix-mismatch", "find out which build pushed under the wrong tag. If a cross build states the wrong architecture, set `arch` of nix2container or `architecture` of dockerTools";
     /// A plan, a descriptor or an index states another platform than the image is for.
     PlatformMismatch = "platform-mismatch", "find out which build handed over the wrong image";
     /// A descriptor states another media type or size than the manifest has.
@@ -47,9 +48,9 @@ codes! {
     /// An image has no label or annotation with its commit.
     RevisionMissing = "revision-missing", "build it with the label `org.opencontainers.image.revision`, or leave out `--commit`";
     /// An image was built from another commit than the one expected.
-    RevisionMismatch = "revision-mismatch", "assemble the images of one commit";
+    RevisionMismatch = "revision-mismatch", "assemble the images of one commit. If an image inherits the label `org.opencontainers.image.revision` from its base image, set this label in its own build";
     /// The images were built from different commits.
-    RevisionsDiffer = "revisions-differ", "assemble the images of one commit";
+    RevisionsDiffer = "revisions-differ", "assemble the images of one commit. If an image inherits the label `org.opencontainers.image.revision` from its base image, set this label in its own build";
     /// A layer does not match the configuration, or fails strict parsing.
     Content = "content-mismatch", "push the image again, from the build";
     /// The programs in an image are for another machine than the image.
@@ -110,6 +111,18 @@ pub struct Flattened {
     pub attestations: Vec<Descriptor>,
 }
 
+/// The entries of an index, by their descriptors.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct IndexEntries {
+    /// Manifests that may be images.
+    pub images: Vec<Descriptor>,
+    /// Indexes inside the index.
+    pub indexes: Vec<Descriptor>,
+    /// BuildKit's attestations and other artifacts.
+    pub artifacts: Vec<Descriptor>,
+}
+
 /// Whether an entry of an index states a platform that an image can run on.
 fn has_platform(child: &Descriptor) -> bool {
     child.platform.as_ref().is_some_and(|p| (p.os(), p.architecture()) != ("unknown", "unknown"))
@@ -156,27 +169,55 @@ pub fn as_stated(place: &Place, stated: &Stated, media_type: &str, size: usize) 
     }
 }
 
-/// Divides the children of an index into images, and artifacts that are known by their descriptors.
+/// Divides the children of an index into images, and artifacts that are known by their descriptors. An index inside the
+/// index is refused.
 pub fn flatten(place: &Place, bytes: Vec<u8>) -> Result<Flattened, Refusal> {
+    let IndexEntries { images, artifacts, .. } = divide_entries(place, bytes, MAX_NESTING)?;
+    if images.is_empty() {
+        return Err(without_images(place));
+    }
+    Ok(Flattened { images, attestations: artifacts })
+}
+
+/// Divides the entries of an index by their descriptors. `nesting` is the number of indexes around this index.
+#[doc(hidden)]
+pub fn divide_entries(place: &Place, bytes: Vec<u8>, nesting: usize) -> Result<IndexEntries, Refusal> {
     let index = match ImageIndex::parse(bytes) {
         Ok(index) => index,
         Err(error) => return refuse(Fault::Malformed, place, format_args!("is malformed: {error}")),
     };
-    // A manifest is only left out if it has both the platform `unknown` and BuildKit's annotation.
-    let (attestations, images): (Vec<_>, Vec<_>) = index.manifests.into_iter().partition(|child| {
-        let is_image = media_type::is_manifest(&child.media_type) || media_type::is_index(&child.media_type);
-        let is_unknown = child.platform.is_some() && child.annotations.contains_key(BUILDKIT_REFERENCE);
-        !has_platform(child) && (is_unknown || !is_image)
-    });
-    if let Some(other) = images.iter().find(|child| !media_type::is_manifest(&child.media_type)) {
-        let fault = if media_type::is_index(&other.media_type) { Fault::Nested } else { Fault::NotAnImage };
-        let why = format_args!("is an index that contains {} of type `{}`", other.digest, other.media_type);
-        return refuse(fault, place, why);
+    let mut entries = IndexEntries { images: Vec::new(), indexes: Vec::new(), artifacts: Vec::new() };
+    for child in index.manifests {
+        let (is_manifest, is_index) =
+            (media_type::is_manifest(&child.media_type), media_type::is_index(&child.media_type));
+        // A manifest is only left out if it has both the platform `unknown` and BuildKit's annotation.
+        let is_attestation =
+            child.platform.is_some() && child.annotations.contains_key(BUILDKIT_REFERENCE_TYPE);
+        if !has_platform(&child) && (is_attestation || !(is_manifest || is_index)) {
+            entries.artifacts.push(child);
+        } else if is_manifest {
+            entries.images.push(child);
+        } else if !is_index {
+            let why =
+                format_args!("is an index that contains {} of type `{}`", child.digest, child.media_type);
+            return refuse(Fault::NotAnImage, place, why);
+        } else if nesting < MAX_NESTING {
+            entries.indexes.push(child);
+        } else {
+            return refuse(
+                Fault::Nested,
+                place,
+                format_args!("contains the index {}, which is nested too deeply", child.digest),
+            );
+        }
     }
-    if images.is_empty() {
-        return Err(without_images(place));
-    }
-    Ok(Flattened { images, attestations })
+    Ok(entries)
+}
+
+/// The requirement that the entry of an inner index places on its images: its platform, if it states one.
+#[doc(hidden)]
+pub fn inherit_platform(index: &Descriptor) -> Stated {
+    Stated { platform: index.platform.clone().filter(|_| has_platform(index)), ..Stated::default() }
 }
 
 /// Reads the manifest of an image.
@@ -321,11 +362,7 @@ pub fn assemble(
     let mut by_platform = BTreeMap::new();
     for image in images {
         if let Some(other) = by_platform.insert(&image.platform, image) {
-            return refuse(
-                Fault::DuplicatePlatform,
-                &image.place,
-                format_args!("and `{}` are both for {}", other.place, image.platform),
-            );
+            return refuse(Fault::DuplicatePlatform, &image.place, describe_duplicate(other, image));
         }
     }
     if let Some(wanted) = &expected.platforms {
@@ -354,6 +391,33 @@ pub fn assemble(
         .filter_map(|child| by_digest.get(&child.digest).map(|image| image.place.clone()))
         .collect();
     Ok((index, places))
+}
+
+/// Why two images for one platform conflict. The text continues the source of `second`.
+fn describe_duplicate(first: &Image, second: &Image) -> String {
+    let (platform, one, other) = (&first.platform, first.descriptor.digest, second.descriptor.digest);
+    let cause = if first.config.digest == second.config.digest {
+        ", which differ only in their compression or manifest"
+    } else {
+        ""
+    };
+    if first.place == second.place {
+        format!("has two images for {platform}: {one} and {other}{cause}")
+    } else {
+        format!("and `{}` are both for {platform}: {other} and {one}{cause}", first.place)
+    }
+}
+
+/// Removes the images of one source that it also has with gzip layers, and returns their digests. All container
+/// runtimes can read gzip.
+#[doc(hidden)]
+pub fn remove_recompressed(images: &mut Vec<Image>) -> Vec<Digest> {
+    let is_gzip =
+        |image: &Image| image.manifest.layers.iter().all(|layer| layer.media_type.ends_with("gzip"));
+    let content = |image: &Image| (image.platform.clone(), image.config.digest);
+    let with_gzip: BTreeSet<_> = images.iter().filter(|image| is_gzip(image)).map(content).collect();
+    let removed = images.extract_if(.., |image| !is_gzip(image) && with_gzip.contains(&content(image)));
+    removed.map(|image| image.descriptor.digest).collect()
 }
 
 fn complete(wanted: &Platforms, there: &BTreeMap<&Platform, &Image>) -> Result<(), Refusal> {

@@ -1,0 +1,156 @@
+//! Reads the sources of `assemble`: images, and indexes of images.
+
+use std::collections::BTreeSet;
+
+use super::stop::{Stop, join_in_order};
+use crate::error::Error;
+use crate::image::images;
+use crate::oci::handover::{Source, Stated};
+use crate::oci::release::{self, Image, IndexEntries, Refusal};
+use crate::oci::{Config, Descriptor, Digest, Manifest, Place, Store, media_type};
+use crate::registry::{RawManifest, Registry};
+
+/// The maximum number of sources, and of images in a source index.
+pub(super) const MAX_IMAGES: usize = 64;
+
+/// The hint for a file that names a missing image.
+const MISSING_IMAGE_HINT: &str = "check that the build pushes to this repository (`push: true`). If the file belongs to \
+    another image, keep the files of each image separate: with \
+                          actions/download-artifact, `pattern: digests-app-*` selects the files of one image";
+
+/// The content of one or more sources.
+#[derive(Default)]
+pub(super) struct SourceContent {
+    /// The images for the index.
+    pub images: Vec<Image>,
+    /// The entries of source indexes that are not images, with their locations.
+    pub artifacts: Vec<(Store, Descriptor)>,
+    /// Images that a source also has with gzip layers.
+    pub recompressed: Vec<Digest>,
+}
+
+/// An entry of a source index.
+struct Entry {
+    descriptor: Descriptor,
+    /// The platforms that the entries of the surrounding indexes state.
+    outer: Vec<Stated>,
+}
+
+/// Reads all sources. A refusal names the file that listed its source.
+pub(super) async fn read_sources(registry: &Registry, sources: &[Source]) -> Result<SourceContent, Stop> {
+    let reads = sources.iter().map(|source| async move {
+        read_source(registry, source).await.map_err(|stop| match (stop, &source.stated.by) {
+            (Stop::Refused(Refusal { fault, detail }), Some(by)) => {
+                Stop::Refused(Refusal { fault, detail: format!("{detail} (`{by}` names it)") })
+            }
+            (stop, _) => stop,
+        })
+    });
+    let mut all = SourceContent::default();
+    for content in join_in_order(reads).await? {
+        all.images.extend(content.images);
+        all.artifacts.extend(content.artifacts);
+        all.recompressed.extend(content.recompressed);
+    }
+    Ok(all)
+}
+
+async fn read_source(registry: &Registry, source: &Source) -> Result<SourceContent, Stop> {
+    let Source { place, stated } = source;
+    let raw = images::look(registry, place).await?.ok_or_else(|| match &stated.by {
+        None => images::absent(place)
+            .hint("push the image first; images with other names can be given after TARGET"),
+        Some(by) => Error::request(format!("there is no image `{place}`, which `{by}` names"))
+            .hint(MISSING_IMAGE_HINT),
+    })?;
+    release::as_stated(place, stated, &raw.media_type, raw.bytes.len())?;
+    if !media_type::is_index(&raw.media_type) {
+        let image = read_image(registry, place, &[stated], release::manifest(place, raw.bytes)?).await?;
+        return Ok(SourceContent { images: vec![image], ..SourceContent::default() });
+    }
+    let (entries, mut artifacts) = flatten_index(registry, place, raw.bytes).await?;
+    let read = join_in_order(entries.iter().map(|entry| read_entry(registry, source, entry))).await?;
+    let mut images = Vec::new();
+    for (entry, image) in entries.into_iter().zip(read) {
+        match image {
+            Some(image) => images.push(image),
+            None => artifacts.push(entry.descriptor),
+        }
+    }
+    if images.is_empty() {
+        return Err(release::without_images(place).into());
+    }
+    let recompressed = release::remove_recompressed(&mut images);
+    let artifacts = artifacts.into_iter().map(|artifact| (place.store(), artifact)).collect();
+    Ok(SourceContent { images, artifacts, recompressed })
+}
+
+/// Lists the manifests of an index and of the indexes inside it: first those that may be images, then the artifacts.
+async fn flatten_index(
+    registry: &Registry,
+    place: &Place,
+    bytes: Vec<u8>,
+) -> Result<(Vec<Entry>, Vec<Descriptor>), Stop> {
+    let (mut manifests, mut all_artifacts) = (Vec::new(), Vec::new());
+    let mut level = vec![(bytes, Vec::new())];
+    let mut read_indexes = BTreeSet::new();
+    while !level.is_empty() {
+        let mut nested = Vec::new();
+        for (bytes, outer) in level {
+            let IndexEntries { images, indexes, artifacts } =
+                release::divide_entries(place, bytes, outer.len())?;
+            let to_entry = |descriptor| Entry { descriptor, outer: outer.clone() };
+            manifests.extend(images.into_iter().map(to_entry));
+            nested
+                .extend(indexes.into_iter().filter(|index| read_indexes.insert(index.digest)).map(to_entry));
+            all_artifacts.extend(artifacts);
+        }
+        for (number, what) in [(manifests.len(), "images"), (read_indexes.len(), "indexes")] {
+            if number > MAX_IMAGES {
+                let message =
+                    format!("`{place}` is an index of {number} {what}, and at most {MAX_IMAGES} are read");
+                return Err(Error::request(message).hint("name the images that you mean").into());
+            }
+        }
+        level = join_in_order(nested.into_iter().map(|Entry { descriptor, mut outer }| async move {
+            let raw = read_listed(registry, place, &descriptor).await?;
+            outer.push(release::inherit_platform(&descriptor));
+            Ok((raw.bytes, outer))
+        }))
+        .await?;
+    }
+    Ok((manifests, all_artifacts))
+}
+
+/// Reads an entry of a source index; `None` if it is an artifact.
+async fn read_entry(registry: &Registry, source: &Source, entry: &Entry) -> Result<Option<Image>, Stop> {
+    let (place, child) = (&source.place, &entry.descriptor);
+    let raw = read_listed(registry, place, child).await?;
+    if release::is_artifact(child, &raw.bytes) {
+        return Ok(None);
+    }
+    // Errors name the child instead of the index.
+    let manifest = release::manifest(&place.at_digest(child.digest), raw.bytes)?;
+    let listed = Stated::from(child);
+    let stated: Vec<&Stated> = [&source.stated].into_iter().chain(&entry.outer).chain([&listed]).collect();
+    Ok(Some(read_image(registry, place, &stated, manifest).await?))
+}
+
+/// Reads a manifest or index that the index at `place` lists, and compares it with its descriptor.
+async fn read_listed(registry: &Registry, place: &Place, listed: &Descriptor) -> Result<RawManifest, Stop> {
+    let raw = images::manifest(registry, &place.store(), listed.digest).await?;
+    let raw = raw.ok_or_else(|| release::absent(place, listed.digest))?;
+    release::as_stated(place, &Stated::from(listed), &raw.media_type, raw.bytes.len())?;
+    Ok(raw)
+}
+
+/// Reads an image whose manifest was fetched from `place`.
+async fn read_image(
+    registry: &Registry,
+    place: &Place,
+    stated: &[&Stated],
+    manifest: Manifest,
+) -> Result<Image, Stop> {
+    let config = images::blob(registry, &place.store(), &manifest.config, Config::MAX_BYTES).await?;
+    Ok(Image::new(place, stated, manifest, config.as_deref())?)
+}

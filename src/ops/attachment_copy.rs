@@ -1,0 +1,286 @@
+//! Copies attachments, such as SBOMs and signatures, to the repository or layout of their images.
+//!
+//! An attachment never blocks or changes a release. So no function here returns an error, the requests have their own
+//! limits of time and memory, and nothing is copied that would be read as a vote.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::{join, try_join_all};
+use futures_util::stream::{self, StreamExt as _};
+
+use super::attachment_search::{AttachmentSearch, is_own_artifact, to_obstacle};
+use super::context::Context;
+use super::gather::{Gathered, predicate_types};
+use crate::attestation::summary::SUMMARY_V1;
+use crate::error::Error;
+use crate::image::images;
+use crate::image::layout::Layout;
+use crate::oci::attachment::{Attachment, Obstacle, ReferrerRoom, describe_referrer};
+use crate::oci::{Descriptor, Digest, Manifest, Repository, Store, Tag};
+use crate::registry::{Referrers, Registry};
+use crate::report::attachments::{AttachmentAction, AttachmentResult};
+
+/// The most subjects, and the most attachments of one subject, that are written at a time.
+const MAX_CONCURRENT_WRITES: usize = 4;
+/// The most bytes of an attachment that `promote --record` would download to look for its record.
+const MAX_RECORD_BYTES: u64 = 64 << 10;
+
+/// Copies everything that is attached to a release and to its images, and the attachments of these attachments. The
+/// target must have the release.
+pub(super) async fn copy_attachments(
+    context: &Context<'_>,
+    from: &Repository,
+    to: &Repository,
+    release: &Gathered,
+) -> Vec<AttachmentResult> {
+    let registry = &limit_client(&context.registry);
+    let images: Vec<Digest> = release.candidate.children().map(Manifest::digest).collect();
+    let (source, vote_types) = (Store::from(from), predicate_types(context.policy, to));
+    let target = Target { registry, store: &to.into(), images: &images, vote_types: &vote_types };
+    let votes: BTreeSet<Digest> = release.proven.iter().map(|proven| Digest::of(&proven.bundle)).collect();
+    let is_copied_elsewhere = |attachment: &Attachment| {
+        is_own_artifact(&describe_referrer(attachment.manifest()))
+            || attachment.blobs().any(|blob| votes.contains(&blob.digest))
+    };
+    let mut search = AttachmentSearch::new(registry);
+    let mut results = Vec::new();
+    let mut subjects: Vec<Digest> = [release.candidate.digest()].into_iter().chain(images.clone()).collect();
+    let mut searched = BTreeSet::new();
+    loop {
+        subjects.retain(|subject| searched.insert(*subject));
+        if subjects.is_empty() {
+            return results;
+        }
+        let mut attachments = Vec::new();
+        for found in search.find_attached(from, &subjects).await {
+            match found {
+                Ok(attachment) if is_copied_elsewhere(&attachment) => {}
+                Ok(attachment) => attachments.push((source.clone(), attachment)),
+                Err(skipped) => results.push(*skipped),
+            }
+        }
+        let written = target.write_all(&attachments).await;
+        subjects = written.iter().filter_map(AttachmentResult::digest_at_target).collect();
+        results.extend(written);
+    }
+}
+
+/// Keeps the `artifacts` of source indexes as referrers of their `images`. The target must have the images.
+pub(super) async fn keep_index_artifacts(
+    registry: &Registry,
+    artifacts: &[(Store, Descriptor)],
+    images: &[Descriptor],
+    to: &Store,
+    dry_run: bool,
+) -> Vec<AttachmentResult> {
+    let registry = &limit_client(registry);
+    let (mut attachments, mut results) = (Vec::new(), Vec::new());
+    for (source, found) in AttachmentSearch::new(registry).find_in_index(artifacts, images).await {
+        match found {
+            Ok(attachment) if dry_run => {
+                results.push(AttachmentResult::new(&attachment, AttachmentAction::Planned))
+            }
+            Ok(attachment) => attachments.push((source, attachment)),
+            Err(skipped) => results.push(*skipped),
+        }
+    }
+    let images: Vec<Digest> = images.iter().map(|image| image.digest).collect();
+    // Without a policy, every bundle may be a vote.
+    let target = Target { registry, store: to, images: &images, vote_types: &[] };
+    results.extend(target.write_all(&attachments).await);
+    results
+}
+
+/// A client for attachments. It leaves half of the remaining time and all of the memory limit to the release.
+fn limit_client(registry: &Registry) -> Registry {
+    registry.with_deadline(registry.time_left() / 2)
+}
+
+/// An attachment, and the repository or layout that has its blobs.
+type SourcedAttachment = (Store, Attachment);
+
+/// The repository or layout that gets the attachments of one release.
+struct Target<'a> {
+    registry: &'a Registry,
+    store: &'a Store,
+    /// The manifests that have votes.
+    images: &'a [Digest],
+    /// The predicate types of votes. An empty list stands for all types.
+    vote_types: &'a [&'a str],
+}
+
+/// The referrers that the target has for one subject.
+#[derive(Default)]
+struct ExistingReferrers {
+    entries: Vec<Descriptor>,
+    /// Whether they are listed in the referrers tag, because the registry has no referrers API.
+    are_in_tag: bool,
+}
+
+impl Target<'_> {
+    async fn write_all(&self, attachments: &[SourcedAttachment]) -> Vec<AttachmentResult> {
+        let mut referrers: BTreeMap<Digest, Vec<&SourcedAttachment>> = BTreeMap::new();
+        let (mut tagged, mut seen) = (Vec::new(), BTreeSet::new());
+        for sourced @ (from, attachment) in attachments {
+            match (attachment.tag(), self.store) {
+                (Some(tag), Store::Repository(to)) => tagged.push(async move {
+                    let written = self.write_tagged(from, to, tag, attachment).await;
+                    AttachmentResult::new(attachment, written.unwrap_or_else(AttachmentAction::Skipped))
+                }),
+                _ if seen.insert(attachment.manifest().digest()) => {
+                    referrers.entry(attachment.subject()).or_default().push(sourced);
+                }
+                _ => {}
+            }
+        }
+        let referrers =
+            referrers.iter().map(|(subject, referrers)| self.write_referrers(*subject, referrers));
+        let (referrers, tagged) = join(run_limited(referrers.collect()), run_limited(tagged)).await;
+        referrers.into_iter().flatten().chain(tagged).collect()
+    }
+
+    /// Writes an attachment under one of cosign's tags. An existing tag stays as it is.
+    async fn write_tagged(
+        &self,
+        from: &Store,
+        to: &Repository,
+        tag: &Tag,
+        attachment: &Attachment,
+    ) -> Result<AttachmentAction, Obstacle> {
+        let manifest = attachment.manifest();
+        let existing = self.registry.digest_now(&to.at_tag(tag.clone())).await.map_err(to_obstacle)?;
+        let (named, action) = if let Some(existing) = existing {
+            (existing, AttachmentAction::Present)
+        } else {
+            self.write_content(from, attachment).await.map_err(to_obstacle)?;
+            (
+                self.registry.create_cosign_tag(to, tag, manifest).await.map_err(to_obstacle)?,
+                AttachmentAction::Copied,
+            )
+        };
+        if named == manifest.digest() { Ok(action) } else { Err(Obstacle::TagTaken(named)) }
+    }
+
+    /// Writes referrers of one subject, as far as they leave room for votes.
+    async fn write_referrers(
+        &self,
+        subject: Digest,
+        referrers: &[&SourcedAttachment],
+    ) -> Vec<AttachmentResult> {
+        let actions = match self.list_referrers(subject).await {
+            Ok(existing) => self.add_referrers(subject, referrers, &existing).await,
+            Err(obstacle) => vec![AttachmentAction::Skipped(obstacle); referrers.len()],
+        };
+        referrers
+            .iter()
+            .zip(actions)
+            .map(|((_, attachment), action)| AttachmentResult::new(attachment, action))
+            .collect()
+    }
+
+    async fn list_referrers(&self, subject: Digest) -> Result<ExistingReferrers, Obstacle> {
+        let Store::Repository(to) = self.store else { return Ok(ExistingReferrers::default()) };
+        match self.registry.referrers(to, subject).await.map_err(to_obstacle)? {
+            Referrers::Listed(entries) => Ok(ExistingReferrers { entries, are_in_tag: false }),
+            Referrers::Unsupported => {
+                let entries = self.registry.fallback_entries(to, subject).await.map_err(to_obstacle)?;
+                Ok(ExistingReferrers { entries, are_in_tag: true })
+            }
+        }
+    }
+
+    async fn add_referrers(
+        &self,
+        subject: Digest,
+        referrers: &[&SourcedAttachment],
+        existing: &ExistingReferrers,
+    ) -> Vec<AttachmentAction> {
+        let mut room = ReferrerRoom::new(&existing.entries, self.images.len(), is_own_artifact);
+        let writes = referrers.iter().map(|(from, attachment)| {
+            let is_present =
+                existing.entries.iter().any(|entry| entry.digest == attachment.manifest().digest());
+            let admitted = (!is_present).then(|| self.admit(attachment, &mut room));
+            async move {
+                let Some(admitted) = admitted else { return Ok(AttachmentAction::Present) };
+                admitted?;
+                self.write_content(from, attachment).await.map_err(to_obstacle)?;
+                Ok(AttachmentAction::Copied)
+            }
+        });
+        let written = run_limited(writes.collect()).await.into_iter();
+        let mut actions: Vec<_> =
+            written.map(|action| action.unwrap_or_else(AttachmentAction::Skipped)).collect();
+        let (new, new_actions): (Vec<&Manifest>, Vec<_>) = referrers
+            .iter()
+            .map(|(_, attachment)| attachment.manifest())
+            .zip(&mut actions)
+            .filter(|(_, action)| **action == AttachmentAction::Copied)
+            .unzip();
+        if let Err(obstacle) = self.add_to_list(subject, &new, existing).await {
+            for action in new_actions {
+                *action = AttachmentAction::Skipped(obstacle.clone());
+            }
+        }
+        actions
+    }
+
+    /// Checks that a new referrer cannot get in the way of votes or of the record.
+    fn admit(&self, attachment: &Attachment, room: &mut ReferrerRoom) -> Result<(), Obstacle> {
+        if self.images.contains(&attachment.subject()) && attachment.is_read_as_bundle(self.vote_types) {
+            return Err(Obstacle::MayBeVote);
+        }
+        if attachment.is_read_as_bundle(&[SUMMARY_V1]) && attachment.size() > MAX_RECORD_BYTES {
+            return Err(Obstacle::NoRoom);
+        }
+        room.reserve(attachment.manifest())
+    }
+
+    /// Adds new referrers to the referrers tag or the layout's index. A registry with the referrers API lists them itself.
+    async fn add_to_list(
+        &self,
+        subject: Digest,
+        new: &[&Manifest],
+        existing: &ExistingReferrers,
+    ) -> Result<(), Obstacle> {
+        match self.store {
+            Store::Repository(to) if existing.are_in_tag && !new.is_empty() => {
+                let added = self.registry.add_to_fallback(to, subject, new).await;
+                added.map_err(|why| Obstacle::Failed(format!("the referrers tag was not updated: {why}")))
+            }
+            Store::Repository(_) => Ok(()),
+            Store::Layout(path) => {
+                let layout = Layout::create(path).map_err(to_obstacle)?;
+                new.iter()
+                    .try_for_each(|manifest| layout.list(&manifest.descriptor(), None))
+                    .map_err(to_obstacle)
+            }
+        }
+    }
+
+    /// Writes the blobs of an attachment, and then its manifest by digest.
+    async fn write_content(&self, from: &Store, attachment: &Attachment) -> Result<(), Error> {
+        // The source need not have a blob that is inlined, but registries require it.
+        let inlined: BTreeSet<&Vec<u8>> = attachment.blobs().filter_map(|blob| blob.data.as_ref()).collect();
+        match self.store {
+            Store::Repository(to) => {
+                try_join_all(inlined.into_iter().map(|data| self.registry.push_blob(to, data.clone())))
+                    .await?;
+                if from == self.store {
+                    let manifest = attachment.manifest();
+                    self.registry.push_manifest(to, &manifest.media_type, manifest.bytes()).await?;
+                    return Ok(());
+                }
+            }
+            Store::Layout(path) => {
+                let layout = Layout::create(path)?;
+                inlined.into_iter().try_for_each(|data| layout.write_blob(data).map(drop))?;
+            }
+        }
+        Box::pin(images::bring(self.registry, &[(from.clone(), attachment.manifest())], self.store)).await
+    }
+}
+
+/// Runs a few futures at a time. The results are in the order of the futures.
+async fn run_limited<T>(work: Vec<impl Future<Output = T>>) -> Vec<T> {
+    stream::iter(work).buffered(MAX_CONCURRENT_WRITES).collect().await
+}

@@ -1,0 +1,76 @@
+//! Requests for the attachments of other tools: referrers, and cosign's tags.
+
+use std::collections::BTreeSet;
+
+use futures_util::future::try_join;
+
+use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag};
+use crate::terminal::interrupt::Interrupt;
+
+use super::Registry;
+use super::error::Error;
+use super::referrers::Referrers;
+
+impl Registry {
+    /// Lists the referrers of `subject` from the referrers API and from the referrers tag, each once. A registry with
+    /// the API can have the tag from the time before its upgrade.
+    pub(crate) async fn list_all_referrers(
+        &self,
+        repository: &Repository,
+        subject: Digest,
+    ) -> Result<Vec<Descriptor>, Error> {
+        let (listed, mut tagged) =
+            try_join(self.referrers(repository, subject), self.list_tagged_referrers(repository, subject))
+                .await?;
+        let mut referrers = match listed {
+            Referrers::Listed(listed) => listed,
+            Referrers::Unsupported => Vec::new(),
+        };
+        referrers.append(&mut tagged);
+        let mut seen = BTreeSet::new();
+        referrers.retain(|entry| seen.insert(entry.digest));
+        Ok(referrers)
+    }
+
+    /// Lists the referrers of `subject` from the referrers tag.
+    pub(crate) async fn list_tagged_referrers(
+        &self,
+        repository: &Repository,
+        subject: Digest,
+    ) -> Result<Vec<Descriptor>, Error> {
+        accept_denied_tag(self.fallback_entries(repository, subject).await)
+    }
+
+    /// Fetches the manifest under one of cosign's tags, without checks of its type.
+    pub(crate) async fn fetch_cosign_tag(
+        &self,
+        repository: &Repository,
+        tag: &Tag,
+    ) -> Result<Option<Vec<u8>>, Error> {
+        accept_denied_tag(self.kept(&repository.at_tag(tag.clone())).await)
+    }
+
+    /// Creates one of cosign's tags, unless it exists. Returns the digest that the tag names afterwards.
+    pub(crate) async fn create_cosign_tag(
+        &self,
+        repository: &Repository,
+        tag: &Tag,
+        manifest: &Manifest,
+    ) -> Result<Digest, Error> {
+        if let Some(existing) = self.digest_now(&repository.at_tag(tag.clone())).await? {
+            return Ok(existing);
+        }
+        self.move_tag(None, repository, tag, &manifest.media_type, manifest.bytes(), &Interrupt::default())
+            .await?;
+        Ok(manifest.digest())
+    }
+}
+
+/// Takes a denied read of a tag as an absent tag: Artifactory returns 403 for absent tags with some logins. Callers
+/// also read the image or its referrers, so a wrong login is still reported.
+fn accept_denied_tag<T: Default>(read: Result<T, Error>) -> Result<T, Error> {
+    match read {
+        Err(Error::Denied { .. }) => Ok(T::default()),
+        read => read,
+    }
+}

@@ -1,0 +1,226 @@
+//! The attachments that `assemble` and `promote --to` copy, as a part of their reports.
+
+use super::json::{json_types, optional};
+use super::markdown;
+use super::style::{count, short, shortened, wrap};
+use crate::oci::attachment::{Attachment, Obstacle, PREDICATE_TYPE, describe_referrer};
+use crate::oci::{Descriptor, Digest, Tag};
+use crate::text::{self, in_line};
+
+/// Text and Markdown name this many attachments, and then only their number. JSON lists all.
+const MAX_SHOWN: usize = 20;
+
+/// An attachment, and what happened to it.
+#[derive(Debug, Clone)]
+pub(crate) struct AttachmentResult {
+    pub name: AttachmentName,
+    pub action: AttachmentAction,
+}
+
+/// What is known about an attachment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct AttachmentName {
+    /// The manifest or index that the attachment belongs to. `None` for an unreadable entry of a source index.
+    pub subject: Option<Digest>,
+    /// `None` for attachments that were not listed.
+    pub digest: Option<Digest>,
+    /// The entry of a source index from which `assemble` took the attachment.
+    pub index_entry: Option<Digest>,
+    /// One of cosign's tags.
+    pub tag: Option<Tag>,
+    pub artifact_type: Option<String>,
+    pub predicate_types: Vec<String>,
+}
+
+/// What happened to an attachment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum AttachmentAction {
+    Copied,
+    /// The target had the attachment before.
+    Present,
+    /// A dry run found the attachment.
+    Planned,
+    Skipped(Obstacle),
+}
+
+impl AttachmentName {
+    /// Attachments of `subject` whose digests are not known.
+    pub(crate) fn unlisted(subject: Digest, tag: Option<Tag>) -> Self {
+        Self {
+            subject: Some(subject),
+            digest: None,
+            index_entry: None,
+            tag,
+            artifact_type: None,
+            predicate_types: Vec::new(),
+        }
+    }
+
+    /// An attachment that is only known from a list.
+    pub(crate) fn listed(subject: Option<Digest>, entry: &Descriptor) -> Self {
+        Self {
+            subject,
+            digest: Some(entry.digest),
+            index_entry: None,
+            tag: None,
+            artifact_type: entry.artifact_type.clone(),
+            predicate_types: entry.annotations.get(PREDICATE_TYPE).into_iter().cloned().collect(),
+        }
+    }
+
+    /// The attachment in a few words, such as `application/spdx+json sha256:1f0c… of sha256:9a3e…`.
+    fn describe(&self) -> String {
+        let kind = match (&self.tag, self.predicate_types.as_slice(), &self.artifact_type) {
+            (Some(tag), ..) => {
+                format!("cosign's tag .{}", tag.as_str().rsplit('.').next().unwrap_or_default())
+            }
+            (None, [_, ..], _) => self.predicate_types.join(", "),
+            (None, [], Some(artifact_type)) => artifact_type.clone(),
+            (None, [], None) => (if self.digest.is_some() { "artifact" } else { "referrers" }).to_owned(),
+        };
+        let digest = self.digest.map(|digest| format!(" {}", short(digest))).unwrap_or_default();
+        let subject = self.subject.map(|subject| format!(" of {}", short(subject))).unwrap_or_default();
+        format!("{}{digest}{subject}", text::shortened(in_line(&kind)))
+    }
+
+    pub(crate) fn skip(self, obstacle: Obstacle) -> AttachmentResult {
+        AttachmentResult { name: self, action: AttachmentAction::Skipped(obstacle) }
+    }
+}
+
+impl AttachmentResult {
+    pub(crate) fn new(attachment: &Attachment, action: AttachmentAction) -> Self {
+        let entry = describe_referrer(attachment.manifest());
+        let name = AttachmentName {
+            subject: Some(attachment.subject()),
+            digest: Some(entry.digest),
+            index_entry: attachment.index_entry(),
+            tag: attachment.tag().cloned(),
+            artifact_type: entry.artifact_type.filter(|_| attachment.tag().is_none()),
+            predicate_types: attachment.predicate_types(),
+        };
+        Self { name, action }
+    }
+
+    /// The digest of the attachment, if the target has it.
+    pub(crate) fn digest_at_target(&self) -> Option<Digest> {
+        self.name
+            .digest
+            .filter(|_| matches!(self.action, AttachmentAction::Copied | AttachmentAction::Present))
+    }
+}
+
+/// Reports the attachments that an earlier attempt of the same run copied as copied, instead of as present.
+pub(super) fn include_earlier_copies(results: &mut [AttachmentResult], earlier: &[AttachmentResult]) {
+    for result in results.iter_mut().filter(|result| result.action == AttachmentAction::Present) {
+        if earlier
+            .iter()
+            .any(|before| before.action == AttachmentAction::Copied && before.name == result.name)
+        {
+            result.action = AttachmentAction::Copied;
+        }
+    }
+}
+
+/// A heading and its lines for each action. Attachments that the target had before are only counted.
+fn group_lines(results: &[AttachmentResult]) -> Vec<(String, Vec<String>)> {
+    let (mut copied, mut planned, mut skipped, mut present) = (Vec::new(), Vec::new(), Vec::new(), 0);
+    for AttachmentResult { name, action } in results {
+        match action {
+            AttachmentAction::Copied => copied.push(name.describe()),
+            AttachmentAction::Planned => planned.push(name.describe()),
+            AttachmentAction::Present => present += 1,
+            AttachmentAction::Skipped(obstacle) => {
+                skipped.push(format!("{}: {}", name.describe(), shortened(&in_line(&obstacle.to_string()))));
+            }
+        }
+    }
+    let mut groups = vec![
+        (format!("copied {}, not verified:", count(copied.len(), "attachment")), copied),
+        (format!("would copy {}, not verified:", count(planned.len(), "attachment")), planned),
+        ("not copied:".to_owned(), skipped),
+    ];
+    groups.retain(|(_, lines)| !lines.is_empty());
+    for (_, lines) in groups.iter_mut().filter(|(_, lines)| lines.len() > MAX_SHOWN) {
+        let hidden = lines.split_off(MAX_SHOWN).len();
+        lines.push(format!("and {hidden} more; `-o json` lists all"));
+    }
+    if present > 0 {
+        groups.push((format!("the target already has {}", count(present, "attachment")), Vec::new()));
+    }
+    groups
+}
+
+/// Adds the attachments to a text report, indented by `indent` spaces.
+pub(super) fn write_text(text: &mut String, indent: usize, results: &[AttachmentResult]) {
+    for (heading, lines) in group_lines(results) {
+        wrap(text, &" ".repeat(indent), indent + 2, &heading);
+        for line in lines {
+            wrap(text, &" ".repeat(indent + 2), indent + 4, &line);
+        }
+    }
+}
+
+/// Adds the attachments to a Markdown report.
+pub(super) fn write_markdown(text: &mut String, results: &[AttachmentResult]) {
+    for (heading, lines) in group_lines(results) {
+        text.extend(["\n", &markdown::escape(&heading), "\n"]);
+        if !lines.is_empty() {
+            text.push('\n');
+        }
+        for line in lines {
+            text.extend(["- ", &markdown::escape(&line), "\n"]);
+        }
+    }
+}
+
+/// The note for stderr, if an attachment was not copied.
+pub(crate) fn describe_skipped(results: &[AttachmentResult]) -> Option<String> {
+    let obstacles = results.iter().filter_map(|result| match &result.action {
+        AttachmentAction::Skipped(obstacle) => Some(obstacle),
+        _ => None,
+    });
+    let has_failed = obstacles.map(|obstacle| matches!(obstacle, Obstacle::Failed(_))).max()?;
+    let next_step = if has_failed {
+        "run the same command again to copy them"
+    } else {
+        "the report has the reason for each"
+    };
+    Some(format!(
+        "some attachments were not copied, which does not affect the images or their votes; {next_step}"
+    ))
+}
+
+json_types! {
+    pub(super) struct AttachmentJson {
+        subject: Option<String>,
+        digest: Option<String>,
+        tag: Option<String>,
+        artifact_type: Option<String>,
+        predicate_types: Vec<String>,
+        action: &'static str,
+        reason: Option<&'static str>,
+        detail: Option<String>,
+    }
+}
+
+impl From<&AttachmentResult> for AttachmentJson {
+    fn from(AttachmentResult { name, action }: &AttachmentResult) -> Self {
+        let (action, obstacle) = match action {
+            AttachmentAction::Copied => ("copied", None),
+            AttachmentAction::Present => ("present", None),
+            AttachmentAction::Planned => ("planned", None),
+            AttachmentAction::Skipped(obstacle) => ("skipped", Some(obstacle)),
+        };
+        Self {
+            subject: optional(name.subject),
+            digest: optional(name.digest),
+            tag: optional(name.tag.as_ref()),
+            artifact_type: name.artifact_type.clone(),
+            predicate_types: name.predicate_types.clone(),
+            action,
+            reason: obstacle.map(Obstacle::code),
+            detail: optional(obstacle),
+        }
+    }
+}
