@@ -65,12 +65,13 @@ impl<'a> Destination<'a> {
             registry.push_manifest(repository, media_type, bytes).await?;
             return Ok(Vec::new());
         }
+        // Gitea deletes a manifest with its last tag, unless it was pushed by digest too.
         let (stored, (written, new_versions)) = join(
-            self.store_by_digest(registry, media_type, bytes),
+            registry.retain_manifest(repository, media_type, bytes),
             tag_writer::name_candidates(registry, repository, &self.tags, media_type, bytes),
         )
         .await;
-        written.into_iter().chain([stored]).collect::<Result<(), _>>()?;
+        written.into_iter().chain([stored.map_err(Error::from)]).collect::<Result<(), _>>()?;
         Ok(new_versions)
     }
 
@@ -93,23 +94,14 @@ impl<'a> Destination<'a> {
         let tagged = self.read_tags(registry).await?;
         let mut replaced: BTreeMap<_, _> = tagged.iter().map(|(_, raw)| (raw.digest, raw)).collect();
         replaced.remove(&manifest.digest());
-        let stored = replaced.values().map(|raw| self.store_by_digest(registry, &raw.media_type, &raw.bytes));
+        let stored = replaced.values().map(|raw| async move {
+            match registry.retain_manifest(self.repository, &raw.media_type, &raw.bytes).await {
+                // A manifest that has lost a blob must not prevent the push that replaces it.
+                Ok(()) | Err(RegistryError::Refused { .. }) => Ok(()),
+                Err(error) => Err(Error::from(error)),
+            }
+        });
         try_join_all(stored).await.map(drop)
-    }
-
-    /// Stores a tagged manifest under its digest too. Gitea has one copy of a manifest for each name, and deletes it
-    /// when the tag moves or is removed.
-    async fn store_by_digest(
-        &self,
-        registry: &Registry,
-        media_type: &str,
-        bytes: &[u8],
-    ) -> Result<(), Error> {
-        match registry.push_manifest(self.repository, media_type, bytes).await {
-            // Some registries refuse a manifest that they have under a tag, or that has lost a blob.
-            Ok(_) | Err(RegistryError::Refused { .. } | RegistryError::Denied { .. }) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
     }
 }
 
