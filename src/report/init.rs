@@ -116,7 +116,7 @@ pub(crate) fn next_steps(project: &Project, old: &[OldWorkflow], latest: Latest)
     };
     steps.push(format!(
         "protect the tags `{}` with {rule}: with a quorum of one, everyone who can push such a tag can release\n     {url}/{page}",
-        project.tags().pattern()
+        project.tags().tag("*")
     ));
     let tag = project.tags().next_tag();
     let mut release = format!("release: `git tag {tag} && git push origin {tag}`");

@@ -767,6 +767,8 @@ fn releases_are_tagged_as_the_project_does_it() {
                 checkout.run(&[&INIT[..], &["--public-key", "../ci.key.pub"]].concat()).exits(0).stderr;
             let example = tag.replace("0.6.0", "0.6.1");
             assert!(next.contains(&format!("`git tag {example} && git push origin {example}`")), "{next}");
+            // All git tags that the policy accepts must be protected, not only those that start the workflow.
+            assert!(next.contains(&format!("protect the tags `{}`", &refs["refs/tags/".len()..])), "{next}");
             let jobs = checkout.read(jobs);
             assert!(jobs.contains(&format!("    tags:\n      - {trigger}\n")), "{jobs}");
             let policy = checkout.read("quorate.toml");

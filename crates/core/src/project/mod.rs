@@ -397,7 +397,7 @@ name = "{builder}"
 operator = "{operator}"
 {identity}"#,
             image = self.image,
-            pattern = self.tags.pattern(),
+            pattern = self.tags.tag("*"),
             git_tags = self.tags.line(),
             example = self.tags.tag("1.4.2"),
             refs = self.tags.refs(),
