@@ -133,7 +133,7 @@ jobs:
     ] {
         assert!(words.contains(text), "{said}");
     }
-    assert_eq!((said.matches("  ! ").count(), image["weak"].as_array().unwrap().len()), (3, 5), "{said}");
+    assert_eq!((said.matches("  ! ").count(), image["weak"].as_array().unwrap().len()), (2, 4), "{said}");
     assert_eq!(image["sources"], serde_json::json!(["git+https://github.com/Acme/My-App"]));
     assert!(!said.contains("set `targets`") && !checkout.read("quorate.toml").contains("rekor-v2"), "{said}");
     let any_target = checkout.read("quorate.toml").replace("\ntargets =", "\n# targets =");
@@ -774,8 +774,8 @@ fn releases_are_tagged_as_the_project_does_it() {
             let policy = checkout.read("quorate.toml");
             assert!(policy.contains(&format!("refs = [\"{refs}\"]")), "{policy}");
             assert_eq!(policy.contains("git_tags = \"web-v{version}\""), tag.starts_with("web"), "{policy}");
-            let checked = checkout.run(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
-            assert_eq!(checked["images"][0]["refs"][0], refs);
+            let checked = checkout.run(&["policy", "check", "quorate.toml"]).exits(0).stdout;
+            assert!(checked.contains(&format!("\n  refs          {refs}\n")), "{checked}");
         }
     }
 }

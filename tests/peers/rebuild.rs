@@ -278,11 +278,12 @@ fn unstable_step() {
     let half = ["--build-only", "builds", "--state", "other", "--system", architecture().1];
     project.without_key_files(|| with_nix(&project, project.without_key(&half))).exits(0);
     assert_eq!(take_steps(&project), "compile layer app compile");
-    // The folder `builds` keeps the faulty image in the store, so `--retry` can only compare.
+    // The folder `builds` keeps the faulty image in the store, so `--retry` only replaces the earlier steps.
     for options in [&["--sign-only", "builds"][..], &[], &["--retry"]] {
         let run = with_nix(&project, rebuild(&project, &[options, &["--record-dissent"]].concat())).exits(1);
         assert_eq!(statuses(&run), ["v1.0.0 unstable"], "{options:?}");
-        assert!(detail(&run).ends_with("-compile.drv"), "{}", run.stdout);
+        let place = if options == ["--retry"] { "message" } else { "-compile.drv" };
+        assert!(detail(&run).ends_with(place), "{}", run.stdout);
     }
     assert!(project.shop.bed.registry.writes().is_empty());
 
