@@ -110,11 +110,18 @@ impl<'a> Context<'a> {
         repository: &Repository,
         image: RawManifest,
     ) -> Result<Gathered, Error> {
+        Ok(self.judge_without_names(repository, image, &Expected::default()).await?.gathered)
+    }
+
+    /// Like [`Self::judge`], but the repositories in `names` are not read.
+    pub(crate) async fn judge_without_names(
+        &self,
+        repository: &Repository,
+        image: RawManifest,
+        expected: &Expected,
+    ) -> Result<Judged, Error> {
         let (mut parts, skipped) = self.fetch(repository.into(), image).await?;
-        Ok(self
-            .judge_own_votes(repository.into(), &mut parts, &skipped, &Expected::default())
-            .await?
-            .gathered)
+        self.judge_own_votes(repository.into(), &mut parts, &skipped, expected).await
     }
 
     /// The first half of [`Self::judge`]: fetches manifests, configurations and bundles. It also returns the attached
@@ -240,7 +247,7 @@ impl<'a> Context<'a> {
         let reads_tags = self.vote_tags == ReadVoteTags::Always && referrers != Referrers::Unsupported;
         let unlisted = async {
             if reads_tags {
-                registry.unlisted(place, image, &slots, &types).await
+                registry.collect_tagged(place, image, &slots, &types).await
             } else {
                 Ok(Collected::default())
             }

@@ -231,6 +231,23 @@ impl Registry {
         self.read_all(repository, subject, tagged, Vec::new(), predicate_types).await
     }
 
+    /// Collects the bundles under the derived tags of `slots`. Unlike for [`Registry::unlisted`], a denied read is an
+    /// error, because the tag may have a dissent.
+    pub(crate) async fn collect_tagged(
+        &self,
+        repository: &Repository,
+        subject: Digest,
+        slots: &[Slot],
+        predicate_types: &[&str],
+    ) -> Result<Collected, Error> {
+        let mut reads = Vec::new();
+        for slot in BTreeSet::from_iter(slots) {
+            reads.push(async move { SlotTags { registry: self, repository, subject, slot }.read(1).await });
+        }
+        let tagged = try_join_all(reads).await?.into_iter().flatten().collect();
+        self.read_all(repository, subject, tagged, Vec::new(), predicate_types).await
+    }
+
     /// Reads tagged and listed manifests, each once.
     async fn read_all(
         &self,

@@ -219,7 +219,35 @@ fn a_version_tag_must_name_its_release() {
     let log = format!("/manifests/{}", harbour.log_tag("log"));
     harbour.shop.bed.registry.fault(Fault::status(503).path(&log));
     assert_eq!(harbour.verify("1.0.0")["verdict"], "met");
+    assert_eq!(harbour.refused("1.1.0"), "tag-version");
+    // A rule with `*` compares no versions, so only the log can.
+    let policy = std::fs::read_to_string(harbour.shop.path("quorate.toml")).unwrap();
+    let rule = "[[image.tag]]\nname = \"1.*\"\nrule = \"immutable\"\n[[builder]]";
+    harbour.shop.write("quorate.toml", policy.replacen("[[builder]]", rule, 1));
     harbour.shop.quorate(&["verify", &harbour.shop.at("1.1.0")]).exits(3).says("could not be read");
+    harbour.shop.bed.registry.clear_faults();
+    assert_eq!(harbour.refused("1.1.0"), "tag-version");
+}
+
+#[test]
+fn each_version_of_one_image_gets_an_entry() {
+    let harbour = Harbour::open();
+    let release = harbour.release("1.0.0", "10");
+    let next = ["--commit", crate::shop::OTHER_COMMIT, "--sequence", "20", "--ref", "refs/tags/v1.0.1"];
+    for builder in ["github", "garnix"] {
+        for (_, system) in [crate::shop::AMD64, crate::shop::ARM64] {
+            harbour.shop.attest(&release, builder, system, &next).exits(0);
+        }
+    }
+    for action in ["added", "already"] {
+        let report = harbour.promote(&release, &["-o", "json"]).exits(0).json();
+        let actions: Vec<_> =
+            report["anchored"].as_array().unwrap().iter().map(|entry| &entry["action"]).collect();
+        assert_eq!(actions, [action; 2], "{report}");
+    }
+    for tag in ["1.0.0", "1.0.1", "latest"] {
+        assert_eq!(harbour.verify(tag)["verdict"], "met");
+    }
 }
 
 #[test]

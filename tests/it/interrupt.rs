@@ -158,7 +158,8 @@ fn no_write_begins_after_an_interrupt() {
     let report = Run::finished(child).exits(130).json();
     let actions = ["f1", "f2", "v2"].map(|tag| action(&report, tag));
     assert_eq!(actions, ["skipped", "skipped", "created"]);
-    let written: Vec<_> = shop.bed.registry.writes().into_iter().map(|r| r.path).collect();
+    let mut written: Vec<_> = shop.bed.registry.writes().into_iter().map(|r| r.path).collect();
+    written.retain(|path| !path.contains("/manifests/sha256:"));
     assert_eq!(written, ["/v2/acme/app/manifests/v2"]);
     assert_eq!(shop.named("f1").as_ref(), Some(&first.digest));
     assert_promotes(&shop, &second);

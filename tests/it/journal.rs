@@ -80,7 +80,8 @@ fn the_next_run_reports_the_old_tags_and_continues() {
     assert_eq!(tag(&report, "f1"), [Some("unchanged".to_owned()), now.clone(), now.clone()]);
     assert_eq!(tag(&report, "f2"), [Some("moved".to_owned()), Some(first.digest.clone()), now.clone()]);
     assert_eq!(tag(&report, "v2"), [Some("unchanged".to_owned()), now.clone(), now]);
-    let written: Vec<_> = shop.bed.registry.writes().into_iter().map(|r| r.path).collect();
+    let mut written: Vec<_> = shop.bed.registry.writes().into_iter().map(|r| r.path).collect();
+    written.retain(|path| !path.contains("/manifests/sha256:"));
     assert_eq!(written, ["/v2/acme/app/manifests/f2"], "correct tags are not written again");
 }
 

@@ -256,7 +256,7 @@ fn both_registries_may_require_credentials() {
         let mut too_deep = Vec::new();
         // The release is judged, copied and judged again, and two tags are written. A
         // second run finds everything there.
-        for (to, first, again) in [(&near, (64, 24), (36, 13)), (&far, (78, 28), (38, 15))] {
+        for (to, first, again) in [(&near, (94, 26), (63, 14)), (&far, (108, 30), (65, 16))] {
             rule_for(&shop, to);
             for (requests, depth) in [first, again] {
                 other.clear_log();

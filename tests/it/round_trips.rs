@@ -100,11 +100,12 @@ fn verify_and_promote() {
         let by_digest = format!("{}@{}", shop.repository(), release.digest);
         trial.costs(&shop, &["verify", &by_digest], 14, 5);
         // 2 platforms × 2 votes, and 3 absent tags. For `latest`, the list of tags is read at the same time.
-        trial.costs(&shop, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 23 + 1, 8);
-        // Without a forward-only tag, no tag is read twice before it is written.
-        trial.costs(&shop, &["promote", &by_digest, "--tag", "2.0.0,2.0.1,2.0.2"], 22, 7);
+        // 6 vote tags may have an unlisted dissent. 2 images are stored by digest, while 2 version tags are read again.
+        trial.costs(&shop, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 23 + 1 + 6 + 2 + 2, 9);
+        // Without a mutable tag, all tags are written at once.
+        trial.costs(&shop, &["promote", &by_digest, "--tag", "2.0.0,2.0.1,2.0.2"], 22 + 6 + 2 + 3, 8);
         // Repeated, the command writes nothing and reads the tags.
-        trial.costs(&shop, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 16 + 1, 5);
+        trial.costs(&shop, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 16 + 1 + 6, 5);
     });
 }
 
@@ -147,11 +148,11 @@ fn promote_onto_another_release() {
         };
         let (first, second, third) = (release("git-1", "1"), release("git-2", "2"), release("git-3", "3"));
         shop.quorate(&["promote", &first, "--tag", "f1,f2"]).exits(0);
-        // The old release is judged once, although two tags name it. Each forward-only tag is read
+        // The old release is judged once, although two tags name it. Each tag is read
         // once more before it is written.
-        trial.costs(&shop, &["promote", &second, "--tag", "f1,v2"], 22 + 10 - 2, 9);
+        trial.costs(&shop, &["promote", &second, "--tag", "f1,v2"], 45, 10);
         shop.quorate(&["promote", &second, "--tag", "f2"]).exits(0);
-        trial.costs(&shop, &["promote", &third, "--tag", "f1,f2,v3"], 22 + 10 + 2, 9);
+        trial.costs(&shop, &["promote", &third, "--tag", "f1,f2,v3"], 49, 10);
     });
 }
 
@@ -163,7 +164,7 @@ fn promote_without_the_referrers_api() {
         shop.attest_all(&release, &["github", "garnix"]);
         let by_digest = format!("{}@{}", shop.repository(), release.digest);
         // The referrers list is missing, so the tags of each builder and the shared tag are read, too.
-        trial.costs(&shop, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 33 + 1, 9);
+        trial.costs(&shop, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 33 + 1 + 2 + 2, 10);
     });
 }
 

@@ -314,13 +314,14 @@ fn an_older_release_does_not_get_latest() {
     let report = promote(&shop, &old, &[]).exits(0).json();
     let stays = ["1 skipped tag-not-newest", "1.4 created", "1.4.0 created", "latest skipped tag-not-newest"];
     assert_eq!(tag_results(&report), stays);
-    assert_eq!(shop.named("latest"), None);
+    assert_eq!(["1", "latest"].map(|tag| shop.named(tag)), [shop.named("1.5.0"), shop.named("1.5.0")]);
     // A version tag without votes does not matter.
     let index = quorate_bed::client::manifest(&shop.host(), "acme/app", "1.4.0").unwrap().body;
     let kind = "application/vnd.oci.image.index.v1+json";
     let status = quorate_bed::client::put_manifest(&shop.host(), "acme/app", "99.0.0", kind, &index);
     assert_eq!(status.unwrap(), 201);
-    assert_eq!(tag_results(&promote(&shop, &new, &["--tag", "latest"]).exits(0).json()), ["latest created"]);
+    let next = released(&shop, "refs/tags/v1.6.0", "30");
+    assert_eq!(tag_results(&promote(&shop, &next, &["--tag", "latest"]).exits(0).json()), ["latest moved"]);
 }
 
 #[test]

@@ -106,9 +106,13 @@ fn a_dissent_that_is_not_listed_yet_stops_a_promotion() {
     let release = shop.agreed("git-1", "1");
     let path = format!("/v2/acme/app/referrers/{}", release.images[0].manifest_digest);
     let cached_list = client::get(&shop.host(), &path, None).unwrap().body;
-    shop.bed.registry.fault(Fault::new(FaultAction::Replace(cached_list)).path(&path));
+    shop.bed.registry.fault(Fault::new(FaultAction::Replace(cached_list.clone())).path(&path));
     shop.quorate(&["promote", &release.reference, "--dry-run"]).exits(0);
     dissent(&shop, &release);
+    shop.bed.registry.fault(Fault::status(403).path(".q-basement.0"));
+    shop.quorate(&["promote", &release.reference]).exits(3).says("registry-denied");
+    shop.bed.registry.clear_faults();
+    shop.bed.registry.fault(Fault::new(FaultAction::Replace(cached_list)).path(&path));
     shop.quorate(&["promote", &release.reference]).exits(1).says("a builder disagrees");
     shop.quorate(&["pack", &release.reference, "--out", "app.pack.json"])
         .exits(1)

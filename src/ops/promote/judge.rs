@@ -8,9 +8,7 @@ use serde_json::json;
 use super::{ApprovedImage, EarlyEnd, Promotion};
 use crate::attestation::Commit;
 use crate::clock;
-use crate::error::Error;
 use crate::files::journal::Journal;
-use crate::oci::Repository;
 use crate::ops::attachment_copy::copy_attachments;
 use crate::ops::context::{Judged, Location};
 use crate::ops::copy;
@@ -36,8 +34,12 @@ impl Promotion<'_> {
         journal: &mut Journal,
     ) -> Result<JudgedRelease, EarlyEnd> {
         let (source, destination) = (&self.request.image.repository, self.request.destination());
-        let (mut judged, mut copied) = (self.judge_in(source, image.clone()).await?, None);
-        let mut attachments = Vec::new();
+        let location = Location { stored_in: source, judged_as: destination };
+        let judged = self.step_context().judge(location, image.clone(), &self.expected).await?;
+        let mut judged = self.apply_request(judged);
+        let remarks =
+            Vec::from_iter(judged.is_without_origin().then(|| Note::OriginUnread.text().to_owned()));
+        let (mut copied, mut attachments) = (None, Vec::new());
         if source != destination && judged.verdict.approval().is_some() && !self.request.dry_run {
             journal.note("copying", json!({ "from": source.to_string() }))?;
             let context = self.context.with_deadline(self.request.copying);
@@ -46,13 +48,14 @@ impl Promotion<'_> {
                 attachments =
                     Box::pin(copy_attachments(&context, source, destination, &judged.gathered)).await;
             }
-            let copy = resolve(&self.step_context().registry, &destination.at_digest(image.digest)).await?;
-            judged = self.judge_in(destination, copy).await?;
+            // The destination must return a quorum itself: its readers may not reach the source.
+            let context = self.step_context();
+            let copy = resolve(&context.registry, &destination.at_digest(image.digest)).await?;
+            judged =
+                self.apply_request(context.judge_without_names(destination, copy, &self.expected).await?);
         }
         not_lowered(self.context.policy, destination, &self.expected, &judged.verdict)?;
         journal.note("judged", json!({ "verdict": judged.verdict.outcome.as_str() }))?;
-        let remarks =
-            Vec::from_iter(judged.is_without_origin().then(|| Note::OriginUnread.text().to_owned()));
         let Judged { gathered, verdict, .. } = judged;
         let named = !self.request.tags.is_empty();
         let report =
@@ -64,17 +67,15 @@ impl Promotion<'_> {
         Ok(JudgedRelease { image, evidence: gathered.evidence, report })
     }
 
-    /// Judges the image with the votes in one repository, by the rule of the destination.
-    async fn judge_in(&self, repository: &Repository, image: RawManifest) -> Result<Judged, Error> {
-        let location = Location { stored_in: repository, judged_as: self.request.destination() };
-        let judged = self.step_context().judge(location, image, &self.expected).await?;
+    /// Decides again, for the environment and the commit that the request means.
+    fn apply_request(&self, judged: Judged) -> Judged {
         let (candidate, evidence) = (&judged.gathered.candidate, &judged.gathered.evidence);
         let (policy, expected) = (self.context.policy, &self.expected);
         let question = Question { policy, candidate, evidence, now: clock::now(), expected };
         let unapproved =
             if self.request.wait.is_some() { UnapprovedCommit::Await } else { UnapprovedCommit::Ignore };
         let verdict = decide_promotion(&question, &self.commit_hints, unapproved);
-        Ok(Judged { verdict, ..judged })
+        Judged { verdict, ..judged }
     }
 
     /// The verdict on one commit of an approved release, for its entry in a release log.

@@ -1134,6 +1134,7 @@ class Commits:
         for tag in self.rule.tags:
             for g in (g for g in self.expected if g.has_quorum(g.enough(self.rule, tag))):
                 versions = [v for v in g.versions(self.rule, g.enough(self.rule, tag)) if tag.takes(v)]
+                versions = [v for v in versions if not v.early or v is versions[-1]]
                 for name in filter(None, map(tag.gives, [*versions, None])):
                     of, own = ruled(self.rules, name)
                     if of is self.rule and self.rule.bar(own) <= n and self.accepted(own, name):

@@ -139,11 +139,16 @@ impl CommitSet {
         facts.flat_map(|facts| facts.nameable_versions.as_ref().unwrap_or(&facts.versions)).collect()
     }
 
-    /// The tag names that the rules derive from the expected commits: fixed names, and names for each version.
+    /// The tag names that the rules derive from the expected commits: fixed names, and names for each version. A
+    /// pre-release gets no name if its commit has a higher version.
     pub(super) fn derived_tags(&self) -> BTreeSet<Tag> {
         let mut tags = BTreeSet::new();
         for (rule, facts) in self.expected().flat_map(|commit| self.rules_with_facts(commit)) {
-            let versions = facts.versions.iter().filter(|version| rule.takes_version(version));
+            let highest = rule.highest_version(&facts.versions);
+            let is_named = |version: &&Version| {
+                rule.takes_version(version) && (!version.is_prerelease() || Some(*version) == highest)
+            };
+            let versions = facts.versions.iter().filter(is_named);
             tags.extend(versions.map(Some).chain([None]).filter_map(|version| rule.gives(version)));
         }
         tags
