@@ -53,8 +53,9 @@ pub struct StoredManifest {
     pub digest: String,
     /// Its content. `null` if the bytes are not JSON.
     pub json: Value,
+    /// Its exact bytes.
+    pub bytes: Bytes,
     media_type: String,
-    bytes: Bytes,
 }
 
 impl Store {
@@ -112,7 +113,7 @@ impl StoredRepository {
     pub fn put_image(&mut self, tag: &str, image: &Image) {
         self.blobs.insert(image.layer_digest.clone(), image.layer.clone().into());
         self.blobs.insert(image.config_digest.clone(), image.config.clone().into());
-        self.put_manifest(tag, StoredManifest::new(MANIFEST, image.manifest.clone().into()));
+        self.put_manifest(tag, StoredManifest::new(MANIFEST, image.manifest.clone()));
     }
 
     /// Copies the manifest under a tag of `source`, with its content but without its referrers.
@@ -148,7 +149,9 @@ impl StoredRepository {
 }
 
 impl StoredManifest {
-    fn new(media_type: &str, bytes: Bytes) -> Arc<StoredManifest> {
+    /// Parses a manifest with this media type.
+    pub fn new(media_type: &str, bytes: impl Into<Bytes>) -> Arc<StoredManifest> {
+        let bytes: Bytes = bytes.into();
         let json = serde_json::from_slice(&bytes).unwrap_or_default();
         Arc::new(StoredManifest { digest: digest(&bytes), json, media_type: media_type.to_owned(), bytes })
     }

@@ -12,7 +12,7 @@ use super::model::TagRules;
 use super::random::Random;
 use super::steps::{
     Action, BUILDERS, Build, Checker, History, Meanwhile, PLATFORMS, Place, PolicyEdit, PromoteOption,
-    Promotion, PushMethod, RegistryEdit, Setup, Step,
+    Promotion, PushMethod, RegistryEdit, Setup, Step, Tool,
 };
 
 /// Builds get these versions in random order, so many are hotfixes for an older line.
@@ -71,6 +71,7 @@ pub fn generate_history(seed: u64) -> History {
             StoreKind::Gitea,
         ]),
         has_release_log: random.has_chance(20),
+        needs_transparency: random.has_chance(5),
     };
     let mut generator = Generator {
         random,
@@ -100,24 +101,28 @@ struct Generator {
 impl Generator {
     fn add_builds(&mut self) {
         let mut unpromoted = Vec::new();
-        // Most histories are short, because events cost less than builds.
-        let count = 3 + self.random.draw_below(5).min(self.random.draw_below(5));
-        for content in ('A'..='G').take(count) {
+        for content in ('A'..='G').take(3 + self.random.draw_below(5)) {
             let build = self.choose_build(content);
+            let twin = self.builds.iter().copied().find(|earlier| earlier.content == build.content);
             self.builds.push(build);
             self.push(build);
-            if self.uses(Feature::Waits, 8) {
+            if self.uses(Feature::Waits, if twin.is_some() { 15 } else { 4 }) {
                 self.wait_for_votes(build);
             } else {
-                self.add(build, Action::Assemble);
-                self.vote(build);
+                self.assemble_and_vote(build);
                 unpromoted.push(build);
+            }
+            // The votes for a new commit must not change the position of an earlier release with the same image.
+            if let Some(twin) = twin.filter(|_| self.random.has_chance(50)) {
+                let other = self.pick_other_build(build);
+                let promoted = self.random.pick(&[twin, other, other]);
+                self.promote(promoted);
             }
             while !unpromoted.is_empty() && self.random.has_chance(75) {
                 let build = self.random.take(&mut unpromoted);
                 self.promote(build);
             }
-            for _ in 0..self.random.draw_below(self.builds.len().min(3) + 1) {
+            for _ in 0..self.random.draw_below(self.builds.len().min(2) + 1) {
                 self.add_event();
             }
         }
@@ -146,7 +151,7 @@ impl Generator {
                 not_reproducible,
                 Build { git_ref, ..not_reproducible },
             ])
-        } else if self.uses(Feature::SameImages, 20) {
+        } else if self.uses(Feature::SameImages, 25) {
             Build { content: earlier.content, ..build }
         } else {
             build
@@ -154,24 +159,34 @@ impl Generator {
     }
 
     fn push(&mut self, build: Build) {
-        use PushMethod::{Default, OtherTool, Uncompressed};
-        let method = self.random.pick(&[Default, Default, Uncompressed, OtherTool, OtherTool, OtherTool]);
+        let method = match self.choose_tool() {
+            Tool::Quorate => {
+                self.random.pick(&[PushMethod::Default, PushMethod::Default, PushMethod::Uncompressed])
+            }
+            Tool::Other => PushMethod::OtherTool,
+        };
         self.add(build, Action::Push(method));
     }
 
-    /// Adds the votes of a quorum. Sometimes one is missing.
-    fn vote(&mut self, build: Build) {
+    /// Adds the index, and the votes of a quorum. Sometimes one vote is missing.
+    fn assemble_and_vote(&mut self, build: Build) {
+        let tool = self.choose_tool();
+        self.add(build, Action::Assemble(tool));
         let count = self.setup.quorum - usize::from(self.random.has_chance(5));
         for builder in order_builders(build).into_iter().take(count) {
-            self.add(build, Action::Vote { builder, stated: build });
+            self.vote(build, builder, build);
         }
+    }
+
+    fn vote(&mut self, build: Build, builder: &'static str, stated: Build) {
+        let tool = if self.setup.needs_transparency { Tool::Quorate } else { self.choose_tool() };
+        self.add(build, Action::Vote { builder, stated, tool });
     }
 
     /// Starts the promotion before the last jobs of the build.
     fn wait_for_votes(&mut self, build: Build) {
         let start = self.steps.len();
-        self.add(build, Action::Assemble);
-        self.vote(build);
+        self.assemble_and_vote(build);
         let late = if self.random.has_chance(25) { start } else { self.steps.len() - 1 };
         let steps = self.steps.split_off(late);
         let mut promotion = Promotion::of_candidate(build);
@@ -252,10 +267,7 @@ impl Generator {
     fn rerun_jobs(&mut self, other: Build) {
         let build = self.pick_other_build(other);
         self.add(build, Action::Push(PushMethod::Default));
-        self.add(build, Action::Assemble);
-        if self.random.has_chance(40) {
-            self.vote(build);
-        }
+        self.assemble_and_vote(build);
         self.promote(build);
     }
 
@@ -335,10 +347,7 @@ impl Generator {
         if self.setup.quorum > 1 {
             let git_ref = GitRef::Tag(Version::parse(FALSE_VERSION).unwrap());
             let commit = self.random.pick(&[build.commit, FALSE_COMMIT]);
-            self.add(
-                build,
-                Action::Vote { builder: BUILDERS[0], stated: Build { commit, git_ref, ..build } },
-            );
+            self.vote(build, BUILDERS[0], Build { commit, git_ref, ..build });
         }
         self.follow_up(build);
     }
@@ -370,9 +379,12 @@ impl Generator {
         let tag = "latest".to_owned();
         let edit = self.random.pick(&[RegistryEdit::DeleteTag(tag.clone()), RegistryEdit::MoveTag(tag)]);
         self.edit_registry(build, edit);
+        if self.random.has_chance(30) {
+            self.edit_registry(build, RegistryEdit::DeleteVotes(order_builders(build)[0]));
+        }
         let trigger = Trigger { requests: Requests::TagLists, skip: 0 };
         let failure = Fault::Failure { trigger, failure: self.random.pick(&Failure::ALL), attempts: LASTING };
-        let fault = self.random.has_chance(30).then_some(failure);
+        let fault = self.random.has_chance(40).then_some(failure);
         self.promote_other(build, fault);
     }
 
@@ -412,6 +424,11 @@ impl Generator {
         self.random.has_chance(percent * weight)
     }
 
+    /// Most jobs of a build use another tool, which needs no process.
+    fn choose_tool(&mut self) -> Tool {
+        if self.random.has_chance(15) { Tool::Quorate } else { Tool::Other }
+    }
+
     /// Picks a build. The latest one is the most likely.
     fn pick_build(&mut self) -> Build {
         let any = self.random.pick(&self.builds);
@@ -440,11 +457,12 @@ impl Generator {
     fn choose_fault(&mut self, action: &Action) -> Option<Fault> {
         use Requests::{All, Origin, TagLists, TagReads, Votes, Writes};
         let (percent, requests): (usize, &[Requests]) = match action {
-            Action::Push(_) | Action::Assemble => (2, &[All, TagReads, Writes]),
-            Action::Vote { .. } => (4, &[All, Votes, Writes]),
-            Action::Promote(_) => (12, &[All, TagLists, TagLists, TagReads, Votes, Writes, Writes]),
+            Action::Push(PushMethod::Default | PushMethod::Uncompressed)
+            | Action::Assemble(Tool::Quorate) => (8, &[All, TagReads, Writes]),
+            Action::Vote { tool: Tool::Quorate, .. } => (20, &[All, Votes, Writes]),
+            Action::Promote(_) => (8, &[All, TagLists, TagLists, TagReads, Votes, Writes, Writes]),
             Action::Check { .. } => (12, &[All, Votes, Origin]),
-            Action::Dissent { .. } | Action::EditPolicy(_) | Action::EditRegistry(_) => return None,
+            _ => return None,
         };
         if !self.uses(Feature::Faults, percent) {
             return None;

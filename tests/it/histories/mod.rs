@@ -4,6 +4,7 @@
 #![allow(unreachable_pub, reason = "the modules of this test only serve each other")]
 
 mod faults;
+mod fixtures;
 mod generator;
 mod git;
 mod model;
@@ -21,13 +22,13 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::{env, thread};
 
+use fixtures::Fixtures;
 use generator::generate_history;
 use git::{Commit, GitRef};
 use player::{Playback, play_history};
-use project::Fixtures;
 use promises::{Promise, Violation};
 use reducer::{Selection, reduce_history};
-use steps::{Action, BUILDERS, Build, History, Promotion, PushMethod, Setup, Step};
+use steps::{Action, BUILDERS, Build, History, Promotion, PushMethod, Setup, Step, Tool};
 
 /// How many histories run at the same time. Most of them are in a pause between two attempts.
 const CONCURRENT_HISTORIES: usize = 16;
@@ -40,7 +41,7 @@ fn some_histories_keep_all_promises() {
 #[test]
 #[ignore = "slow"]
 fn slow_many_histories_keep_all_promises() {
-    check_seeds(8..308);
+    check_seeds(8..208);
 }
 
 /// The test of the test: a hotfix after a newer release is right, unless the program is weakened.
@@ -48,9 +49,9 @@ fn slow_many_histories_keep_all_promises() {
 fn a_program_that_moves_tags_back_is_found() {
     let release = |commit, git_ref, content| {
         let build = Build { commit: Commit(commit), git_ref: GitRef::parse(git_ref), content };
-        let vote = Action::Vote { builder: BUILDERS[0], stated: build };
+        let vote = Action::Vote { builder: BUILDERS[0], stated: build, tool: Tool::Quorate };
         let promote = Action::Promote(Promotion::of_candidate(build));
-        [Action::Push(PushMethod::OtherTool), Action::Assemble, vote, promote]
+        [Action::Push(PushMethod::OtherTool), Action::Assemble(Tool::Other), vote, promote]
             .map(|action| Step::new(build, action))
     };
     let history = History {

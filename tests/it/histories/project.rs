@@ -1,73 +1,20 @@
-//! The files and signing services of a project: keys, images, the policy and the trusted root.
+//! The files and logs of the project in one history: the policy, the trusted root and the release log.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use quorate_bed::image::Image;
-use quorate_bed::{Log, Tsa, Witness, trusted_root};
+use quorate_bed::{Log, Witness, trusted_root};
 use tempfile::TempDir;
 
+use super::fixtures::Fixtures;
 use super::model::{Policy, TagRules};
 use super::process::LOGIN_VARIABLE;
-use super::steps::{BUILDERS, Content, DISSENT_CONTENT, PLATFORMS, Place, Platform, Setup};
-use crate::shop::{self, Run};
+use super::steps::{BUILDERS, Place, Setup};
+use crate::shop::Run;
 
 const CLUSTER: &str = "version = 1\nmode = \"enforce\"\nnode = \"enforce\"\n";
 
-/// The program under test, and everything that all histories can share.
-pub struct Fixtures {
-    program: PathBuf,
-    /// Variables for all commands. Only the test of the test sets any.
-    pub variables: Vec<(&'static str, &'static str)>,
-    folder: TempDir,
-    images: BTreeMap<(Content, Platform), Image>,
-    tsa: Tsa,
-}
-
-impl Fixtures {
-    pub fn new(program: PathBuf) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let mut fixtures =
-            Self { program, variables: Vec::new(), folder, images: BTreeMap::new(), tsa: Tsa::start() };
-        for key in ('A'..=DISSENT_CONTENT).flat_map(|content| PLATFORMS.map(|platform| (content, platform))) {
-            let (content, platform @ (architecture, _)) = key;
-            let image = shop::build(architecture, &content.to_string());
-            fs::write(fixtures.archive(content, platform), image.docker_archive()).unwrap();
-            fixtures.images.insert(key, image);
-        }
-        let run =
-            |arguments: &[&str]| Run::of(fixtures.command(fixtures.folder.path()).args(arguments)).exits(0);
-        for signer in BUILDERS.into_iter().chain(["record"]) {
-            run(&["key", "generate", &format!("{signer}.key")]);
-        }
-        run(&["webhook", "certificate", "webhook"]);
-        fixtures
-    }
-
-    pub fn path(&self, name: &str) -> String {
-        self.folder.path().join(name).to_str().unwrap().to_owned()
-    }
-
-    pub fn image(&self, content: Content, platform: Platform) -> &Image {
-        &self.images[&(content, platform)]
-    }
-
-    /// The path of an image as a build result.
-    pub fn archive(&self, content: Content, (architecture, _): Platform) -> String {
-        self.path(&format!("{content}-{architecture}.tar"))
-    }
-
-    fn command(&self, folder: &Path) -> Command {
-        let mut command = Command::new(&self.program);
-        command.env_clear().env("HOME", folder).envs(self.variables.iter().copied()).current_dir(folder);
-        command
-    }
-}
-
-/// The folder and the logs of one history.
 pub struct Project<'a> {
     pub fixtures: &'a Fixtures,
     pub host: String,
@@ -167,6 +114,9 @@ impl<'a> Project<'a> {
                 text,
                 "[[waive]]\nstatement = {statement:?}\nreason = \"a test\"\nuntil = 2200-01-01T00:00:00Z"
             )?;
+        }
+        if !policy.setup.needs_transparency {
+            writeln!(text, "[trust.default]\ntransparency = \"none\"")?;
         }
         if policy.setup.has_release_log {
             writeln!(text, "[[anchor]]\nlog = \"releases.tlog\"\nmax_age = \"7d\"")?;

@@ -33,6 +33,8 @@ pub struct Setup {
     pub platforms: &'static [Platform],
     pub registry: StoreKind,
     pub has_release_log: bool,
+    /// Whether votes need a log entry and a timestamp. Otherwise other tools can sign them.
+    pub needs_transparency: bool,
 }
 
 /// One run of the project's pipeline. Builds can share their commit, their content, or both.
@@ -41,6 +43,12 @@ pub struct Build {
     pub commit: Commit,
     pub git_ref: GitRef,
     pub content: Content,
+}
+
+impl Build {
+    pub fn platform_tag(self, (architecture, _): Platform) -> String {
+        format!("{}-{architecture}", self.commit.candidate_tag())
+    }
 }
 
 /// A repository.
@@ -84,11 +92,12 @@ impl Step {
 pub enum Action {
     /// Push the image of each platform under the candidate tags.
     Push(PushMethod),
-    Assemble,
+    Assemble(Tool),
     /// Vote for the candidate. In a false vote, `stated` has another commit or ref than the build.
     Vote {
         builder: &'static str,
         stated: Build,
+        tool: Tool,
     },
     Dissent {
         builder: &'static str,
@@ -102,6 +111,13 @@ pub enum Action {
     },
     EditPolicy(PolicyEdit),
     EditRegistry(RegistryEdit),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Tool {
+    Quorate,
+    /// The test writes to the store itself.
+    Other,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -14,7 +14,7 @@ use super::git::{Commit, Version};
 use super::steps::{Place, Setup};
 
 pub use image::{Completeness, Image};
-pub use stored::{LogEntry, StoreReader, StoredVote, Vote};
+pub use stored::{BUNDLE, LogEntry, StoreReader, StoredVote, VOTE_PREDICATE, Vote};
 pub use tags::{Fit, Position, TagKind, TagRules};
 
 #[derive(Clone, PartialEq)]

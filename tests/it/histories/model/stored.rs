@@ -15,6 +15,10 @@ use super::{Model, Policy};
 use crate::histories::git::{Commit, GitRef};
 use crate::histories::steps::Place;
 
+pub const BUNDLE: &str = "application/vnd.dev.sigstore.bundle.v0.3+json";
+pub const VOTE_PREDICATE: &str = "https://quorate.dev/predicates/build/v1";
+const DISSENT_PREDICATE: &str = "https://quorate.dev/predicates/dissent/v1";
+
 /// A vote or a dissent.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Vote {
@@ -111,8 +115,8 @@ fn parse_vote(manifest: &StoredManifest) -> Option<Vote> {
     let payload = decode_base64(&bundle["dsseEnvelope"]["payload"]);
     let statement: Value = serde_json::from_slice(&payload).ok()?;
     let (build, is_dissent) = match statement["predicateType"].as_str()? {
-        "https://quorate.dev/predicates/build/v1" => (&statement["predicate"], false),
-        "https://quorate.dev/predicates/dissent/v1" => (&statement["predicate"]["build"], true),
+        VOTE_PREDICATE => (&statement["predicate"], false),
+        DISSENT_PREDICATE => (&statement["predicate"]["build"], true),
         _ => return None,
     };
     Some(Vote {

@@ -8,16 +8,8 @@ impl Player<'_> {
     pub(super) fn push(&mut self, step: &Step, method: PushMethod) {
         let (fixtures, content) = (self.project.fixtures, step.build.content);
         for &platform in self.policy.setup.platforms {
-            let (tag, image) = (name_platform_tag(step.build, platform), fixtures.image(content, platform));
-            let options = match method {
-                PushMethod::Default => "",
-                PushMethod::Uncompressed => "--compress none",
-                PushMethod::OtherTool => {
-                    self.log(&format!("by hand: push image {content} as {tag}"));
-                    self.store.repository_mut(Place::Origin.path()).put_image(&tag, image);
-                    continue;
-                }
-            };
+            let (tag, image) = (step.build.platform_tag(platform), fixtures.image(content, platform));
+            let options = if method == PushMethod::Uncompressed { "--compress none" } else { "" };
             let operands = [fixtures.archive(content, platform), self.project.reference(Place::Origin, &tag)];
             let arguments = split_arguments(&format!("push {options}"), &[&operands[0], &operands[1]]);
             self.run_to_completion(step, |player, fault| {
@@ -33,8 +25,7 @@ impl Player<'_> {
     pub(super) fn assemble(&mut self, step: &Step) {
         let tag = step.build.commit.candidate_tag();
         let platforms = self.policy.setup.platforms.iter();
-        let sources: Vec<String> =
-            platforms.map(|platform| name_platform_tag(step.build, *platform)).collect();
+        let sources: Vec<String> = platforms.map(|platform| step.build.platform_tag(*platform)).collect();
         let arguments = split_arguments("assemble", &[&self.project.reference(Place::Origin, &tag)]);
         self.run_to_completion(step, |player, fault| {
             let outcome = player.run(&arguments, fault);
@@ -91,8 +82,4 @@ impl Player<'_> {
             outcome
         });
     }
-}
-
-fn name_platform_tag(build: Build, (architecture, _): Platform) -> String {
-    format!("{}-{architecture}", build.commit.candidate_tag())
 }

@@ -3,6 +3,7 @@
 mod build;
 mod check;
 mod edit;
+mod other_tool;
 mod promote;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,12 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_bed::Store;
 
 use super::faults::Fault;
+use super::fixtures::Fixtures;
 use super::model::{Model, Policy, StoreReader};
 use super::process::{Outcome, Process, Switchboard};
-use super::project::{Fixtures, Project};
+use super::project::Project;
 use super::promises::check::KeptVotes;
 use super::promises::{self, Checked, Promise, Violation, recovery};
-use super::steps::{Action, Checker, History, Place, Step};
+use super::steps::{Action, Checker, History, Place, PushMethod, Step, Tool};
 
 /// The factors for the time limits. A history is played again with the next factor if a command that broke a
 /// promise also reached a time limit. So a busy machine only makes the test slower.
@@ -107,9 +109,14 @@ impl<'a> Player<'a> {
 
     fn perform(&mut self, step: &Step) {
         match &step.action {
+            Action::Push(PushMethod::OtherTool) => self.push_with_other_tool(step.build),
             Action::Push(method) => self.push(step, *method),
-            Action::Assemble => self.assemble(step),
-            Action::Vote { builder, stated } => self.vote(step, builder, *stated),
+            Action::Assemble(Tool::Other) => self.assemble_with_other_tool(step.build),
+            Action::Assemble(Tool::Quorate) => self.assemble(step),
+            Action::Vote { builder, stated, tool: Tool::Other } => {
+                self.vote_with_other_tool(step.build, builder, *stated);
+            }
+            Action::Vote { builder, stated, tool: Tool::Quorate } => self.vote(step, builder, *stated),
             Action::Dissent { builder } => self.dissent(step, builder),
             Action::Promote(promotion) => self.promote(step, promotion),
             Action::Check { checker, place, tag } => self.check(*checker, *place, tag, step.fault),

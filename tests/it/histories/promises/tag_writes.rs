@@ -2,11 +2,9 @@
 
 use super::Checked;
 use super::promote::Request;
-use crate::histories::model::{Completeness, Fit, Image, Model, TagKind};
+use crate::histories::model::{BUNDLE, Completeness, Fit, Image, Model, TagKind};
 use crate::histories::process::TagWrite;
 use crate::histories::steps::{Meanwhile, Place, PromoteOption};
-
-const BUNDLE: &str = "application/vnd.dev.sigstore.bundle.v0.3+json";
 
 /// Checks a write, by the model just before it. `earlier` has the earlier writes of the same process.
 pub fn check_tag_write(

@@ -1,0 +1,97 @@
+//! The program under test, and everything that all histories share: keys, images and a timestamp authority.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use quorate_bed::Tsa;
+use quorate_bed::image::Image;
+use ring::rand::SystemRandom;
+use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, Signature};
+use rustls::pki_types::PrivatePkcs8KeyDer;
+use rustls::pki_types::pem::PemObject as _;
+use tempfile::TempDir;
+
+use super::steps::{BUILDERS, Content, DISSENT_CONTENT, PLATFORMS, Platform};
+use crate::shop::{self, Run};
+
+pub struct Fixtures {
+    program: PathBuf,
+    /// Variables for all commands. Only the test of the test sets any.
+    pub variables: Vec<(&'static str, &'static str)>,
+    folder: TempDir,
+    /// Each image, and the narHash of its archive.
+    images: BTreeMap<(Content, Platform), (Image, String)>,
+    keys: BTreeMap<&'static str, EcdsaKeyPair>,
+    pub tsa: Tsa,
+}
+
+impl Fixtures {
+    pub fn new(program: PathBuf) -> Self {
+        let (folder, images, keys) = (tempfile::tempdir().unwrap(), BTreeMap::new(), BTreeMap::new());
+        let mut fixtures = Self { program, variables: Vec::new(), folder, images, keys, tsa: Tsa::start() };
+        for content in 'A'..=DISSENT_CONTENT {
+            for platform in PLATFORMS {
+                fixtures.add_image(content, platform);
+            }
+        }
+        for signer in BUILDERS.into_iter().chain(["record"]) {
+            fixtures.add_key(signer);
+        }
+        fixtures.run(&["webhook", "certificate", "webhook"]);
+        fixtures
+    }
+
+    fn add_image(&mut self, content: Content, platform: Platform) {
+        let (image, archive) =
+            (shop::build(platform.0, &content.to_string()), self.archive(content, platform));
+        fs::write(&archive, image.docker_archive()).unwrap();
+        let nar_hash = self.run(&["nar-hash", &archive]).trim().to_owned();
+        self.images.insert((content, platform), (image, nar_hash));
+    }
+
+    fn add_key(&mut self, signer: &'static str) {
+        let path = self.path(&format!("{signer}.key"));
+        self.run(&["key", "generate", &path]);
+        let der = PrivatePkcs8KeyDer::from_pem_file(&path).unwrap();
+        let key = EcdsaKeyPair::from_pkcs8(
+            &ECDSA_P256_SHA256_ASN1_SIGNING,
+            der.secret_pkcs8_der(),
+            &SystemRandom::new(),
+        );
+        self.keys.insert(signer, key.unwrap());
+    }
+
+    fn run(&self, arguments: &[&str]) -> String {
+        Run::of(self.command(self.folder.path()).args(arguments)).exits(0).stdout
+    }
+
+    pub fn sign(&self, signer: &str, message: &str) -> Signature {
+        self.keys[signer].sign(&SystemRandom::new(), message.as_bytes()).unwrap()
+    }
+
+    pub fn path(&self, name: &str) -> String {
+        self.folder.path().join(name).to_str().unwrap().to_owned()
+    }
+
+    pub fn image(&self, content: Content, platform: Platform) -> &Image {
+        &self.images[&(content, platform)].0
+    }
+
+    pub fn nar_hash(&self, content: Content, platform: Platform) -> &str {
+        &self.images[&(content, platform)].1
+    }
+
+    /// The path of an image as a build result.
+    pub fn archive(&self, content: Content, (architecture, _): Platform) -> String {
+        self.path(&format!("{content}-{architecture}.tar"))
+    }
+
+    /// A command of the program, with this folder as its home and without the settings of the developer.
+    pub fn command(&self, folder: &Path) -> Command {
+        let mut command = Command::new(&self.program);
+        command.env_clear().env("HOME", folder).envs(self.variables.iter().copied()).current_dir(folder);
+        command
+    }
+}
