@@ -52,11 +52,11 @@ pub struct Reply {
 }
 
 impl Reply {
-    /// Whether the message means that the tag is immutable. It knows the texts of ECR, Harbor, Quay and
-    /// Artifactory.
+    /// Whether the message means that the tag is immutable. It knows the texts of ECR, Harbor, Quay,
+    /// Artifactory and Artifact Registry.
     pub(super) fn is_immutable_tag(&self) -> bool {
         let text = self.text.to_ascii_lowercase();
-        ["immutable", "tag_invalid", "overwrit"].iter().any(|word| text.contains(word))
+        ["immutab", "tag_invalid", "overwrit"].iter().any(|word| text.contains(word))
     }
 }
 

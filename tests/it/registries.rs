@@ -215,6 +215,12 @@ fn a_repeated_command_accepts_immutable_tags() {
         .exits(3)
         .says("immutable")
         .says("hint: the registry does not allow tags to be overwritten");
+    // Artifact Registry uses other words.
+    let locked = Answer::status(400).body("text/plain", "The repository has enabled tag immutability");
+    shop.bed.registry.fault(Fault::new(FaultAction::Status(locked)).method("PUT").path("manifests/git-1"));
+    assemble("linux/amd64", &sources[..1])
+        .exits(3)
+        .says("hint: the registry does not allow tags to be overwritten");
 }
 
 /// Some registries refuse a manifest that they already have.
