@@ -283,7 +283,12 @@ fn select_commit<'c, 'v>(
 ) -> Option<&'c JudgedCommit<'v>> {
     let tags: Vec<Tag> = match &expected.purpose {
         Purpose::Verify => Vec::new(),
-        Purpose::Promote(tags) if tags.is_empty() => Vec::from_iter(approved.derived_tags()),
+        Purpose::Promote(tags) if tags.is_empty() => {
+            let is_within_quorum = |tag: &Tag| {
+                approved.rule(tag).is_some_and(|rule| rule.bar.quorum.get() as usize <= facts.need)
+            };
+            approved.derived_tags().into_iter().filter(is_within_quorum).collect()
+        }
         Purpose::Promote(_) | Purpose::Leave(_) => expected.tags().to_vec(),
     };
     let deciding: Vec<&Group> =
