@@ -153,7 +153,7 @@ impl Player<'_> {
         let outcome = self.finish(process);
         self.check_writes(request, &outcome);
         let after = self.read_model();
-        self.note(check_newest_tags(&after, request, &outcome));
+        self.note(check_newest_tags(before, &after, request, &outcome));
         self.remember_release(before, &after, request, &outcome);
         self.attempt_promotion(request, None);
     }
@@ -169,7 +169,7 @@ impl Player<'_> {
         self.check_writes(request, &outcome);
         self.note(check_result(before, request, &outcome));
         self.note(check_success(before, &after, request, &outcome));
-        self.note(check_newest_tags(&after, request, &outcome));
+        self.note(check_newest_tags(before, &after, request, &outcome));
         self.remember_release(before, &after, request, &outcome);
         Attempt { outcome, after }
     }

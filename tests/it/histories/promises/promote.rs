@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{ANY_RESULT, Checked, check_exit_code};
 use crate::histories::git::{Commit, GitRef};
-use crate::histories::model::{Completeness, Fit, Image, Model, TagKind};
+use crate::histories::model::{Completeness, Fit, Image, Model, Position, TagKind};
 use crate::histories::process::Outcome;
 use crate::histories::steps::{Place, PromoteOption, Promotion};
 
@@ -192,7 +192,7 @@ pub fn check_success(before: &Model, after: &Model, request: &Request<'_>, outco
 }
 
 /// Checks that no `newest` tag was written for an older release than a version tag names.
-pub fn check_newest_tags(after: &Model, request: &Request<'_>, outcome: &Outcome) -> Checked {
+pub fn check_newest_tags(before: &Model, after: &Model, request: &Request<'_>, outcome: &Outcome) -> Checked {
     if !outcome.is_success() || request.has(PromoteOption::AllowRollback) {
         return Ok(());
     }
@@ -203,6 +203,13 @@ pub fn check_newest_tags(after: &Model, request: &Request<'_>, outcome: &Outcome
         else {
             continue;
         };
+        // A build without a version replaces another such build without a search.
+        let has_no_version =
+            |image: &Image| matches!(image.fit_tag(tag), Fit::Accepted(Position { version: None, .. }));
+        let previous = write.seen.as_ref().and_then(|digest| before.find_image(place, digest));
+        if has_no_version(&image) && previous.as_ref().is_some_and(has_no_version) {
+            continue;
+        }
         let is_newest =
             matches!(image.fit_tag(tag), Fit::Accepted(position) if position.version >= Some(highest));
         require!(
