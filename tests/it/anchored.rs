@@ -546,6 +546,25 @@ fn the_webhook_checks_the_log_and_works_while_it_is_down() {
     assert_eq!(asked(&hook, "/validate", &by_digest(&stranger))["allowed"], false);
 }
 
+#[cfg(unix)]
+#[test]
+fn the_webhook_keeps_a_proof_from_the_log_if_none_is_attached() {
+    use crate::hook::{Hook, pod};
+
+    let harbour = Harbour::open();
+    harbour.shop.write("cluster.toml", "version = 1\nmode = \"enforce\"\n");
+    let release = harbour.release("1.0.0", "10");
+    harbour.promote(&release, &[]).exits(0);
+    let pod = pod(&format!("{}@{}", harbour.shop.repository(), release.digest));
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
+    for fault in [Fault::status(404).path(".q-proof"), Fault::status(503)] {
+        harbour.shop.bed.registry.fault(fault);
+        let hook = Hook::with(&harbour.shop, &["--keep", "kept"]);
+        let response = runtime.block_on(hook.ask("/validate", "shop", &pod));
+        assert_eq!(response["allowed"], true, "{response}");
+    }
+}
+
 #[test]
 fn a_hanging_witness_does_not_block_a_promotion() {
     let harbour = Harbour::open();
