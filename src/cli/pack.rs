@@ -88,7 +88,7 @@ impl Arguments {
             }
         };
         let note = |note: Note| printer.talk(&format!("note: {}", note.text()));
-        let report = run_with_notes(&registry, &policy, &trusts, &request, keep, note).await?;
+        let report = Box::pin(run_with_notes(&registry, &policy, &trusts, &request, keep, note)).await?;
         let style = Style { color: printer.colors() };
         let (text, json) = (report::text(&report, style), report::json(&report));
         Ok(match refusal(&report.verdict) {

@@ -78,7 +78,7 @@ pub(super) async fn keep_index_artifacts(
     for (source, found) in AttachmentSearch::new(registry).find_in_index(artifacts, images).await {
         match found {
             Ok(attachment) if dry_run => {
-                results.push(AttachmentResult::new(&attachment, AttachmentAction::Planned))
+                results.push(AttachmentResult::new(&attachment, AttachmentAction::Planned));
             }
             Ok(attachment) => attachments.push((source, attachment)),
             Err(skipped) => results.push(*skipped),

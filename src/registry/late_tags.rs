@@ -16,7 +16,7 @@ use super::{Registry, retry};
 /// A writer waits this long for a new tag, so that the next job finds it.
 const MAX_WAIT_FOR_TAG: Duration = Duration::from_secs(10);
 /// A tag that is still absent after this time counts as deleted.
-const RECORD_EXPIRES_AFTER: Duration = Duration::from_mins(10);
+const RECORD_EXPIRES_AFTER: Duration = Duration::from_secs(600);
 
 /// The file with the digest that this machine wrote to a late tag. `None` if there is no folder for state.
 pub(super) struct LateTagRecord(Option<PathBuf>);

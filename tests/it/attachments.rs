@@ -435,7 +435,7 @@ fn an_option_leaves_attachments_behind() {
     let sbom = source.attach_sbom(&release.digest, "sbom");
     shop.bed.registry.clear_log();
     assert_eq!(promotion.run(&["--no-attachments", "-o", "json"]).json()["copied"]["attachments"], json!([]));
-    assert!(shop.bed.registry.log().iter().all(|request| !request.path.ends_with(".sig")));
+    assert!(shop.bed.registry.log().iter().all(|request| !request.path.contains(".sig")));
     assert!(!target.has_referrer(&release.digest, &sbom));
     assert_eq!(list_actions(&promotion.copy()), ["copied"]);
 }

@@ -227,12 +227,15 @@ fn other_bytes_for_a_digest_are_not_recorded_and_move_no_tag() {
     builds.attest("forged", "github", &[]).exits(1).says("(layer-malformed)");
 }
 
+/// Changes a file.
+type Change<'a> = &'a dyn Fn(&PathBuf);
+
 #[test]
 fn damaged_and_shared_entries_of_the_cache_are_ignored_and_replaced() {
     let builds = Builds::new();
     builds.push("old.tar", "old", &[]).exits(0);
     let elsewhere = builds.shop.path("elsewhere");
-    let changes: [(&str, &dyn Fn(&PathBuf)); 5] = [
+    let changes: [(&str, Change); 5] = [
         ("empty", &|file| fs::write(file, "").unwrap()),
         ("another checksum", &|file| {
             fs::write(file, fs::read_to_string(file).unwrap().replace("\nsha256:", "\nsha256:0")).unwrap();

@@ -207,6 +207,6 @@ fn describe_interrupted_run(earlier: &Earlier) -> String {
     });
     format!(
         "the journal shows that an earlier run was cut short; before it, {}",
-        Vec::from_iter(tags).join(", ")
+        tags.collect::<Vec<_>>().join(", ")
     )
 }

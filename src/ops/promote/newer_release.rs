@@ -94,7 +94,7 @@ impl Search<'_> {
         };
         match list {
             TagList::Read(listed) => {
-                let newest = self.find_newest(listed).await?;
+                let newest = Box::pin(self.find_newest(listed)).await?;
                 newest.map(|(found_by, gathered)| self.approve(found_by, gathered)).transpose()
             }
             TagList::Unsupported if self.scope == SearchScope::HigherVersions => Ok(None),

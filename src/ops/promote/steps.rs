@@ -108,8 +108,8 @@ impl Promotion<'_> {
         journal: &mut Journal,
     ) -> Result<Recorded, EarlyEnd> {
         let recorded = async {
-            self.sign_record(&mut state.release, journal).await?;
-            self.add_to_release_logs(&mut state).await
+            Box::pin(self.sign_record(&mut state.release, journal)).await?;
+            Box::pin(self.add_to_release_logs(&mut state)).await
         };
         let recorded = recorded.await;
         state.go_on_after(recorded).map(Recorded)
@@ -129,7 +129,7 @@ impl Promotion<'_> {
     ) -> Result<Confirmed, EarlyEnd> {
         let confirmed = async {
             self.confirm_writes(&mut state.plan, result, journal).await?;
-            self.yield_to_newer_releases(&mut state.plan, journal).await
+            Box::pin(self.yield_to_newer_releases(&mut state.plan, journal)).await
         };
         let confirmed = confirmed.await;
         state.go_on_after(confirmed).map(Confirmed)
@@ -175,7 +175,8 @@ impl Promotion<'_> {
             return Ok(());
         }
         let commits = image.approval.other_commits_for(plan.writes.iter().map(TagWrite::tag));
-        let mut others = Vec::from_iter(commits.into_iter().map(|commit| self.judge_commit(release, commit)));
+        let mut others: Vec<_> =
+            commits.into_iter().map(|commit| self.judge_commit(release, commit)).collect();
         others.retain(|verdict| verdict.approval().is_some());
         let subject = Descriptor::of(image.candidate.media_type(), image.candidate.bytes());
         let (context, verdict, anchoring) =

@@ -184,7 +184,7 @@ impl<'a> LogQuery<'a> {
                 by_image.insert(release.index(), NewerEntry { release, newness });
             }
         }
-        let mut entries = Vec::from_iter(by_image.into_values());
+        let mut entries: Vec<_> = by_image.into_values().collect();
         entries.sort_by(|one, other| other.newness.cmp(&one.newness));
         entries
     }

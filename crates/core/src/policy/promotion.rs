@@ -75,7 +75,7 @@ pub fn decide_promotion(
     }
     let decide_on = |AwaitedVotes { commit, version }: &AwaitedVotes<'_>| {
         let (commit, version) = (*commit, version.as_ref());
-        question.decide(ExtraRequirements { commit, version, ..ExtraRequirements::default() })
+        question.decide(ExtraRequirements { version, commit, ..ExtraRequirements::default() })
     };
     let incomplete = awaited.iter().map(decide_on).find(|verdict| verdict.approval().is_none());
     incomplete.unwrap_or(verdict)

@@ -216,7 +216,7 @@ include:
 }
 
 /// Two jobs for each system: one runs the code of the commit, and the other has the secrets.
-fn forgejo(project: &Project) -> String {
+fn forgejo_image_jobs(project: &Project) -> String {
     let action = |name: &str| match &project.pieces {
         Some(pieces) => {
             format!("{}/.forgejo/actions/{name}@{}", pieces.home().url(), pieces.commit())
@@ -235,7 +235,7 @@ fn forgejo(project: &Project) -> String {
         ("policy", some(POLICY)),
         ("builder", some(project.forge.builder())),
     ];
-    let user = if has_external_registry(project) { "secrets.REGISTRY_USERNAME" } else { "github.actor" };
+    let user = forgejo_registry_user(project);
     let jobs = project.systems.iter().map(|system| {
         format!(
             "  build-{suffix}:
@@ -278,6 +278,17 @@ fn forgejo(project: &Project) -> String {
             image = inputs(10, &image),
         )
     });
+    jobs.collect()
+}
+
+/// The expression for the user name at the registry.
+fn forgejo_registry_user(project: &Project) -> &'static str {
+    if has_external_registry(project) { "secrets.REGISTRY_USERNAME" } else { "github.actor" }
+}
+
+/// The workflow for Forgejo and Gitea.
+fn forgejo(project: &Project) -> String {
+    let user = forgejo_registry_user(project);
     let suffixes: Vec<&str> = project.systems.iter().map(System::suffix).collect();
     format!(
         "\
@@ -317,7 +328,7 @@ on:
         adopt = inputs(6, &[("QUORATE_ADOPT", adopt(project))]),
         tags = project.tags.pattern(),
         trigger = trigger(project),
-        jobs = jobs.collect::<String>(),
+        jobs = forgejo_image_jobs(project),
         images = suffixes.iter().map(|suffix| format!("image-{suffix}")).collect::<Vec<_>>().join(", "),
         first = project.systems.first().map_or(DEFAULT_SYSTEMS[0], System::as_str),
         image = project.image,
