@@ -2,6 +2,7 @@
 
 #![cfg(unix)]
 #![allow(unreachable_pub, reason = "the modules of this test only serve each other")]
+#![allow(clippy::print_stdout, reason = "a failure prints its history")]
 
 mod faults;
 mod fixtures;

@@ -74,7 +74,8 @@ impl Switchboard {
                 // If the process has ended, this drops the request.
                 Some(Ok(user)) => drop(shared.lock().unwrap()[user].send(Event::Request(request))),
                 _ => {
-                    request.respond(Answer::status(401).header("www-authenticate", "Basic realm=\"history\""))
+                    request
+                        .respond(Answer::status(401).header("www-authenticate", "Basic realm=\"history\""));
                 }
             });
         Self { server, queues }
@@ -227,7 +228,9 @@ impl Outcome {
     /// Whether the command reports that it reached a time limit.
     pub fn has_timed_out(&self) -> bool {
         let is_reported = |words: &&str| self.stdout.contains(words) || self.stderr.contains(words);
-        ["-timeout", "in time", "timed out", "time of the run"].iter().any(is_reported)
+        ["-timeout", "in time", "timed out", "time of the run", "origin cannot be reached"]
+            .iter()
+            .any(is_reported)
     }
 }
 

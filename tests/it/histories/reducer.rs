@@ -71,7 +71,7 @@ pub fn reduce_history(seed: u64, last_step: usize, fails: impl Fn(&History) -> b
     };
     let mut try_without_steps = |is_dropped: &dyn Fn(usize) -> bool| {
         try_change(&|selection| {
-            selection.steps.iter_mut().for_each(|kept| kept.retain(|index| !is_dropped(*index)))
+            selection.steps.iter_mut().for_each(|kept| kept.retain(|index| !is_dropped(*index)));
         });
     };
     let commits: BTreeSet<_> = steps.iter().map(|step| step.build.commit).collect();

@@ -40,7 +40,9 @@ impl Player<'_> {
         let origin = self.store.repository_mut(Place::Origin.path());
         match edit {
             RegistryEdit::MoveTag(tag) => {
-                index.into_iter().for_each(|index| origin.put_manifest(tag, index.clone()))
+                if let Some(index) = index {
+                    origin.put_manifest(tag, index.clone());
+                }
             }
             RegistryEdit::DeleteTag(tag) => origin.delete_tag(tag),
             RegistryEdit::DeleteCandidateTags => {
@@ -50,7 +52,9 @@ impl Player<'_> {
                     .for_each(|tag| origin.delete_tag(tag));
             }
             RegistryEdit::DeleteImages => {
-                platforms.into_iter().for_each(|digest| origin.delete_manifest(digest));
+                for digest in platforms {
+                    origin.delete_manifest(digest);
+                }
                 let after = self.read_model();
                 self.forget_incomplete_releases(&after);
             }
@@ -64,7 +68,7 @@ impl Player<'_> {
                 }
             }
             RegistryEdit::CopyToMirror(tag) => {
-                self.store.repository_mut(Place::Mirror.path()).copy_tag(old, tag)
+                self.store.repository_mut(Place::Mirror.path()).copy_tag(old, tag);
             }
             RegistryEdit::ListAllReferrers => origin.unlisted.clear(),
         }

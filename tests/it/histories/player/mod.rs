@@ -5,6 +5,7 @@ mod check;
 mod edit;
 mod other_tool;
 mod promote;
+mod wait;
 
 use std::collections::{BTreeMap, BTreeSet};
 

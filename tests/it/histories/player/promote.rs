@@ -1,29 +1,19 @@
-//! `promote`: alone, while it waits for votes, and during another promotion.
+//! `promote`: alone, after a fault, and during another promotion.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
 
 use quorate_bed::{Store, WitnessMemory};
 
 use super::{Player, split_arguments};
-use crate::histories::faults::{Fault, Requests};
+use crate::histories::faults::Fault;
 use crate::histories::model::Model;
 use crate::histories::process::Outcome;
 use crate::histories::promises::promote::{Request, check_newest_tags, check_result, check_success};
 use crate::histories::promises::recovery::{Attempt, check_dry_run_is_dry, check_prediction, check_recovery};
 use crate::histories::promises::tag_writes::check_tag_write;
-use crate::histories::promises::wait::{Waiting, check_waiting, expect_waiting};
 use crate::histories::steps::{Meanwhile, Place, PromoteOption, Promotion, Step};
 
-/// `--wait` in seconds. This is the longest wait that still looks for votes every second.
-const WAIT: u64 = 40;
-/// `--timeout` in seconds, if the votes come after it.
-const SHORT_TIMEOUT: u64 = 4;
-/// A promotion counts as waiting when it has sent the same request for votes this often.
-const READS_BEFORE_WAITING: usize = 3;
-
 /// Everything that a promotion changes, except for the transparency log.
-#[derive(Clone)]
 struct SavedState {
     store: Store,
     witness: WitnessMemory,
@@ -37,7 +27,7 @@ impl Player<'_> {
         match &promotion.meanwhile {
             Meanwhile::Nothing => self.promote_alone(&before, &request, step),
             Meanwhile::LateSteps { steps, are_slow } => {
-                self.promote_and_wait(&before, &request, step.fault, steps, *are_slow)
+                self.promote_and_wait(&before, &request, step.fault, steps, *are_slow);
             }
             Meanwhile::Rival { step, after } => self.promote_with_rival(&before, &request, step, *after),
         }
@@ -83,65 +73,6 @@ impl Player<'_> {
         self.restore_state(end);
     }
 
-    fn promote_and_wait(
-        &mut self,
-        before: &Model,
-        request: &Request<'_>,
-        fault: Option<Fault>,
-        late: &[Step],
-        are_slow: bool,
-    ) {
-        let (wait, timeout) = (WAIT * self.patience, SHORT_TIMEOUT * self.patience);
-        let options = format!(
-            "--wait {wait}s {}",
-            if are_slow { format!("--timeout {timeout}") } else { String::new() }
-        );
-        let is_required = expect_waiting(before, request) == Waiting::Required;
-        let (mut process, start) = (
-            self.start(&self.list_arguments(request, &options), fault.filter(|_| is_required)),
-            Instant::now(),
-        );
-
-        let is_missing = request.find_release(before).is_none();
-        let is_waiting = process.serve_until(&mut self.store, |process, request| {
-            (is_missing || Requests::Votes.includes(request))
-                && process.count_earlier(request) >= READS_BEFORE_WAITING
-                && !process.injector.is_active()
-                && (!are_slow || start.elapsed() > Duration::from_secs(timeout))
-        });
-        let checked = check_waiting(before, request, &process, is_waiting);
-        if !is_waiting {
-            let outcome = self.finish(process);
-            self.has_timed_out |= start.elapsed().as_secs() >= wait;
-            let is_broken = checked.is_err();
-            self.note(checked);
-            if !is_broken {
-                self.check_promotion(before, request, outcome);
-            }
-            return late.iter().for_each(|step| self.perform(step));
-        }
-        self.note(checked);
-        process.injector.end_fault();
-        self.log("while it waits:");
-        let held_since = Instant::now();
-        late.iter().for_each(|step| self.perform(step));
-
-        let ready = self.read_model();
-        let find_digest = |model| request.find_release(model).map(|image| image.digest);
-        if expect_waiting(&ready, request) != Waiting::Forbidden
-            || !is_missing && find_digest(before) != find_digest(&ready)
-        {
-            return self.log("the waiting promotion is cancelled");
-        }
-        self.log("the waiting promotion goes on:");
-        // The outage is over, so it is no reason to give up.
-        let outcome = Outcome { fault: None, ..self.finish(process) };
-        // If the steps after the wait were fast, the load of the machine is not the cause of a timeout.
-        self.has_timed_out &= held_since.elapsed().as_secs() >= timeout / 2;
-        self.has_timed_out |= start.elapsed().as_secs() >= wait;
-        self.check_promotion(&ready, request, outcome);
-    }
-
     /// The manual requires one promotion at a time. So either one may fail, but each write must still be right.
     fn promote_with_rival(&mut self, before: &Model, request: &Request<'_>, rival: &Step, after: usize) {
         let mut process = self.start(&self.list_arguments(request, ""), None);
@@ -164,7 +95,12 @@ impl Player<'_> {
         self.check_promotion(&before, request, outcome)
     }
 
-    fn check_promotion(&mut self, before: &Model, request: &Request<'_>, outcome: Outcome) -> Attempt {
+    pub(super) fn check_promotion(
+        &mut self,
+        before: &Model,
+        request: &Request<'_>,
+        outcome: Outcome,
+    ) -> Attempt {
         let after = self.read_model();
         self.check_writes(request, &outcome);
         self.note(check_result(before, request, &outcome));
@@ -194,15 +130,19 @@ impl Player<'_> {
         }
     }
 
-    fn list_arguments(&self, request: &Request<'_>, more_options: &str) -> Vec<String> {
+    pub(super) fn list_arguments(&self, request: &Request<'_>, more_options: &str) -> Vec<String> {
         let Promotion { source, target, tags, .. } = request.promotion;
         let mut arguments = split_arguments(
             &format!("promote {} {more_options}", self.project.reference(Place::Origin, source)),
             &[],
         );
         let mut add = |words: &[&str]| arguments.extend(split_arguments("", words));
-        tags.iter().for_each(|tag| add(&["--tag", tag]));
-        request.adopted.iter().for_each(|digest| add(&["--adopt", digest]));
+        for tag in tags {
+            add(&["--tag", tag]);
+        }
+        for digest in &request.adopted {
+            add(&["--adopt", digest]);
+        }
         if *target == Place::Mirror {
             add(&["--to", &self.project.repository(Place::Mirror)]);
         }

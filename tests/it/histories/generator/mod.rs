@@ -1,0 +1,255 @@
+//! Makes the history of a seed: three to seven builds with their jobs, and events between them.
+
+mod choices;
+mod events;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_bed::StoreKind;
+
+use super::faults::{Failure, Fault, Requests, Trigger};
+use super::git::{Commit, GitRef, Version};
+use super::model::TagRules;
+use super::random::Random;
+use super::steps::{
+    Action, BUILDERS, Build, Checker, History, Meanwhile, PLATFORMS, Place, PromoteOption, Promotion,
+    PushMethod, RegistryEdit, Setup, Step, Tool,
+};
+
+/// Builds get these versions in random order, so many are hotfixes for an older line.
+const VERSIONS: [&str; 8] =
+    ["1.4.2", "1.4.3", "1.4.10", "1.5.0-rc.1", "1.5.0", "1.5.1", "2.0.0-rc.1", "2.0.0"];
+
+/// Each seed leaves out some features, and uses others often.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Feature {
+    SameImages,
+    SameCommits,
+    Branches,
+    Faults,
+    Waits,
+    Options,
+    Reruns,
+    Races,
+    Mirrors,
+    Clusters,
+    Dissents,
+    FalseVotes,
+    PolicyEdits,
+    TagEdits,
+    Deletions,
+}
+
+pub fn generate_history(seed: u64) -> History {
+    let mut random = Random::new(seed);
+    let setup = Setup {
+        tag_rules: random.pick(&[TagRules::Default, TagRules::Init, TagRules::WithEdge]),
+        quorum: random.pick(&[1, 2]),
+        platforms: &PLATFORMS[..random.pick(&[1, 1, 1, 2])],
+        registry: random.pick(&[
+            StoreKind::WithReferrers,
+            StoreKind::WithReferrers,
+            StoreKind::WithoutReferrers,
+            StoreKind::Gitea,
+        ]),
+        has_release_log: random.has_chance(20),
+        needs_transparency: random.has_chance(5),
+    };
+    let mut generator = Generator {
+        random,
+        setup,
+        weights: BTreeMap::new(),
+        unused_versions: VERSIONS.iter().filter_map(|version| Version::parse(version)).collect(),
+        builds: Vec::new(),
+        mirrored: Vec::new(),
+        steps: Vec::new(),
+    };
+    generator.add_builds();
+    History { setup, steps: generator.steps }
+}
+
+struct Generator {
+    random: Random,
+    setup: Setup,
+    weights: BTreeMap<Feature, usize>,
+    unused_versions: Vec<Version>,
+    builds: Vec<Build>,
+    /// The tags in the mirror.
+    mirrored: Vec<(Build, String)>,
+    steps: Vec<Step>,
+}
+
+impl Generator {
+    fn add_builds(&mut self) {
+        let mut unpromoted = Vec::new();
+        for content in ('A'..='G').take(3 + self.random.draw_below(5)) {
+            let build = self.choose_build(content);
+            let twin = self.builds.iter().copied().find(|earlier| earlier.content == build.content);
+            self.builds.push(build);
+            self.push(build);
+            if self.uses(Feature::Waits, if twin.is_some() { 15 } else { 4 }) {
+                self.wait_for_votes(build);
+            } else {
+                self.assemble_and_vote(build);
+                unpromoted.push(build);
+            }
+            // The votes for a new commit must not change the position of an earlier release with the same image.
+            if let Some(twin) = twin.filter(|_| self.random.has_chance(50)) {
+                let other = self.pick_other_build(build);
+                let promoted = self.random.pick(&[twin, other, other]);
+                self.promote(promoted);
+            }
+            while !unpromoted.is_empty() && self.random.has_chance(75) {
+                let build = self.random.take(&mut unpromoted);
+                self.promote(build);
+            }
+            for _ in 0..self.random.draw_below(self.builds.len().min(2) + 1) {
+                self.add_event();
+            }
+        }
+        for build in unpromoted {
+            self.promote_and_check(build);
+        }
+    }
+
+    fn choose_build(&mut self, new_content: char) -> Build {
+        let git_ref = if self.uses(Feature::Branches, 15) {
+            GitRef::Main
+        } else {
+            GitRef::Tag(self.random.take(&mut self.unused_versions))
+        };
+        let build = Build { commit: Commit(self.builds.len() as u64), git_ref, content: new_content };
+        if self.builds.is_empty() {
+            return build;
+        }
+        let earlier = self.pick_build();
+        if self.uses(Feature::SameCommits, 10) {
+            let second_ref = Build { git_ref, ..earlier };
+            let not_reproducible = Build { content: new_content, ..earlier };
+            self.random.pick(&[
+                second_ref,
+                second_ref,
+                not_reproducible,
+                Build { git_ref, ..not_reproducible },
+            ])
+        } else if self.uses(Feature::SameImages, 25) {
+            Build { content: earlier.content, ..build }
+        } else {
+            build
+        }
+    }
+
+    fn push(&mut self, build: Build) {
+        let method = match self.choose_tool() {
+            Tool::Quorate => {
+                self.random.pick(&[PushMethod::Default, PushMethod::Default, PushMethod::Uncompressed])
+            }
+            Tool::Other => PushMethod::OtherTool,
+        };
+        self.add(build, Action::Push(method));
+    }
+
+    /// Adds the index, and the votes of a quorum. Sometimes one vote is missing.
+    fn assemble_and_vote(&mut self, build: Build) {
+        let tool = self.choose_tool();
+        self.add(build, Action::Assemble(tool));
+        let count = self.setup.quorum - usize::from(self.random.has_chance(5));
+        for builder in order_builders(build).into_iter().take(count) {
+            self.vote(build, builder, build);
+        }
+    }
+
+    fn vote(&mut self, build: Build, builder: &'static str, stated: Build) {
+        let tool = if self.setup.needs_transparency { Tool::Quorate } else { self.choose_tool() };
+        self.add(build, Action::Vote { builder, stated, tool });
+    }
+
+    /// Starts the promotion before the last jobs of the build.
+    fn wait_for_votes(&mut self, build: Build) {
+        let start = self.steps.len();
+        self.assemble_and_vote(build);
+        let late = if self.random.has_chance(25) { start } else { self.steps.len() - 1 };
+        let steps = self.steps.split_off(late);
+        let mut promotion = Promotion::of_candidate(build);
+        for option in [PromoteOption::ExpectCommit, PromoteOption::Record] {
+            promotion.options.extend(self.random.has_chance(30).then_some(option));
+        }
+        let are_slow = promotion.options.contains(&PromoteOption::Record);
+        promotion.meanwhile = Meanwhile::LateSteps { steps, are_slow };
+        let trigger = Trigger { requests: Requests::All, skip: self.random.draw_below(10) };
+        let outage = Fault::Failure { trigger, failure: self.random.pick(&Failure::OUTAGES), attempts: 5 };
+        let fault = self.random.has_chance(30).then_some(outage);
+        self.add_with_fault(build, Action::Promote(promotion), fault);
+    }
+
+    fn promote(&mut self, build: Build) {
+        let mut promotion = Promotion::of_candidate(build);
+        if let Some(version) = build.git_ref.version().filter(|_| self.random.has_chance(5)) {
+            promotion.source = version.to_string();
+        }
+        if self.uses(Feature::Options, 15) {
+            let tags: BTreeSet<String> =
+                (0..=self.random.draw_below(2)).map(|_| self.pick_tag(build)).collect();
+            promotion.tags.extend(tags);
+        }
+        for (option, percent) in [
+            (PromoteOption::Adopt, 10),
+            (PromoteOption::AllowRollback, 4),
+            (PromoteOption::ExpectCommit, 10),
+            (PromoteOption::Record, 5),
+            (PromoteOption::DryRunFirst, 8),
+            (PromoteOption::Abandon, 20),
+        ] {
+            promotion.options.extend(self.uses(Feature::Options, percent).then_some(option));
+        }
+        if self.uses(Feature::Mirrors, 5) {
+            promotion.target = Place::Mirror;
+        }
+        self.add(build, Action::Promote(promotion));
+    }
+
+    fn check(&mut self, build: Build) {
+        let tag =
+            if self.random.has_chance(30) { build.commit.candidate_tag() } else { self.pick_tag(build) };
+        let mirrored = self.mirrored.iter().rfind(|(mirrored, _)| *mirrored == build).cloned();
+        match mirrored.filter(|_| self.random.has_chance(70)) {
+            Some((_, tag)) => self.check_tag(build, Place::Mirror, tag),
+            None => self.check_tag(build, Place::Origin, tag),
+        }
+    }
+
+    fn check_tag(&mut self, build: Build, place: Place, tag: String) {
+        let checker = if self.uses(Feature::Clusters, 10) {
+            Checker::Node
+        } else {
+            self.random.pick(&[Checker::Verify, Checker::Verify, Checker::Audit, Checker::Pack])
+        };
+        self.add(build, Action::Check { checker, place, tag });
+    }
+
+    fn promote_and_check(&mut self, build: Build) {
+        self.promote(build);
+        self.check(build);
+    }
+
+    fn add(&mut self, build: Build, action: Action) {
+        let fault = self.choose_fault(&action);
+        self.add_with_fault(build, action, fault);
+    }
+
+    fn add_with_fault(&mut self, build: Build, action: Action, fault: Option<Fault>) {
+        let is_repeated = self.uses(Feature::Reruns, 5);
+        self.steps.push(Step { build, action, fault, is_repeated });
+    }
+
+    fn edit_registry(&mut self, build: Build, edit: RegistryEdit) {
+        self.add(build, Action::EditRegistry(edit));
+    }
+}
+
+/// The builders in the order in which they vote for a build. The last one is not needed for a quorum.
+fn order_builders(build: Build) -> [&'static str; 3] {
+    let mut builders = BUILDERS;
+    builders.rotate_left(usize::try_from(build.commit.0).unwrap() % BUILDERS.len());
+    builders
+}

@@ -1,0 +1,108 @@
+//! `promote --wait`: the missing steps run while the promotion waits.
+
+use std::time::{Duration, Instant};
+
+use super::Player;
+use crate::histories::faults::{Fault, Requests};
+use crate::histories::model::Model;
+use crate::histories::process::{Outcome, Process};
+use crate::histories::promises::promote::Request;
+use crate::histories::promises::wait::{Waiting, check_waiting, expect_waiting};
+use crate::histories::steps::Step;
+
+/// `--wait` in seconds. This is the longest wait that still looks for votes every second.
+const WAIT: u64 = 40;
+/// `--timeout` in seconds, if the votes come after it.
+const SHORT_TIMEOUT: u64 = 4;
+/// A promotion counts as waiting when it has sent the same request for votes this often.
+const READS_BEFORE_WAITING: usize = 3;
+
+/// A running promotion, and its time limits.
+struct WaitingPromotion {
+    process: Process,
+    start: Instant,
+    wait: Duration,
+    timeout: Duration,
+}
+
+impl Player<'_> {
+    pub(super) fn promote_and_wait(
+        &mut self,
+        before: &Model,
+        request: &Request<'_>,
+        fault: Option<Fault>,
+        late: &[Step],
+        are_slow: bool,
+    ) {
+        let must_wait = expect_waiting(before, request) == Waiting::Required;
+        let mut promotion = self.start_waiting(request, fault.filter(|_| must_wait), are_slow);
+        let WaitingPromotion { process, start, timeout, .. } = &mut promotion;
+        let is_image_missing = request.find_release(before).is_none();
+        let is_waiting = process.serve_until(&mut self.store, |process, request| {
+            (is_image_missing || Requests::Votes.includes(request))
+                && process.count_earlier(request) >= READS_BEFORE_WAITING
+                && !process.injector.is_active()
+                && (!are_slow || start.elapsed() > *timeout)
+        });
+        let checked = check_waiting(before, request, process, is_waiting);
+        if is_waiting {
+            self.note(checked);
+            return self.end_wait(before, request, promotion, late);
+        }
+        let outcome = self.finish(promotion.process);
+        self.has_timed_out |= promotion.start.elapsed() >= promotion.wait;
+        if checked.is_ok() {
+            self.check_promotion(before, request, outcome);
+        }
+        self.note(checked);
+        for step in late {
+            self.perform(step);
+        }
+    }
+
+    fn start_waiting(
+        &mut self,
+        request: &Request<'_>,
+        fault: Option<Fault>,
+        has_short_timeout: bool,
+    ) -> WaitingPromotion {
+        let (wait, timeout) = (WAIT * self.patience, SHORT_TIMEOUT * self.patience);
+        let timeout_option = if has_short_timeout { format!("--timeout {timeout}") } else { String::new() };
+        let arguments = self.list_arguments(request, &format!("--wait {wait}s {timeout_option}"));
+        WaitingPromotion {
+            start: Instant::now(),
+            process: self.start(&arguments, fault),
+            wait: Duration::from_secs(wait),
+            timeout: Duration::from_secs(timeout),
+        }
+    }
+
+    /// Runs the late steps. If they complete the release, the promotion must finish it.
+    fn end_wait(
+        &mut self,
+        before: &Model,
+        request: &Request<'_>,
+        promotion: WaitingPromotion,
+        late: &[Step],
+    ) {
+        let WaitingPromotion { mut process, start, wait, timeout } = promotion;
+        let held_since = Instant::now();
+        process.injector.end_fault();
+        self.log("while it waits:");
+        for step in late {
+            self.perform(step);
+        }
+        let ready = self.read_model();
+        let [old, new] = [before, &ready].map(|model| request.find_release(model).map(|image| image.digest));
+        if expect_waiting(&ready, request) != Waiting::Forbidden || old.is_some() && old != new {
+            return self.log("the waiting promotion is cancelled");
+        }
+        self.log("the waiting promotion goes on:");
+        // The outage is over, so it is no reason to give up.
+        let outcome = Outcome { fault: None, ..self.finish(process) };
+        // If the steps after the wait were fast, the load of the machine is not the cause of a timeout.
+        self.has_timed_out &= held_since.elapsed() >= timeout / 2;
+        self.has_timed_out |= start.elapsed() >= wait;
+        self.check_promotion(&ready, request, outcome);
+    }
+}
