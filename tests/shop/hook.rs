@@ -100,6 +100,8 @@ pub fn pod(image: &str) -> Value {
 
 /// A client that trusts only the certificate authorities in a file.
 pub fn trusting(authorities: &Path) -> reqwest::ClientBuilder {
+    // Otherwise rustls installs a provider itself, and `init` fails in all later tests.
+    quorate::init().unwrap();
     quorate::init().unwrap();
     let mut roots = rustls::RootCertStore::empty();
     for authority in CertificateDer::pem_file_iter(authorities).unwrap() {
