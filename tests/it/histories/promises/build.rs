@@ -1,6 +1,7 @@
 //! The promises of `push`, `assemble` and `attest`.
 
 use super::{ANY_RESULT, Checked, check_exit_code};
+use crate::histories::faults::{Failure, Fault};
 use crate::histories::model::{Model, Vote};
 use crate::histories::process::Outcome;
 use crate::histories::steps::{Build, Place, PushMethod};
@@ -25,7 +26,9 @@ pub fn check_push(
         TagsAfterSuccess,
         "`{tag}` does not name the pushed image"
     );
-    let must_stay = method == PushMethod::Default && old.is_some();
+    // A login that may write a tag but not read it replaces the tag.
+    let is_read_denied = matches!(outcome.fault, Some(Fault::Failure { failure: Failure::Denied, .. }));
+    let must_stay = method == PushMethod::Default && old.is_some() && !is_read_denied;
     require!(!must_stay || old == new, PushKeepsTag, "`{tag}` moved to another manifest of the same image");
     Ok(())
 }
