@@ -48,6 +48,14 @@ impl Generator {
         self.promote(build);
     }
 
+    /// Repeats a push after a new commit has pushed the same image, perhaps with other compression.
+    pub(super) fn push_again_beside_twin(&mut self) {
+        let build = self.pick_build();
+        let twin = Build { commit: Commit(self.builds.len() as u64), ..build };
+        self.add(twin, Action::Push(PushMethod::Default));
+        self.add(build, Action::Push(PushMethod::Default));
+    }
+
     /// Deletes `latest` first, so that both promotions have a tag to write.
     fn race(&mut self, build: Build) {
         let other = self.pick_other_build(build);

@@ -110,6 +110,9 @@ impl Generator {
         for build in unpromoted {
             self.promote_and_check(build);
         }
+        if self.uses(Feature::Reruns, 10) {
+            self.push_again_beside_twin();
+        }
     }
 
     fn choose_build(&mut self, new_content: char) -> Build {
