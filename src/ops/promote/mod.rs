@@ -1,6 +1,6 @@
 //! `promote`: moves tags to a release that a quorum agrees on.
 //!
-//! [`Promotion::promote`] lists the steps. Repeating them is always safe, so `--wait` repeats all of them.
+//! `Promotion::promote` lists the steps. Repeating them is always safe, so `--wait` repeats all of them.
 //!
 //! | file | job |
 //! |---|---|
