@@ -1194,17 +1194,17 @@ def decide_under(case, pol, rules, rule):
         their_standing(pol, rule, expect, now, said)
         other = their_build(rule, case["repository"], expect, said)
         # Other commits than the expected one still show the versions and withdrawals of the image.
-        counts = not their_build(rule, case["repository"], {**expect, "commit": None}, said)
-        if counts and full:
+        excluded = their_build(rule, case["repository"], {**expect, "commit": None}, said)
+        if not excluded and full:
             groups.setdefault(st.group, []).append(said)
-        elif counts and said.heard:
+        elif not excluded and said.heard:
             backings.append(said)
         said.foreign = other not in (None, "commit-unexpected")
         if st.platform and any(m == st.manifest and p != st.platform for p, (m, _) in found.items()):
-            other = other or "system-mismatch"
+            excluded = excluded or "system-mismatch"
             said.foreign |= said.heard
-        said.reason = said.reason or other
-        notes.append(f"{builder.name} {st.platform} {st.commit[:7]}@{st.sequence}: {said.reason}")
+        said.reason = said.reason or excluded
+        notes.append(f"{builder.name} {st.platform} {st.commit[:7]}@{st.sequence}: {said.reason or other}")
     they_are_ambiguous(groups, backings, found)
     raised = expect["quorum"] or 0
     if expect["purpose"] == "verify" and raised <= rule.to_run:
