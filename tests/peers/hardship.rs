@@ -247,6 +247,7 @@ impl Mortal {
     /// Kills it, without a chance to finish anything.
     fn die(&self) {
         *self.process.lock().unwrap() = None;
+        repair_empty_links(self.folder.path());
     }
 
     /// Sends it a signal.
@@ -270,6 +271,21 @@ impl Mortal {
     fn named(&self, tag: &str) -> Option<String> {
         let answer = client::manifest(&self.address.to_string(), REPOSITORY, tag).unwrap();
         (answer.status == 200).then(|| image::digest(&answer.body))
+    }
+}
+
+/// distribution empties a link file before it writes it. If it is killed in between, it answers each read of that
+/// manifest with 500 (distribution/distribution#4489). So this repairs the file, as the registry's operator must.
+fn repair_empty_links(folder: &Path) {
+    for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        if path.is_dir() {
+            repair_empty_links(&path);
+        } else if path.ends_with("link") && path.metadata().unwrap().len() == 0 {
+            match folder.file_name().unwrap().to_str().unwrap() {
+                "current" => fs::remove_file(&path).unwrap(),
+                hex => fs::write(&path, format!("sha256:{hex}")).unwrap(),
+            }
+        }
     }
 }
 
