@@ -9,13 +9,14 @@ use super::{ApprovedImage, EarlyEnd, Promotion};
 use crate::attestation::Commit;
 use crate::clock;
 use crate::files::journal::Journal;
+use crate::oci::Tag;
 use crate::ops::attachment_copy::copy_attachments;
 use crate::ops::context::{Judged, Location};
 use crate::ops::copy;
 use crate::ops::expected::not_lowered;
 use crate::ops::gather::resolve;
 use crate::policy::promotion::{UnapprovedCommit, decide_promotion};
-use crate::policy::{Evidence, Expected, Question, Verdict};
+use crate::policy::{Evidence, Expected, Purpose, Question, Verdict, decide};
 use crate::registry::RawManifest;
 use crate::report::promote::Report;
 use crate::report::verdict::Note;
@@ -78,12 +79,10 @@ impl Promotion<'_> {
         Judged { verdict, ..judged }
     }
 
-    /// The verdict on one commit of an approved release, for its entry in a release log.
-    pub(super) fn judge_commit(&self, release: &JudgedRelease, commit: &Commit) -> Verdict {
-        let expected = &Expected { commit: Some(commit.clone()), ..self.expected.clone() };
-        let (candidate, evidence) = (&release.image.candidate, &release.evidence);
-        let question =
-            Question { policy: self.context.policy, candidate, evidence, now: clock::now(), expected };
-        decide_promotion(&question, &self.commit_hints, UnapprovedCommit::Ignore)
+    /// The verdict on the commit by which an approved release gets `tags`, for its entry in a release log.
+    pub(super) fn judge_commit(&self, release: &JudgedRelease, commit: &Commit, tags: Vec<Tag>) -> Verdict {
+        let (commit, purpose) = (Some(commit.clone()), Purpose::Promote(tags));
+        let expected = Expected { commit, purpose, ..self.expected.clone() };
+        decide(self.context.policy, &release.image.candidate, &release.evidence, clock::now(), &expected)
     }
 }

@@ -175,9 +175,8 @@ impl Promotion<'_> {
             return Ok(());
         }
         let commits = image.approval.other_commits_for(plan.writes.iter().map(TagWrite::tag));
-        let mut others: Vec<_> =
-            commits.into_iter().map(|commit| self.judge_commit(release, commit)).collect();
-        others.retain(|verdict| verdict.approval().is_some());
+        let others: Vec<_> =
+            commits.into_iter().map(|(commit, tags)| self.judge_commit(release, commit, tags)).collect();
         let subject = Descriptor::of(image.candidate.media_type(), image.candidate.bytes());
         let (context, verdict, anchoring) =
             (self.step_context(), &release.report.verdict, request.anchoring.as_ref());

@@ -65,6 +65,31 @@ fn a_program_that_moves_tags_back_is_found() {
     assert!(play_history(&fixtures, &history).breaks(Promise::OnlyAllowedMoves));
 }
 
+/// One builder states a higher version of the first commit. That must not keep this commit out of the release log.
+#[test]
+fn each_commit_that_gives_a_tag_is_logged() {
+    let build =
+        |commit, git_ref| Build { commit: Commit(commit), git_ref: GitRef::parse(git_ref), content: 'A' };
+    let (release, hotfix) = (build(0, "refs/tags/v1.5.0"), build(1, "refs/tags/v1.4.3"));
+    let vote = |builder, stated| Action::Vote { builder: BUILDERS[builder], stated, tool: Tool::Other };
+    let jobs = |build, last| {
+        let (push, assemble) = (Action::Push(PushMethod::OtherTool), Action::Assemble(Tool::Other));
+        [push, assemble, vote(0, build), vote(1, build), last].map(|action| Step::new(build, action))
+    };
+    let false_vote = vote(2, build(0, "refs/tags/v9.9.9"));
+    let promote = Action::Promote(Promotion::of_candidate(hotfix));
+    let history = History {
+        setup: Setup {
+            quorum: 2,
+            has_release_log: true,
+            needs_transparency: false,
+            ..generate_history(0).setup
+        },
+        steps: [jobs(release, false_vote), jobs(hotfix, promote)].concat(),
+    };
+    assert_eq!(play_history(&Fixtures::new(find_program()), &history).violations, []);
+}
+
 fn check_seeds(seeds: Range<u64>) {
     let fixtures = Fixtures::new(find_program());
     let failures = play_seeds(&fixtures, seeds.clone());

@@ -1,7 +1,7 @@
 //! The permission to move tags to an image, and the tags that it covers.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 
 use jiff::Timestamp;
@@ -185,11 +185,20 @@ impl Approval {
         self.approved.main_tags_of(&self.reported.group)
     }
 
-    /// The commits by which the image gets these tags, other than the reported commit.
+    /// The commits by which the image gets these tags, each with its tags. The reported commit is left out.
     #[doc(hidden)]
-    pub fn other_commits_for<'a>(&self, tags: impl IntoIterator<Item = &'a Tag>) -> BTreeSet<&Commit> {
-        let positions = tags.into_iter().filter_map(|tag| self.approved.best_expected(tag).ok());
-        positions.map(|position| &position.group.commit).filter(|commit| *commit != self.commit()).collect()
+    pub fn other_commits_for<'a>(
+        &self,
+        tags: impl IntoIterator<Item = &'a Tag>,
+    ) -> BTreeMap<&Commit, Vec<Tag>> {
+        let mut commits: BTreeMap<&Commit, Vec<Tag>> = BTreeMap::new();
+        for tag in tags {
+            if let Ok(position) = self.approved.best_expected(tag) {
+                commits.entry(&position.group.commit).or_default().push(tag.clone());
+            }
+        }
+        commits.remove(self.commit());
+        commits
     }
 
     /// The `listed` tags whose names contain a higher version than this release, and that may name a release
