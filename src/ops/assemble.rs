@@ -1,6 +1,6 @@
 //! `assemble`: puts the per-architecture images of a release together into one index.
 
-use futures_util::future::{join, join_all};
+use futures_util::future::join_all;
 
 use super::assemble_sources::{MAX_IMAGES, SourceContent, read_sources};
 use super::attachment_copy::keep_index_artifacts;
@@ -120,13 +120,8 @@ async fn assemble(registry: &Registry, request: Request) -> Result<Assembled, St
         warnings: Vec::new(),
     };
     if !request.dry_run {
-        let (written, warnings) = join(
-            write_index(registry, &mut done, &request),
-            store_by_digest(registry, &here, &request.store),
-        )
-        .await;
-        written?;
-        done.warnings.extend(warnings);
+        done.warnings = store_by_digest(registry, &here, &request.store).await;
+        write_index(registry, &mut done, &request).await?;
     }
     Ok(done)
 }

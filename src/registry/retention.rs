@@ -11,6 +11,8 @@ use crate::oci::{Digest, Repository};
 
 impl Registry {
     /// Pushes a manifest by digest that the repository may only have under a tag.
+    ///
+    /// Push an index only afterwards: distribution 2.8 cannot find a manifest while it writes this manifest again.
     pub(crate) async fn retain_manifest(
         &self,
         repository: &Repository,

@@ -82,12 +82,12 @@ fn assemble() {
             arguments.extend(sources[..n].iter().map(String::as_str));
             arguments
         };
-        // Each image is stored by digest while the index is written.
-        trial.costs(&shop, &assemble(2), 7 + 2, 5);
-        trial.costs(&shop, &assemble(8), 19 + 8, 5);
+        // Each image is stored by digest before the index is written.
+        trial.costs(&shop, &assemble(2), 7 + 2, 6);
+        trial.costs(&shop, &assemble(8), 19 + 8, 6);
         // An index among the sources adds one step, however many images it has.
         let again = shop.at("again");
-        trial.costs(&shop, &["assemble", &again, &target, "--platforms", &platforms[8]], 20 + 8, 6);
+        trial.costs(&shop, &["assemble", &again, &target, "--platforms", &platforms[8]], 20 + 8, 7);
     });
 }
 

@@ -170,16 +170,15 @@ impl TagWriter<'_> {
 
     /// Stores the manifests of a release by digest, so that it does not depend on its candidate tags.
     async fn retain(&self, image: &ApprovedImage, retention: IndexRetention) -> Result<(), Error> {
-        let candidate = &image.candidate;
-        let children = candidate.children().filter(|_| !candidate.is_single());
-        let children = children.map(|child| (child.media_type.as_str(), child.bytes()));
-        let root =
-            (retention == IndexRetention::ByDigest).then(|| (candidate.media_type(), candidate.bytes()));
+        let (candidate, repository) = (&image.candidate, image.approval.repository());
         let mut pushes = Vec::new();
-        for (media_type, bytes) in children.chain(root) {
-            pushes.push(self.registry.retain_manifest(image.approval.repository(), media_type, bytes));
+        for child in candidate.children().filter(|_| !candidate.is_single()) {
+            pushes.push(self.registry.retain_manifest(repository, &child.media_type, child.bytes()));
         }
         try_join_all(pushes).await?;
+        if retention == IndexRetention::ByDigest {
+            self.registry.retain_manifest(repository, candidate.media_type(), candidate.bytes()).await?;
+        }
         Ok(())
     }
 
