@@ -7,6 +7,7 @@ mod existing;
 mod home;
 mod pieces;
 mod release_tags;
+mod template;
 mod workflow;
 
 #[doc(hidden)]

@@ -1,10 +1,12 @@
 //! Generates the release workflows, which docs/github-actions.md and docs/other-ci.md describe.
 
-use super::{Extras, Forge, POLICY, Project, SIGNING_CONFIG, TRUSTED_ROOT};
+use super::template::{TemplateValues, quote_yaml};
+use super::{Forge, Project};
 use crate::oci::System;
 
-/// GitHub's checkout action, which Forgejo and Gitea also use.
-const CHECKOUT: &str = "actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0";
+const GITHUB_TEMPLATE: &str = include_str!("templates/github.yml");
+const GITLAB_TEMPLATE: &str = include_str!("templates/gitlab.yml");
+const FORGEJO_TEMPLATE: &str = include_str!("templates/forgejo.yml");
 
 /// The registries of github.com and gitlab.com.
 pub(super) const GHCR: &str = "ghcr.io";
@@ -19,9 +21,9 @@ const DEFAULT_SYSTEMS: [&str; 2] = ["x86_64-linux", "aarch64-linux"];
 
 pub(super) fn text(project: &Project) -> String {
     match project.forge {
-        Forge::GitHub => github(project),
-        Forge::GitLab => gitlab(project),
-        Forge::Forgejo | Forge::Gitea => forgejo(project),
+        Forge::GitHub => render_github(project),
+        Forge::GitLab => render_gitlab(project),
+        Forge::Forgejo | Forge::Gitea => render_forgejo(project),
     }
 }
 
@@ -64,275 +66,98 @@ pub(super) fn hosted(system: System) -> Option<&'static str> {
     }
 }
 
-/// Quotes `text` as a YAML string.
-fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
+/// The values that all templates use.
+fn collect_common_values(project: &Project) -> TemplateValues {
+    let (extras, pattern) = (&project.extras, project.tags.pattern());
+    // Only `v*` needs no quotes.
+    let trigger = if pattern == "v*" { pattern.clone() } else { quote_yaml(&pattern) };
+    TemplateValues::default()
+        .with_plain("tag_pattern", &pattern)
+        .with_plain("trigger", &trigger)
+        .with_quoted("package", project.package.as_str())
+        .with_quoted("build", project.build())
+        .with_quoted("builder", project.forge.builder())
+        .with_quoted("adopt", extras.adopt.map(|digest| digest.to_string()).as_deref())
+        .with_condition("has_key", project.has_key())
+        .with_condition("has_trusted_root", extras.trusted_root)
+        .with_condition("has_signing_config", extras.signing_config)
+        .with_condition("has_sigstore", extras.trusted_root || extras.signing_config)
 }
 
-/// The files of a private Sigstore, for the inputs or variables of these names.
-fn sigstore<'a>(project: &Project, names: [&'a str; 2]) -> [(&'a str, Option<String>); 2] {
-    let Extras { trusted_root, signing_config, .. } = project.extras;
-    let [root, config] = names;
-    [
-        (root, trusted_root.then(|| TRUSTED_ROOT.to_owned())),
-        (config, signing_config.then(|| SIGNING_CONFIG.to_owned())),
-    ]
-}
-
-/// The files of a private Sigstore as variables of all jobs, below a key such as `env`.
-fn sigstore_variables(project: &Project, heading: &str) -> String {
-    let variables = inputs(2, &sigstore(project, ["QUORATE_TRUSTED_ROOT", "QUORATE_SIGNING_CONFIG"]));
-    if variables.is_empty() { variables } else { format!("{heading}:\n{variables}") }
-}
-
-/// The pattern of the git tags that start the jobs. Only `v*` needs no quotes.
-fn trigger(project: &Project) -> String {
-    let pattern = project.tags.pattern();
-    if pattern == "v*" { pattern } else { quoted(&pattern) }
-}
-
-/// One YAML line for each input that has a value.
-fn inputs(indent: usize, given: &[(&str, Option<String>)]) -> String {
-    let given = given.iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
-    let lines = given.map(|(name, value)| format!("{:indent$}{name}: {}\n", "", quoted(value)));
-    lines.collect::<Vec<_>>().concat()
-}
-
-fn github(project: &Project) -> String {
+fn render_github(project: &Project) -> String {
     let path = project.image.path();
     let (namespace, name) = path.rsplit_once('/').unwrap_or(("", path));
-    let some = |text: &str| Some(text.to_owned());
-    let registry = some(project.image.host()).filter(|host| host != GHCR);
-    let systems: Vec<&str> = project.systems.iter().map(System::as_str).collect();
+    let registry = Some(project.image.host()).filter(|host| *host != GHCR);
+    let has_default_systems = project.systems.iter().map(System::as_str).eq(DEFAULT_SYSTEMS);
     let runners = project.systems.iter().filter_map(|system| {
         Some(format!(r#"{{"system": "{}", "runs-on": "{}"}}"#, system.as_str(), hosted(*system)?))
     });
     let runners = format!("[{}]", runners.collect::<Vec<_>>().join(", "));
-    let [trusted_root, signing_config] = sigstore(project, ["trusted-root", "signing-config"]);
-    let images = [
-        ("package-name", some(project.package.as_str())),
-        ("build", project.extras.build.clone()),
-        ("image-name", some(name)),
-        ("namespace", some(namespace)),
-        ("registry", registry.clone()),
-        ("systems", Some(runners).filter(|_| systems != DEFAULT_SYSTEMS)),
-        ("builder", some(project.forge.builder())),
-        ("key", project.extras.key.as_ref().map(|_| "env:BUILDER_KEY".to_owned())),
-        trusted_root.clone(),
-        signing_config.clone(),
-    ];
-    let release = [
-        ("image-name", some(name)),
-        ("namespace", some(namespace)),
-        ("registry", registry.clone()),
-        ("policy", some(POLICY)),
-        trusted_root,
-        signing_config,
-        ("adopt", adopt(project)),
-        ("quorate", some("${{ needs.images.outputs.quorate }}")),
-    ];
-    let secret = |name: &str, of: &str| format!("      {name}: ${{{{ secrets.{of} }}}}\n");
-    let key = project.extras.key.as_ref().map(|_| secret("builder-key", "BUILDER_KEY")).unwrap_or_default();
-    let login =
-        registry.map(|_| ["REGISTRY_USERNAME", "REGISTRY_PASSWORD"].map(|name| secret(name, name)).concat());
-    let login = login.unwrap_or_default();
-    let secrets = |of: String| if of.is_empty() { of } else { format!("    secrets:\n{of}") };
     let [images_workflow, release_workflow] = match &project.pieces {
         Some(pieces) => [IMAGES, ".github/workflows/release.yml"]
             .map(|file| format!("{}/{file}@{}", pieces.home().path(), pieces.commit())),
         None => [OWN_IMAGES, ".github/workflows/quorate-release.yml"].map(|file| format!("./{file}")),
     };
-    format!(
-        "\
-# A git tag `{tags}` is built, signed, and released if {POLICY} approves it.
-name: release images
-on:
-  push:
-    tags:
-      - {trigger}
-permissions: {{}}
-jobs:
-  images:
-    uses: {images_workflow}
-    permissions: {{ contents: read, packages: write, id-token: write }}
-    with:
-{images}{image_secrets}  release:
-    needs: images
-    uses: {release_workflow}
-    permissions: {{ contents: read, packages: write }}
-    with:
-{release}{release_secrets}",
-        tags = project.tags.pattern(),
-        trigger = trigger(project),
-        images = inputs(6, &images),
-        image_secrets = secrets(key + &login),
-        release = inputs(6, &release),
-        release_secrets = secrets(login.clone()),
-    )
+    collect_common_values(project)
+        .with_plain("images_workflow", &images_workflow)
+        .with_plain("release_workflow", &release_workflow)
+        .with_quoted("name", name)
+        .with_quoted("namespace", namespace)
+        .with_quoted("registry", registry)
+        .with_quoted("runners", (!has_default_systems).then_some(runners.as_str()))
+        .with_condition("has_secrets", project.has_key() || registry.is_some())
+        .fill_template(GITHUB_TEMPLATE, &[])
 }
 
-/// The digest of the existing `latest`, which the first release may replace although it has no votes.
-fn adopt(project: &Project) -> Option<String> {
-    project.extras.adopt.map(|digest| digest.to_string())
-}
-
-fn gitlab(project: &Project) -> String {
+fn render_gitlab(project: &Project) -> String {
     let systems: Vec<&str> = project.systems.iter().map(System::as_str).collect();
     let source = project
         .source
         .as_ref()
         .map(|source| format!("{}/{}@{}", source.home().host(), source.home().path(), source.commit()));
-    let given = [
-        ("job-image", project.extras.job_image.as_ref().map(ToString::to_string)),
-        ("compile-from", source),
-        ("package-name", Some(project.package.as_str().to_owned())),
-        ("build", project.extras.build.clone()),
-        ("builder", Some(project.forge.builder().to_owned())),
-        ("key", project.extras.key.as_ref().map(|_| "env:BUILDER_KEY".to_owned())),
-        ("repository", Some(project.image.to_string())),
-        ("policy", Some(POLICY.to_owned())),
-        ("adopt", adopt(project)),
-        ("promote-if", Some("$CI_COMMIT_TAG".to_owned())),
-    ];
-    format!(
-        "\
-# Each commit is built and signed; a git tag `{tags}` is released if {POLICY} approves it.
-include:
-  - {component}
-    inputs:
-      systems: [{systems}]
-{inputs}{variables}",
-        component = match &project.pieces {
-            Some(pieces) => {
-                format!("component: $CI_SERVER_FQDN/{}/quorate@{}", pieces.home().path(), pieces.commit())
-            }
-            None => "local: .gitlab/quorate.yml".to_owned(),
-        },
-        variables = sigstore_variables(project, "variables"),
-        tags = project.tags.pattern(),
-        systems = systems.join(", "),
-        inputs = inputs(6, &given),
-    )
+    let (include_kind, component) = match &project.pieces {
+        Some(pieces) => {
+            ("component", format!("$CI_SERVER_FQDN/{}/quorate@{}", pieces.home().path(), pieces.commit()))
+        }
+        None => ("local", ".gitlab/quorate.yml".to_owned()),
+    };
+    collect_common_values(project)
+        .with_plain("include_kind", include_kind)
+        .with_plain("component", &component)
+        .with_plain("systems", &systems.join(", "))
+        .with_quoted("job_image", project.extras.job_image.as_ref().map(ToString::to_string).as_deref())
+        .with_quoted("source", source.as_deref())
+        .with_quoted("repository", project.image.to_string().as_str())
+        .fill_template(GITLAB_TEMPLATE, &[])
 }
 
-/// Two jobs for each system: one runs the code of the commit, and the other has the secrets.
-fn forgejo_image_jobs(project: &Project) -> String {
-    let action = |name: &str| match &project.pieces {
-        Some(pieces) => {
-            format!("{}/.forgejo/actions/{name}@{}", pieces.home().url(), pieces.commit())
-        }
+/// The workflow for Forgejo and Gitea. Each system has two jobs: one runs the code of the commit, and the other has the
+/// secrets.
+fn render_forgejo(project: &Project) -> String {
+    let locate_action = |name: &str| match &project.pieces {
+        Some(pieces) => format!("{}/.forgejo/actions/{name}@{}", pieces.home().url(), pieces.commit()),
         None => format!("./.forgejo/quorate/{name}"),
     };
-    let (build_action, image_action) = (action("build"), action("image"));
-    let some = |text: &str| Some(text.to_owned());
-    let build = [
-        ("flake-output", project.extras.build.is_none().then(|| format!(".#{}", project.package.as_str()))),
-        ("build", project.extras.build.clone()),
-    ];
-    let image = [
-        ("registry", some(project.image.host())),
-        ("image-name", some(project.image.path())),
-        ("policy", some(POLICY)),
-        ("builder", some(project.forge.builder())),
-    ];
-    let user = forgejo_registry_user(project);
-    let jobs = project.systems.iter().map(|system| {
-        format!(
-            "  build-{suffix}:
-    runs-on: nix-{system}
-    outputs:
-      built: ${{{{ steps.build.outputs.built }}}}
-    steps:
-      - uses: {CHECKOUT}
-        with:
-          persist-credentials: false
-      - id: build
-        uses: {build_action}
-        with:
-{build}          system: {system}
-          keep: build-{suffix}
-  image-{suffix}:
-    needs: build-{suffix}
-    runs-on: nix-{system}
-    steps:
-      - uses: {CHECKOUT}
-        with:
-          persist-credentials: false
-      - uses: {image_action}
-        with:
-{image}          system: {system}
-          keep: build-{suffix}
-          built: ${{{{ needs.build-{suffix}.outputs.built }}}}
-          image-tag: git-${{{{ github.sha }}}}
-          suffix: arch
-          registry-username: ${{{{ {user} }}}}
-          registry-password: ${{{{ secrets.REGISTRY_TOKEN }}}}
-        env:
-          BUILDER_KEY: ${{{{ secrets.BUILDER_KEY }}}}
-          QUORATE_TARGET: {target}
-",
-            target = project.package.as_str(),
-            suffix = system.suffix(),
-            system = system.as_str(),
-            build = inputs(10, &build),
-            image = inputs(10, &image),
-        )
-    });
-    jobs.collect()
-}
-
-/// The expression for the user name at the registry.
-fn forgejo_registry_user(project: &Project) -> &'static str {
-    if has_external_registry(project) { "secrets.REGISTRY_USERNAME" } else { "github.actor" }
-}
-
-/// The workflow for Forgejo and Gitea.
-fn forgejo(project: &Project) -> String {
-    let user = forgejo_registry_user(project);
     let suffixes: Vec<&str> = project.systems.iter().map(System::suffix).collect();
-    format!(
-        "\
-# A git tag `{tags}` is built, signed, and released if {POLICY} of the default branch approves it. The runners need
-# {builds}, node and quorate. If they keep their machines between jobs, let the jobs `image` and `release` run on others
-# than the jobs `build`: a build can leave a program that reads the key.
-name: release images
-on:
-  push:
-    tags:
-      - {trigger}
-{variables}jobs:
-{jobs}  release:
-    needs: [{images}]
-    runs-on: nix-{first}
-    env:
-      CANDIDATE: '{image}:git-${{{{ github.sha }}}}'
-      COMMIT: ${{{{ github.sha }}}}
-      QUORATE_POLICY: {POLICY}
-      QUORATE_CREDS_ENV: LOGIN
-      LOGIN: ${{{{ {user} }}}}:${{{{ secrets.REGISTRY_TOKEN }}}}
-{adopt}    steps:
-      # Only the time is read from this commit, as the creation time of the index.
-      - uses: {CHECKOUT}
-        with:
-          persist-credentials: false
-      - run: git show --no-patch --format=QUORATE_COMMIT_TIME=%ct HEAD >>\"$GITHUB_ENV\"
-      # A release is never judged by its own policy.
-      - uses: {CHECKOUT}
-        with:
-          ref: ${{{{ github.event.repository.default_branch }}}}
-          persist-credentials: false
-      - run: quorate assemble \"$CANDIDATE\" --from-tags \"$CANDIDATE\" --arch {suffixes}
-      - run: quorate promote \"$CANDIDATE\" --expect-commit \"$COMMIT\" --wait 30m
-",
-        variables = sigstore_variables(project, "env"),
-        adopt = inputs(6, &[("QUORATE_ADOPT", adopt(project))]),
-        tags = project.tags.pattern(),
-        trigger = trigger(project),
-        jobs = forgejo_image_jobs(project),
-        images = suffixes.iter().map(|suffix| format!("image-{suffix}")).collect::<Vec<_>>().join(", "),
-        first = project.systems.first().map_or(DEFAULT_SYSTEMS[0], System::as_str),
-        image = project.image,
-        suffixes = suffixes.join(","),
-        builds = if project.extras.build.is_some() { "the programs that `build` runs" } else { "nix" },
-    )
+    let image_jobs: Vec<String> = suffixes.iter().map(|suffix| format!("image-{suffix}")).collect();
+    let flake_output = project.build().is_none().then(|| format!(".#{}", project.package.as_str()));
+    let build_programs = if flake_output.is_some() { "nix" } else { "the programs that `build` runs" };
+    let user = if has_external_registry(project) { "secrets.REGISTRY_USERNAME" } else { "github.actor" };
+    let values = collect_common_values(project)
+        .with_plain("build_programs", build_programs)
+        .with_plain("build_action", &locate_action("build"))
+        .with_plain("image_action", &locate_action("image"))
+        .with_quoted("flake_output", flake_output.as_deref())
+        .with_quoted("registry", project.image.host())
+        .with_quoted("name", project.image.path())
+        .with_plain("repository", &project.image.to_string())
+        .with_plain("registry_user", user)
+        .with_plain("target", project.package.as_str())
+        .with_plain("image_jobs", &image_jobs.join(", "))
+        .with_plain("first_system", project.systems.first().map_or(DEFAULT_SYSTEMS[0], System::as_str))
+        .with_plain("suffixes", &suffixes.join(","));
+    let add_system = |system: &System| {
+        values.clone().with_plain("system", system.as_str()).with_plain("suffix", system.suffix())
+    };
+    values.fill_template(FORGEJO_TEMPLATE, &project.systems.iter().map(add_system).collect::<Vec<_>>())
 }

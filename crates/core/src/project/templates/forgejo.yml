@@ -1,0 +1,75 @@
+# A git tag `__tag_pattern__` is built, signed, and released if quorate.toml of the default branch approves it. The runners need
+# __build_programs__, node and quorate. If they keep their machines between jobs, let the jobs `image` and `release` run on others
+# than the jobs `build`: a build can leave a program that reads the key.
+name: release images
+on:
+  push:
+    tags:
+      - __trigger__
+env: #if has_sigstore
+  QUORATE_TRUSTED_ROOT: 'trusted_root.json' #if has_trusted_root
+  QUORATE_SIGNING_CONFIG: 'signing_config.json' #if has_signing_config
+jobs:
+  #each system
+  build-__suffix__:
+    runs-on: nix-__system__
+    outputs:
+      built: ${{ steps.build.outputs.built }}
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          persist-credentials: false
+      - id: build
+        uses: __build_action__
+        with:
+          flake-output: __flake_output__
+          build: __build__
+          system: __system__
+          keep: build-__suffix__
+  image-__suffix__:
+    needs: build-__suffix__
+    runs-on: nix-__system__
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          persist-credentials: false
+      - uses: __image_action__
+        with:
+          registry: __registry__
+          image-name: __name__
+          policy: 'quorate.toml'
+          builder: __builder__
+          system: __system__
+          keep: build-__suffix__
+          built: ${{ needs.build-__suffix__.outputs.built }}
+          image-tag: git-${{ github.sha }}
+          suffix: arch
+          registry-username: ${{ __registry_user__ }}
+          registry-password: ${{ secrets.REGISTRY_TOKEN }}
+        env:
+          BUILDER_KEY: ${{ secrets.BUILDER_KEY }}
+          QUORATE_TARGET: __target__
+  #end
+  release:
+    needs: [__image_jobs__]
+    runs-on: nix-__first_system__
+    env:
+      CANDIDATE: '__repository__:git-${{ github.sha }}'
+      COMMIT: ${{ github.sha }}
+      QUORATE_POLICY: quorate.toml
+      QUORATE_CREDS_ENV: LOGIN
+      LOGIN: ${{ __registry_user__ }}:${{ secrets.REGISTRY_TOKEN }}
+      QUORATE_ADOPT: __adopt__
+    steps:
+      # Only the time is read from this commit, as the creation time of the index.
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          persist-credentials: false
+      - run: git show --no-patch --format=QUORATE_COMMIT_TIME=%ct HEAD >>"$GITHUB_ENV"
+      # A release is never judged by its own policy.
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          ref: ${{ github.event.repository.default_branch }}
+          persist-credentials: false
+      - run: quorate assemble "$CANDIDATE" --from-tags "$CANDIDATE" --arch __suffixes__
+      - run: quorate promote "$CANDIDATE" --expect-commit "$COMMIT" --wait 30m

@@ -1,0 +1,42 @@
+# A git tag `__tag_pattern__` is built, signed, and released if quorate.toml approves it.
+name: release images
+on:
+  push:
+    tags:
+      - __trigger__
+permissions: {}
+jobs:
+  images:
+    uses: __images_workflow__
+    permissions: { contents: read, packages: write, id-token: write }
+    with:
+      package-name: __package__
+      build: __build__
+      image-name: __name__
+      namespace: __namespace__
+      registry: __registry__
+      systems: __runners__
+      builder: __builder__
+      key: 'env:BUILDER_KEY' #if has_key
+      trusted-root: 'trusted_root.json' #if has_trusted_root
+      signing-config: 'signing_config.json' #if has_signing_config
+    secrets: #if has_secrets
+      builder-key: ${{ secrets.BUILDER_KEY }} #if has_key
+      REGISTRY_USERNAME: ${{ secrets.REGISTRY_USERNAME }} #if registry
+      REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }} #if registry
+  release:
+    needs: images
+    uses: __release_workflow__
+    permissions: { contents: read, packages: write }
+    with:
+      image-name: __name__
+      namespace: __namespace__
+      registry: __registry__
+      policy: 'quorate.toml'
+      trusted-root: 'trusted_root.json' #if has_trusted_root
+      signing-config: 'signing_config.json' #if has_signing_config
+      adopt: __adopt__
+      quorate: '${{ needs.images.outputs.quorate }}'
+    secrets: #if registry
+      REGISTRY_USERNAME: ${{ secrets.REGISTRY_USERNAME }} #if registry
+      REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }} #if registry
