@@ -5,25 +5,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the table is its result")]
-#![allow(dead_code, reason = "the tests use the rest")]
 
-#[path = "../tests/shop/hook.rs"]
-mod hook;
-#[path = "../tests/peers/kubernetes.rs"]
-mod kubernetes;
-#[path = "../tests/peers/peers.rs"]
-mod peers;
-#[path = "../tests/peers/process.rs"]
-mod process;
-#[path = "../tests/peers/project.rs"]
-mod project;
-#[path = "../tests/peers/proxy.rs"]
-mod proxy;
-#[path = "../tests/peers/registries.rs"]
-mod registries;
-#[path = "../tests/shop/mod.rs"]
-mod shop;
-#[path = "../tests/shop/voters.rs"]
 mod voters;
 
 use std::fs;
@@ -33,7 +15,6 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
-use hook::{Hook, pod, trusting};
 use hyper::{Method, StatusCode};
 use quorate::attestation::Trust;
 use quorate::edge::kept::Folder;
@@ -42,8 +23,10 @@ use quorate::edge::server::Asked;
 use quorate::ops::admit::{Guard, Rules};
 use quorate::webhook::Webhook;
 use quorate_bed::depth;
+use quorate_support::TestEnv;
+use quorate_support::peers::{self, api_server};
+use quorate_support::webhook_client::{WebhookClient, pod, trusting};
 use serde_json::{Value, json};
-use shop::Shop;
 use voters::Voters;
 
 const BUILDERS: [&str; 2] = ["github", "garnix"];
@@ -60,17 +43,17 @@ fn main() {
     }
     quorate::init().unwrap();
     println!("| asked about | | |\n|---|---|---|");
-    let shop = Shop::open();
-    let good = shop.release("git-1", "1");
-    shop.attest_all(&good, &BUILDERS);
+    let env = TestEnv::open();
+    let good = env.release("git-1", "1");
+    env.attest_all(&good, &BUILDERS);
     let image = format!("{}@{}", good.reference, good.digest);
-    known(&shop, &image);
-    cold(&shop, &image);
-    drop(shop);
+    known(&env, &image);
+    cold(&env, &image);
+    drop(env);
     a_day();
     println!();
     let found = peers::Peers::find();
-    match kubernetes::PEERS.map(|peer| found.get(peer)) {
+    match api_server::PEERS.map(|peer| found.get(peer)) {
         [Some(etcd), Some(server), Some(kubectl)] => through([etcd, server, kubectl]),
         _ => println!("Absent: the API server of a cluster."),
     }
@@ -92,15 +75,15 @@ fn shown(mut times: Vec<Duration>) -> String {
 }
 
 /// In this very program, on one core: from the bytes of a review to those of its answer.
-fn known(shop: &Shop, image: &str) {
+fn known(env: &TestEnv, image: &str) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
-        let path = shop.path("quorate.toml");
+        let path = env.path("quorate.toml");
         let policy = quorate::edge::files::policy(&path).unwrap();
-        let trust = Trust::from_json(&fs::read(shop.path("root.json")).unwrap()).unwrap();
+        let trust = Trust::from_json(&fs::read(env.path("root.json")).unwrap()).unwrap();
         let trusts = [("default".to_owned(), trust)].into_iter().collect();
         let rules = Rules { policy, cluster: None, trusts, evidence_from: Vec::new() };
-        let folder = Folder::open(&shop.path("known")).unwrap();
+        let folder = Folder::open(&env.path("known")).unwrap();
         let guard = Guard::new(rules, Registry::new(Options::default()).unwrap(), folder);
         let webhook = Webhook::new(guard, Box::new(|line| drop(line.to_string())));
         let body = Bytes::from(review(image));
@@ -125,18 +108,18 @@ fn known(shop: &Shop, image: &str) {
     });
 }
 
-fn cold(shop: &Shop, image: &str) {
+fn cold(env: &TestEnv, image: &str) {
     let ask = |what: &str, pods: usize| {
-        shop.write("cluster.toml", "version = 1");
-        let hook = Hook::with(shop, &["--keep", &format!("cold-{pods}")]);
+        env.write("cluster.toml", "version = 1");
+        let hook = WebhookClient::with(env, &["--keep", &format!("cold-{pods}")]);
         tokio::runtime::Runtime::new().unwrap().block_on(async {
             // The connection, which an API server keeps.
             hook.ask("/validate", "shop", &pod("nginx")).await;
-            shop.bed.registry.clear_log();
+            env.bed.registry.clear_log();
             let begun = Instant::now();
             let object = pod(image);
             join_all((0..pods).map(|_| hook.ask("/validate", "shop", &object))).await;
-            let (took, log) = (begun.elapsed(), shop.bed.registry.log());
+            let (took, log) = (begun.elapsed(), env.bed.registry.log());
             let milliseconds = took.as_millis();
             println!("| {what} | {milliseconds} ms | {} requests, depth {} |", log.len(), depth(&log));
         });
@@ -147,13 +130,13 @@ fn cold(shop: &Shop, image: &str) {
 
 /// Many images, each of which two builders signed, one after the other.
 fn a_day() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", "version = 1");
+    let env = TestEnv::open();
+    env.write("cluster.toml", "version = 1");
     let systems = ["x86_64-linux".parse().unwrap()];
-    let repository = shop.repository();
+    let repository = env.repository();
     let voters = Voters::new(&repository, BUILDERS.len());
-    shop.write("quorate.toml", voters.policy(&systems));
-    let hook = Hook::start(&shop);
+    env.write("quorate.toml", voters.policy(&systems));
+    let hook = WebhookClient::start(&env);
     let memory = || hook.serving.memory();
     let before = memory();
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -173,10 +156,10 @@ fn a_day() {
 /// A Pod that is created as `kubectl` does it, with the whole way to the API server and back.
 fn through(peers: [&Path; 3]) {
     println!("| a Pod that the API server creates | |\n|---|---|");
-    let cluster = kubernetes::Cluster::start(peers);
-    let shop = Shop::open();
-    let good = shop.release("git-1", "1");
-    shop.attest_all(&good, &BUILDERS);
+    let cluster = api_server::Cluster::start(peers);
+    let env = TestEnv::open();
+    let good = env.release("git-1", "1");
+    env.attest_all(&good, &BUILDERS);
     let image = format!("{}@{}", good.reference, good.digest);
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let client = trusting(&cluster.folder.path().join("certificates/apiserver.crt")).build().unwrap();
@@ -188,7 +171,7 @@ fn through(peers: [&Path; 3]) {
                 let mut object = pod(&image);
                 object["metadata"]["name"] = format!("p{number}").into();
                 let begun = Instant::now();
-                let asked = client.post(&url).bearer_auth(kubernetes::TOKEN);
+                let asked = client.post(&url).bearer_auth(api_server::TOKEN);
                 let asked = asked.header("Content-Type", "application/json").body(object.to_string());
                 let answer = asked.send().await.unwrap();
                 let (status, text) = (answer.status(), answer.text().await.unwrap());
@@ -200,6 +183,6 @@ fn through(peers: [&Path; 3]) {
         })
     };
     println!("| without the webhook | {} |", shown(time()));
-    let _serving = cluster.install(&shop);
+    let _serving = cluster.install(&env);
     println!("| asked twice, to write the digest and to judge | {} |", shown(time()));
 }

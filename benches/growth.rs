@@ -5,13 +5,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the table is its result")]
-#![allow(dead_code, reason = "the tests use the rest")]
 
-#[path = "../tests/shop/mod.rs"]
-mod shop;
-#[path = "../tests/shop/timed.rs"]
-mod timed;
-#[path = "../tests/shop/voters.rs"]
 mod voters;
 
 use std::fmt::Write as _;
@@ -21,7 +15,8 @@ use quorate::edge::registry::{Options, Registry};
 use quorate::oci::System;
 use quorate_bed::client;
 use quorate_bed::image::{layered_archive, numbers_layer};
-use shop::{COMMIT, NAR_HASH, Shop};
+use quorate_support::timed;
+use quorate_support::{COMMIT, NAR_HASH, TestEnv};
 use tokio::runtime::Runtime;
 use voters::Voters;
 
@@ -75,11 +70,11 @@ fn row(what: &str, [small, large]: [usize; 2], cost: impl Fn(usize) -> Cost) {
 }
 
 /// Runs a command several times.
-fn measured(shop: &Shop, arguments: &dyn Fn(usize) -> Vec<String>) -> Cost {
+fn measured(env: &TestEnv, arguments: &dyn Fn(usize) -> Vec<String>) -> Cost {
     let mut runs: Vec<(Duration, u64)> = (0..RUNS)
         .map(|run| {
             let words = arguments(run);
-            let run = timed::run(&shop.command(&words.iter().map(String::as_str).collect::<Vec<_>>()));
+            let run = timed::run(&env.command(&words.iter().map(String::as_str).collect::<Vec<_>>()));
             assert!(
                 run.output.status.success(),
                 "{words:?}: {}",
@@ -99,76 +94,76 @@ fn registry() -> Registry {
 
 /// Releases that so many builders voted on so often, judged in one command.
 fn judged(builders: usize, platforms: usize, images: usize, votes: usize) -> Cost {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let systems: Vec<System> = SYSTEMS[..platforms].iter().map(|name| name.parse().unwrap()).collect();
-    let voters = Voters::new(&shop.repository(), builders);
-    shop.write("quorate.toml", voters.policy(&systems));
+    let voters = Voters::new(&env.repository(), builders);
+    env.write("quorate.toml", voters.policy(&systems));
     let registry = registry();
     let mut words = vec!["verify".to_owned()];
     Runtime::new().unwrap().block_on(async {
         for number in 0..u32::try_from(images).unwrap() {
             let digest = voters.release(&registry, &systems, number, votes).await;
-            words.push(format!("{}@{digest}", shop.repository()));
+            words.push(format!("{}@{digest}", env.repository()));
         }
     });
-    measured(&shop, &|_| words.clone())
+    measured(&env, &|_| words.clone())
 }
 
 /// A release that gets `latest` beside so many versions.
 fn tagged(tags: usize) -> Cost {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let systems = ["x86_64-linux".parse().unwrap()];
-    let voters = Voters::new(&shop.repository(), 2);
-    shop.write("quorate.toml", voters.policy(&systems));
+    let voters = Voters::new(&env.repository(), 2);
+    env.write("quorate.toml", voters.policy(&systems));
     let digest = Runtime::new().unwrap().block_on(voters.release(&registry(), &systems, 1, 1));
-    let (host, path) = (shop.host(), "acme/app");
+    let (host, path) = (env.host(), "acme/app");
     let index = client::manifest(&host, path, &digest.to_string()).unwrap();
     let kind = index.header("content-type").unwrap().to_owned();
     for tag in 0..tags {
         let status = client::put_manifest(&host, path, &format!("git-{tag}"), &kind, &index.body).unwrap();
         assert_eq!(status, 201);
     }
-    let image = format!("{}@{digest}", shop.repository());
-    measured(&shop, &|run| {
+    let image = format!("{}@{digest}", env.repository());
+    measured(&env, &|run| {
         ["promote", &image, "--tag", &format!("latest,1.0.{run}")].map(str::to_owned).into()
     })
 }
 
 /// An image with a layer of so many MB.
 fn pushed(size: usize) -> Cost {
-    let shop = Shop::open();
-    shop.write("image.tar", layered_archive(&[numbers_layer(0, size as u64)]).0);
-    measured(&shop, &|run| {
-        ["push", "image.tar", &format!("{}/run-{run}:a-amd64", shop.host())].map(str::to_owned).into()
+    let env = TestEnv::open();
+    env.write("image.tar", layered_archive(&[numbers_layer(0, size as u64)]).0);
+    measured(&env, &|run| {
+        ["push", "image.tar", &format!("{}/run-{run}:a-amd64", env.host())].map(str::to_owned).into()
     })
 }
 
 /// One release under a policy with rules for so many images.
 fn with_rules(images: usize) -> Cost {
-    let shop = Shop::open();
-    let release = shop.agreed("git-1", "1");
-    let mut policy = shop.policy(2);
+    let env = TestEnv::open();
+    let release = env.agreed("git-1", "1");
+    let mut policy = env.policy(2);
     for number in 1..images {
-        let repository = format!("repository = \"{}-{number}\"", shop.repository());
+        let repository = format!("repository = \"{}-{number}\"", env.repository());
         writeln!(policy, "[[image]]\n{repository}\nplatforms = [\"linux/amd64\"]\nquorum = 2").unwrap();
     }
-    shop.write("quorate.toml", policy);
-    measured(&shop, &|_| vec!["verify".to_owned(), release.reference.clone()])
+    env.write("quorate.toml", policy);
+    measured(&env, &|_| vec!["verify".to_owned(), release.reference.clone()])
 }
 
 /// `push`, `attest` and a copy to another registry, of releases of so many MB that differ in one of 20 layers.
 fn next_release(size: u64) -> [Cost; 3] {
-    let (shop, other) = (Shop::open(), Shop::open());
+    let (env, other) = (TestEnv::open(), TestEnv::open());
     let mut layers: Vec<_> = (0..20).map(|seed| numbers_layer(seed, size / 20)).collect();
     let mut configs = Vec::new();
     for release in 0..=RUNS {
         layers[19] = numbers_layer(20 + release as u64, size / 20);
         let (archive, config) = layered_archive(&layers);
-        shop.write(&format!("{release}.tar"), archive);
+        env.write(&format!("{release}.tar"), archive);
         configs.push(config);
     }
-    shop.write("quorate.toml", other.policy(2).replace(", \"linux/arm64\"", ""));
-    let image = |release: usize| shop.at(&format!("git-{release}"));
+    env.write("quorate.toml", other.policy(2).replace(", \"linux/arm64\"", ""));
+    let image = |release: usize| env.at(&format!("git-{release}"));
     let build =
         format!("--system amd64 --commit {COMMIT} --sequence 1 --nar-hash {NAR_HASH} --config-digest");
     let commands: [&dyn Fn(usize) -> String; 3] = [
@@ -184,8 +179,8 @@ fn next_release(size: u64) -> [Cost; 3] {
     ];
     commands.map(|command| {
         // Each command runs as if on a machine of its own, which has only seen one earlier release.
-        let _ = std::fs::remove_dir_all(shop.path(".cache"));
-        shop.quorate(&command(RUNS).split(' ').collect::<Vec<_>>()).exits(0);
-        measured(&shop, &|run| command(run).split(' ').map(str::to_owned).collect())
+        let _ = std::fs::remove_dir_all(env.path(".cache"));
+        env.quorate(&command(RUNS).split(' ').collect::<Vec<_>>()).exits(0);
+        measured(&env, &|run| command(run).split(' ').map(str::to_owned).collect())
     })
 }

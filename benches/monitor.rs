@@ -6,26 +6,18 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the table is its result")]
-#![allow(dead_code, reason = "the tests use the rest")]
-
-#[path = "../tests/peers/peers.rs"]
-mod peers;
-#[path = "../tests/shop/mod.rs"]
-mod shop;
-#[path = "../tests/shop/timed.rs"]
-mod timed;
 
 use std::fs;
 use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use peers::{Peer, Peers};
 use quorate::attestation::PublicKey;
 use quorate::oci::Digest;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::timed::{self, Timed};
+use quorate_support::{GITHUB, SOURCE, TestEnv};
 use serde_json::Value;
-use shop::{GITHUB, SOURCE, Shop};
-use timed::Timed;
 
 const ENTRIES: u64 = 1 << 20;
 /// How many of them are in the name of a builder.
@@ -38,35 +30,37 @@ fn main() {
     if !std::env::args().any(|argument| argument == "--bench") {
         return;
     }
-    let shop = Shop::open();
-    shop.release("git-1", "1");
-    let workflow =
-        format!("{}/.github/workflows/images.yml@{}", SOURCE.trim_start_matches("git+"), shop::MAIN);
+    let env = TestEnv::open();
+    env.release("git-1", "1");
+    let workflow = format!(
+        "{}/.github/workflows/images.yml@{}",
+        SOURCE.trim_start_matches("git+"),
+        quorate_support::MAIN
+    );
     let keyless = format!(
         "\n[[builder]]\nname = \"keyless\"\noperator = \"Hub\"\nissuer = \"{GITHUB}\"\nsan = \"{workflow}\"\n\
          claims = \"workflow\"\n"
     );
-    shop.write("quorate.toml", shop.policy(2) + &keyless);
-    let key =
-        PublicKey::from_pem(&fs::read_to_string(shop.path("garnix.key.pub")).unwrap()).unwrap().to_der();
+    env.write("quorate.toml", env.policy(2) + &keyless);
+    let key = PublicKey::from_pem(&fs::read_to_string(env.path("garnix.key.pub")).unwrap()).unwrap().to_der();
     let [stranger, thief] = [("x509Certificate", CERTIFICATE), ("publicKey", &key)]
         .map(|(what, der)| format!("\"{what}\":{{\"rawBytes\":\"{}\"}}", STANDARD.encode(der)));
     for index in 0..ENTRIES {
         let by = if index % (ENTRIES / STOLEN + 1) == 0 { &thief } else { &stranger };
         let digest = STANDARD.encode(Digest::of(&index.to_be_bytes()).as_bytes());
-        shop.bed.log.add(&format!(
+        env.bed.log.add(&format!(
             "{{\"apiVersion\":\"0.0.2\",\"kind\":\"hashedrekord\",\"spec\":{{\"hashedRekordV002\":{{\"data\":{{\
              \"algorithm\":\"SHA2_256\",\"digest\":\"{digest}\"}},\"signature\":{{\"content\":\"{digest}\",\
              \"verifier\":{{\"keyDetails\":\"PKIX_ECDSA_P256_SHA_256\",{by}}}}}}}}}}}"
         ));
     }
-    let (origin, url) = (shop.bed.log.origin(), format!("{}/api/v2", shop.bed.log.url()));
+    let (origin, url) = (env.bed.log.origin(), format!("{}/api/v2", env.bed.log.url()));
 
     println!("| {ENTRIES} entries | time | memory |\n|---|---|---|");
     let log = format!("{origin}={url}");
     let ours =
         ["monitor", "--state", "state.json", "--first", "--from", "0", "--settle", "1s", "--log-url", &log];
-    let ours = timed::run(&shop.command(&[&ours[..], &["-o", "json"]].concat()));
+    let ours = timed::run(&env.command(&[&ours[..], &["-o", "json"]].concat()));
     let found: Value = serde_json::from_slice(&ours.output.stdout).unwrap();
     assert_eq!(found["totals"]["found"], STOLEN, "{found}");
     row("quorate monitor", &ours, &ours);
@@ -75,11 +69,11 @@ fn main() {
         println!("\nAbsent: log-entries.");
         return;
     };
-    let root: Value = serde_json::from_slice(&fs::read(shop.path("root.json")).unwrap()).unwrap();
+    let root: Value = serde_json::from_slice(&fs::read(env.path("root.json")).unwrap()).unwrap();
     let log_key = root["tlogs"][0]["publicKey"]["rawBytes"].as_str().unwrap();
-    shop.write("log.pub", format!("-----BEGIN PUBLIC KEY-----\n{log_key}\n-----END PUBLIC KEY-----\n"));
+    env.write("log.pub", format!("-----BEGIN PUBLIC KEY-----\n{log_key}\n-----END PUBLIC KEY-----\n"));
     let mut reader = reader;
-    reader.current_dir(shop.folder()).args([&url, origin, "log.pub", &Digest::of(&key).hex(), &workflow]);
+    reader.current_dir(env.folder()).args([&url, origin, "log.pub", &Digest::of(&key).hex(), &workflow]);
     let theirs = timed::run(&reader);
     let said = String::from_utf8(theirs.output.stdout.clone()).unwrap();
     assert_eq!(said.lines().count() as u64, STOLEN, "{}", String::from_utf8_lossy(&theirs.output.stderr));

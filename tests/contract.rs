@@ -3,8 +3,6 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test ends where it fails")]
 
-mod shop;
-
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener};
@@ -19,9 +17,9 @@ use libtest_mimic::{Arguments, Failed, Trial};
 use quorate::anchor::contract::{self, Proven};
 use quorate::oci::Digest;
 use quorate_bed::client;
+use quorate_support::waiting::{wait_for_message, wait_until};
+use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use serde_json::{Value, json};
-use shop::waiting::{wait_for_message, wait_until};
-use shop::{AMD64, ARM64, Release, Shop};
 
 fn main() -> ExitCode {
     let tools = env::var_os("QUORATE_CONTRACT_TOOLS").map(PathBuf::from);
@@ -96,8 +94,8 @@ impl Chain {
     }
 
     /// Makes one as `quorate anchor contract` prints it; its address.
-    fn make(&self, shop: &Shop) -> Result<String, String> {
-        let made = shop.quorate(&["anchor", "contract", "--of", "2", "-o", "json"]).exits(0).json();
+    fn make(&self, env: &TestEnv) -> Result<String, String> {
+        let made = env.quorate(&["anchor", "contract", "--of", "2", "-o", "json"]).exits(0).json();
         let call = &made["calls"][0];
         self.send(call["to"].as_str(), call["data"].as_str().unwrap())?;
         Ok(made["address"].as_str().unwrap().to_owned())
@@ -123,93 +121,93 @@ fn architecture() -> &'static str {
 /// Blocks stand after eight others.
 const EPOCHS: [&str; 2] = ["--slots-in-an-epoch", "8"];
 
-/// A shop whose releases a contract must have counted, as these endpoints tell.
-fn shop(chain: &Chain, rpc: &[String], more: &str) -> (Shop, String) {
-    let shop = Shop::open();
-    let address = chain.make(&shop).unwrap();
+/// A test environment whose releases a contract must have counted, as these endpoints tell.
+fn start_env(chain: &Chain, rpc: &[String], more: &str) -> (TestEnv, String) {
+    let env = TestEnv::open();
+    let address = chain.make(&env).unwrap();
     chain.settle();
     let anchor = format!(
         "\n[[anchor]]\nkind = \"contract\"\naddress = \"{address}\"\nchain = 31337\nquorum = 2\n\
          rpc = {rpc:?}\nmax_age = \"1h\"\n{more}"
     );
-    shop.write("quorate.toml", shop.policy(2) + &anchor);
-    (shop, address)
+    env.write("quorate.toml", env.policy(2) + &anchor);
+    (env, address)
 }
 
-fn refused(shop: &Shop, image: &str) -> Value {
-    let found = shop.quorate(&["verify", image, "-o", "json"]).exits(1).json();
+fn refused(env: &TestEnv, image: &str) -> Value {
+    let found = env.quorate(&["verify", image, "-o", "json"]).exits(1).json();
     found["refusals"][0]["reason"].clone()
 }
 
 /// What is to be sent for a release.
-fn call(shop: &Shop, release: &Release) -> String {
-    let printed = shop.quorate(&["anchor", "transaction", &release.reference]).exits(0).stdout;
+fn call(env: &TestEnv, release: &Release) -> String {
+    let printed = env.quorate(&["anchor", "transaction", &release.reference]).exits(0).stdout;
     printed.split_whitespace().nth(1).unwrap().to_owned()
 }
 
 fn released(tools: &Path) {
     let chain = Chain::start(tools, &EPOCHS);
-    let (shop, address) = shop(&chain, &[format!("http://{}", chain.host)], "");
-    let (release, other) = (shop.release("git-1", "1"), shop.release("git-2", "2"));
-    shop.attest_all(&release, &["github", "garnix"]);
-    shop.attest_all(&other, &["github", "garnix"]);
-    assert_eq!(refused(&shop, &release.reference), "anchor-missing");
-    shop.quorate(&["promote", &release.reference]).exits(2).says("has not counted");
-    let data = call(&shop, &release);
+    let (env, address) = start_env(&chain, &[format!("http://{}", chain.host)], "");
+    let (release, other) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&release, &["github", "garnix"]);
+    env.attest_all(&other, &["github", "garnix"]);
+    assert_eq!(refused(&env, &release.reference), "anchor-missing");
+    env.quorate(&["promote", &release.reference]).exits(2).says("has not counted");
+    let data = call(&env, &release);
     chain.send(Some(&address), &data).unwrap();
     // What the chain may take back counts for nobody; here it does.
-    assert_eq!(refused(&shop, &release.reference), "anchor-missing");
+    assert_eq!(refused(&env, &release.reference), "anchor-missing");
     chain.ask("anvil_reorg", &json!([2, []])).unwrap();
     chain.settle();
-    assert_eq!(refused(&shop, &release.reference), "anchor-missing");
+    assert_eq!(refused(&env, &release.reference), "anchor-missing");
     chain.send(Some(&address), &data).unwrap();
     chain.settle();
-    shop.quorate(&["verify", &release.reference]).exits(0);
-    shop.quorate(&["promote", &release.reference]).exits(0);
-    assert_eq!(refused(&shop, &other.reference), "anchor-missing", "votes for one are none for another");
+    env.quorate(&["verify", &release.reference]).exits(0);
+    env.quorate(&["promote", &release.reference]).exits(0);
+    assert_eq!(refused(&env, &other.reference), "anchor-missing", "votes for one are none for another");
     // The same again changes nothing, whoever sends it.
     chain.send(Some(&address), &data).unwrap();
-    shop.quorate(&["verify", &shop.at("latest")]).exits(0);
+    env.quorate(&["verify", &env.at("latest")]).exits(0);
 
     // Whoever waits for the contract judges again after it: somebody may disagree by then.
-    let late = shop.release("git-3", "3");
-    shop.attest_all(&late, &["github", "garnix"]);
-    let mut waiting = shop.command(&["promote", &late.reference, "--wait", "10m"]);
+    let late = env.release("git-3", "3");
+    env.attest_all(&late, &["github", "garnix"]);
+    let mut waiting = env.command(&["promote", &late.reference, "--wait", "10m"]);
     let mut waiting = waiting.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     wait_for_message(&mut waiting, "waiting: ");
-    let data = call(&shop, &late);
+    let data = call(&env, &late);
     let differs = "sha256-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";
-    shop.attest(&late, "basement", AMD64.1, &["--nar-hash", differs]).exits(0);
+    env.attest(&late, "basement", AMD64.1, &["--nar-hash", differs]).exits(0);
     chain.send(Some(&address), &data).unwrap();
     chain.settle();
-    shop::Run::finished(waiting).exits(1);
+    quorate_support::Run::finished(waiting).exits(1);
 
     // Attested for a later commit as well, it is still what was counted.
     for builder in ["github", "garnix"] {
         for (_, system) in [AMD64, ARM64] {
-            let more = ["--commit", shop::OTHER_COMMIT, "--sequence", "1763800000"];
-            shop.attest(&release, builder, system, &more).exits(0);
+            let more = ["--commit", quorate_support::OTHER_COMMIT, "--sequence", "1763800000"];
+            env.attest(&release, builder, system, &more).exits(0);
         }
     }
-    shop.quorate(&["verify", &release.reference]).exits(0);
+    env.quorate(&["verify", &release.reference]).exits(0);
 }
 
 /// What endpoints answer is held to the state of the chain: no byte of a proof can be another, and none that the policy
 /// pins.
 fn proven(tools: &Path) {
     let chain = Chain::start(tools, &[]);
-    let (shop, address) = shop(&chain, &[format!("http://{}", chain.host)], "");
-    let release = shop.release("git-1", "1");
-    shop.attest_all(&release, &["github", "garnix"]);
-    let receipt = chain.send(Some(&address), &call(&shop, &release)).unwrap();
+    let (env, address) = start_env(&chain, &[format!("http://{}", chain.host)], "");
+    let release = env.release("git-1", "1");
+    env.attest_all(&release, &["github", "garnix"]);
+    let receipt = chain.send(Some(&address), &call(&env, &release)).unwrap();
     let root = receipt["logs"][0]["topics"][1].as_str().unwrap().trim_start_matches("0x").to_owned();
     let root = Digest::from_hex(&root).unwrap();
     let policy =
-        quorate::policy::Policy::parse(&fs::read_to_string(shop.path("quorate.toml")).unwrap(), |path| {
-            fs::read(shop.path(path)).map_err(|error| error.to_string())
+        quorate::policy::Policy::parse(&fs::read_to_string(env.path("quorate.toml")).unwrap(), |path| {
+            fs::read(env.path(path)).map_err(|error| error.to_string())
         });
     let policy = policy.unwrap();
-    let repository = shop.repository().parse().unwrap();
+    let repository = env.repository().parse().unwrap();
     let pinned = policy.contracts_of(&repository)[0];
     let block = chain.ask("eth_getBlockByNumber", &json!(["latest", false])).unwrap();
     let proof = |root: &Digest| {
@@ -376,32 +374,32 @@ fn agreed(tools: &Path) {
     let [ours, theirs] = [&chain, &other].map(|chain| format!("http://{}", chain.host));
     // One endpoint by two names, and one that tells of another chain of the same number.
     let rpc = [ours.clone(), ours.replace("127.0.0.1", "localhost"), theirs.clone()];
-    let (shop, address) = shop(&chain, &rpc, "");
-    let release = shop.release("git-1", "1");
-    shop.attest_all(&release, &["github", "garnix"]);
-    chain.send(Some(&address), &call(&shop, &release)).unwrap();
+    let (env, address) = start_env(&chain, &rpc, "");
+    let release = env.release("git-1", "1");
+    env.attest_all(&release, &["github", "garnix"]);
+    chain.send(Some(&address), &call(&env, &release)).unwrap();
     chain.settle();
     other.settle();
-    shop.quorate(&["verify", &release.reference]).exits(0);
-    let policy = fs::read_to_string(shop.path("quorate.toml")).unwrap();
+    env.quorate(&["verify", &release.reference]).exits(0);
+    let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     for (from, to, says) in [
         ("max_age", "images = [\"other.example/app\"]\nmax_age", "no `[[image]]` for `other.example/app`"),
         ("quorum = 2\n", "quorum = 2\nagree = \"image\"\n", "counts votes for one narHash"),
         ("rpc = [", "rpc = [\"HTTP://127.0.0.1:80\", \"http://127.0.0.1\", ", "each once"),
         ("rpc = [", "rpc = [\"wss://chain.example/KEY\", ", "rpc: each address must begin with `https://`"),
     ] {
-        shop.write("quorate.toml", policy.replacen(from, to, 1));
-        shop.quorate(&["verify", &release.reference]).exits(2).says(says);
+        env.write("quorate.toml", policy.replacen(from, to, 1));
+        env.quorate(&["verify", &release.reference]).exits(2).says(says);
     }
     // The way to an endpoint may have a key in it, which nobody is to read.
     let plain = format!("[\"http://chain.example/KEY\", \"{theirs}/KEY\"]");
-    shop.write("quorate.toml", policy.replace(&format!("{rpc:?}"), &plain));
-    let failed = shop.quorate(&["verify", &release.reference]).exits(3).says("`chain.example` is not https");
+    env.write("quorate.toml", policy.replace(&format!("{rpc:?}"), &plain));
+    let failed = env.quorate(&["verify", &release.reference]).exits(3).says("`chain.example` is not https");
     assert!(!failed.stderr.contains("KEY"), "{}", failed.stderr);
     let with = |from: &str, to: &str| {
         assert!(policy.contains(from));
-        shop.write("quorate.toml", policy.replace(from, to));
-        shop.quorate(&["verify", &release.reference])
+        env.write("quorate.toml", policy.replace(from, to));
+        env.quorate(&["verify", &release.reference])
     };
     with("max_age", "agree = 3\nmax_age").exits(3).says("endpoints agree on the chain");
     // Endpoints that disagree, or serve another chain, are no outage.
@@ -416,15 +414,15 @@ fn agreed(tools: &Path) {
     // Another contract, and none: that is no silence.
     let pass = "unreachable = \"pass\"\nmax_age";
     with("quorum = 2\nrpc", "quorum = 1\nrpc").exits(1);
-    assert_eq!(refused(&shop, &release.reference), "anchor-invalid");
+    assert_eq!(refused(&env, &release.reference), "anchor-invalid");
     let elsewhere = policy.replace("max_age", pass).replace(&address, &format!("0x{}", "11".repeat(20)));
-    shop.write("quorate.toml", elsewhere);
-    assert_eq!(refused(&shop, &release.reference), "anchor-missing");
+    env.write("quorate.toml", elsewhere);
+    assert_eq!(refused(&env, &release.reference), "anchor-missing");
 
     // A chain that stands still, by the clock of its blocks.
     with("max_age = \"1h\"", "max_age = \"1s\"");
     thread::sleep(Duration::from_secs(3));
-    shop.quorate(&["verify", &release.reference]).exits(3).says("the policy allows");
+    env.quorate(&["verify", &release.reference]).exits(3).says("the policy allows");
 }
 
 /// An endpoint that proves only the latest block, as reth does by default (paradigmxyz/reth, #26615).
@@ -462,22 +460,22 @@ fn shallow(chain: &Chain) -> String {
 fn latest_only(tools: &Path) {
     let chain = Chain::start(tools, &EPOCHS);
     let (shallow, whole) = (shallow(&chain), format!("http://{}", chain.host));
-    let (shop, address) = shop(&chain, std::slice::from_ref(&shallow), "");
-    let release = shop.release("git-1", "1");
-    shop.attest_all(&release, &["github", "garnix"]);
-    chain.send(Some(&address), &call(&shop, &release)).unwrap();
+    let (env, address) = start_env(&chain, std::slice::from_ref(&shallow), "");
+    let release = env.release("git-1", "1");
+    env.attest_all(&release, &["github", "garnix"]);
+    chain.send(Some(&address), &call(&env, &release)).unwrap();
     chain.settle();
-    let run = shop.quorate(&["verify", &release.reference]).exits(3).says("no endpoint proves");
+    let run = env.quorate(&["verify", &release.reference]).exits(3).says("no endpoint proves");
     assert!(run.stderr.contains("maximum proof window"), "{}", run.stderr);
     assert!(run.stderr.contains("`--rpc.eth-proof-window 1000`"), "{}", run.stderr);
-    let policy = fs::read_to_string(shop.path("quorate.toml")).unwrap();
-    shop.write("quorate.toml", policy.replace(&shallow, &whole));
-    shop.quorate(&["verify", &release.reference]).exits(0);
+    let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
+    env.write("quorate.toml", policy.replace(&shallow, &whole));
+    env.quorate(&["verify", &release.reference]).exits(0);
 }
 
 fn without_p256(tools: &Path) {
     let chain = Chain::start(tools, &["--hardfork", "prague"]);
-    assert!(chain.make(&Shop::open()).is_err());
+    assert!(chain.make(&TestEnv::open()).is_err());
 }
 
 fn compiled(tools: &Path) {

@@ -3,8 +3,6 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test ends where it fails")]
 
-mod shop;
-
 use std::io::{Read as _, Write as _};
 use std::process::ExitCode;
 
@@ -13,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::{Arguments, Trial};
 use p256::ecdsa::signature::hazmat::PrehashSigner as _;
 use p256::ecdsa::{Signature, SigningKey};
-use shop::{AMD64, ARM64, COMMIT, NAR_HASH, Release, Run, Shop};
+use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, Release, Run, TestEnv};
 
 /// Where the private scalar lies in the PKCS#8 of a P-256 key.
 const SCALAR: std::ops::Range<usize> = 36..68;
@@ -74,7 +72,7 @@ fn program() -> String {
     format!("program:{}", std::env::current_exe().unwrap().display())
 }
 
-fn attest(shop: &Shop, release: &Release, key: &str, environment: &[(&str, &str)]) -> Run {
+fn attest(env: &TestEnv, release: &Release, key: &str, environment: &[(&str, &str)]) -> Run {
     let mut arguments: Vec<String> =
         ["attest", &release.reference, "--builder", "github", "--key", key].map(str::to_owned).to_vec();
     for ((_, system), image) in [AMD64, ARM64].iter().zip(&release.images) {
@@ -82,43 +80,43 @@ fn attest(shop: &Shop, release: &Release, key: &str, environment: &[(&str, &str)
         arguments.extend(["--nar-hash".to_owned(), format!("{system}={NAR_HASH}")]);
     }
     arguments.extend(["--commit", COMMIT, "--sequence", "1763700000"].map(str::to_owned));
-    shop.quorate_with(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), environment)
+    env.quorate_with(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), environment)
 }
 
 fn votes() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["garnix"]);
-    shop.quorate(&["verify", &release.reference]).exits(1);
-    attest(&shop, &release, &program(), &[("SIGNER_KEY", "github.key")]).exits(0);
-    shop.quorate(&["verify", &release.reference]).exits(0);
-    let again = attest(&shop, &release, &program(), &[("SIGNER_KEY", "github.key")]).exits(0);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["garnix"]);
+    env.quorate(&["verify", &release.reference]).exits(1);
+    attest(&env, &release, &program(), &[("SIGNER_KEY", "github.key")]).exits(0);
+    env.quorate(&["verify", &release.reference]).exits(0);
+    let again = attest(&env, &release, &program(), &[("SIGNER_KEY", "github.key")]).exits(0);
     assert!(again.stdout.contains("already"), "{}", again.stdout);
 
-    let public = shop.quorate_with(&["key", "public", &program()], &[("SIGNER_KEY", "github.key")]);
-    assert_eq!(public.exits(0).stdout, std::fs::read_to_string(shop.path("github.key.pub")).unwrap());
+    let public = env.quorate_with(&["key", "public", &program()], &[("SIGNER_KEY", "github.key")]);
+    assert_eq!(public.exits(0).stdout, std::fs::read_to_string(env.path("github.key.pub")).unwrap());
 
     // The gate has a key of its own there, and a builder's is refused as from a file.
-    shop.quorate(&["key", "generate", "gate.key"]).exits(0);
+    env.quorate(&["key", "generate", "gate.key"]).exits(0);
     let promote = ["promote", &release.reference, "--tag", "v1", "--record", "-o", "json"];
     let with = |key: &str| {
         let environment = [("SIGNER_KEY", key), ("QUORATE_PROMOTE_KEY", &program())];
-        shop.quorate_with(&promote, &environment)
+        env.quorate_with(&promote, &environment)
     };
     with("github.key").exits(2).says("the record would be signed as the builder `github`");
-    assert_eq!(shop.named("v1"), None);
+    assert_eq!(env.named("v1"), None);
     assert_eq!(with("gate.key").exits(0).json()["record"]["action"], "attached");
-    assert_eq!(shop.named("v1").as_deref(), Some(release.digest.as_str()));
+    assert_eq!(env.named("v1").as_deref(), Some(release.digest.as_str()));
 }
 
 fn faults() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     for name in ["ed25519.key", "ed25519.pub"] {
         let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/keys").join(name);
-        shop.write(&name.replace(".pub", ".key.pub"), std::fs::read(file).unwrap());
+        env.write(&name.replace(".pub", ".key.pub"), std::fs::read(file).unwrap());
     }
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     for (key, fault, code, says) in [
         ("github.key", "another key", 3, "is not a signature of the digest by its key"),
         ("github.key", "another digest", 3, "is not a signature of the digest by its key"),
@@ -128,17 +126,17 @@ fn faults() {
         ("github.key", "too much", 3, "printed more than 16384 bytes"),
         ("ed25519.key", "", 2, "it is not an ECDSA P-256 key"),
     ] {
-        let run = attest(&shop, &release, &program(), &[("SIGNER_KEY", key), ("SIGNER_FAULT", fault)]);
+        let run = attest(&env, &release, &program(), &[("SIGNER_KEY", key), ("SIGNER_FAULT", fault)]);
         let run = run.exits(code).says(says);
         assert!(run.stderr.contains("`PROGRAM public` must print the public key"), "{fault}: {}", run.stderr);
     }
-    assert_eq!((shop.bed.log.size(), shop.bed.tsa.request_count()), (0, 0));
-    assert!(shop.bed.registry.writes().is_empty());
+    assert_eq!((env.bed.log.size(), env.bed.tsa.request_count()), (0, 0));
+    assert!(env.bed.registry.writes().is_empty());
 }
 
 fn no_shell() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     for key in [
         "program:./absent",
         "program:",
@@ -146,19 +144,19 @@ fn no_shell() {
         "program:true; touch ran",
         "program:$(touch ran)",
     ] {
-        attest(&shop, &release, key, &[]).exits(2).says("cannot be started");
+        attest(&env, &release, key, &[]).exits(2).says("cannot be started");
     }
-    assert!(!shop.path("ran").exists());
+    assert!(!env.path("ran").exists());
     let token = ["attest", &release.reference, "--builder", "github", "--identity-token", "program:./x"];
     let mut arguments = token.to_vec();
     arguments.extend(["--fulcio-url", "http://127.0.0.1:9", "--system", AMD64.1, "--nar-hash", NAR_HASH]);
     arguments.extend(["--config-digest", &release.images[0].config_digest]);
     arguments.extend(["--commit", COMMIT, "--sequence", "1"]);
-    shop.quorate(&arguments).exits(2).says("cannot read the identity token `program:./x`");
+    env.quorate(&arguments).exits(2).says("cannot read the identity token `program:./x`");
 }
 
 fn elsewhere() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     for (key, hint) in [
         ("awskms:///alias/app", "`--key program:PATH`"),
         ("gcpkms://projects/p", "`--key program:PATH`"),
@@ -166,7 +164,7 @@ fn elsewhere() {
         ("pkcs11:token=x", "`--key program:PATH`"),
         ("k8s://ns/app", "`--key env:NAME`"),
     ] {
-        let run = shop.quorate(&["key", "public", key]).exits(2).says(key);
+        let run = env.quorate(&["key", "public", key]).exits(2).says(key);
         assert!(run.stderr.contains(hint), "{}", run.stderr);
     }
 }

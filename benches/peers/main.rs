@@ -10,26 +10,11 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the tables are its result")]
-#![allow(dead_code, reason = "the tests use the rest")]
 
-#[path = "../../tests/peers/clients.rs"]
-mod clients;
-#[path = "../../tests/peers/peers.rs"]
-mod peers;
-#[path = "../../tests/peers/process.rs"]
-mod process;
-#[path = "../../tests/peers/project.rs"]
-mod project;
-#[path = "../../tests/peers/proxy.rs"]
-mod proxy;
-#[path = "../../tests/peers/registries.rs"]
-mod registries;
 mod sample;
-#[path = "../../tests/peers/services.rs"]
-mod services;
-mod shop;
 mod table;
 mod version;
+mod workload;
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -37,11 +22,12 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use clients::{ASSEMBLERS, Client, Place};
-use peers::{Peer, Peers};
+use quorate_support::peers::clients::{ASSEMBLERS, Client, Place};
+use quorate_support::peers::{Peer, Peers};
+
 use sample::Sample;
-use shop::{Figures, Setting, Shop};
 use table::{Measured, Row, Table};
+use workload::{Figures, Setting, Workload};
 
 /// The settings of each measurement: on loopback, and as over a network.
 pub(crate) const SETTINGS: [Setting; 2] =
@@ -65,8 +51,8 @@ fn main() {
         return;
     }
     let open =
-        |setting: Setting| Shop::open(Setting { runs: if once { 1 } else { setting.runs }, ..setting });
-    let mut bench = Bench { peers: Peers::find(), shops: SETTINGS.map(open), names, done: Vec::new() };
+        |setting: Setting| Workload::open(Setting { runs: if once { 1 } else { setting.runs }, ..setting });
+    let mut bench = Bench { peers: Peers::find(), workloads: SETTINGS.map(open), names, done: Vec::new() };
     let mut text = format!("{}\n", bench.machine());
     println!("{text}");
     bench.assemble(2);
@@ -90,33 +76,33 @@ fn load() -> String {
 }
 
 /// The figures of three pushes by `quorate`, the same by skopeo, and two votes.
-fn two_releases(shop: &Shop, program: &Path, [old, new]: &[Sample; 2]) -> Vec<Figures> {
-    let at = |tag: &str| format!("{}-next:{tag}", shop.project.image());
+fn two_releases(workload: &Workload, program: &Path, [old, new]: &[Sample; 2]) -> Vec<Figures> {
+    let at = |tag: &str| format!("{}-next:{tag}", workload.project.image());
     // The two builders have a layer cache each.
     let measure_as = |builder: &str, mut command: Command| {
-        command.env("XDG_CACHE_HOME", shop.project.path(builder));
-        shop.measure_once(command)
+        command.env("XDG_CACHE_HOME", workload.project.path(builder));
+        workload.measure_once(command)
     };
     let push = |sample: &Sample, tag: &str| {
-        measure_as("first", shop.without_policy(&["push", sample.archive.to_str().unwrap(), &at(tag)]))
+        measure_as("first", workload.without_policy(&["push", sample.archive.to_str().unwrap(), &at(tag)]))
     };
     let mut figures = vec![push(old, "old"), push(old, "old"), push(new, "new")];
     // In a registry of its own, because skopeo would mount the layers that `quorate` has pushed.
-    let other = shop.another();
+    let other = workload.another();
     let (skopeo, target) = (other.client(Peer::Skopeo, program), format!("{}:next", other.project.image()));
     figures.extend([old, old, new].map(|sample| other.measure_once(skopeo.push(&sample.archive, &target))));
     let attest =
-        |(sample, tag): (&Sample, &str)| measure_as("second", shop.vote(&at(tag), &sample.config_digest));
+        |(sample, tag): (&Sample, &str)| measure_as("second", workload.vote(&at(tag), &sample.config_digest));
     figures.extend([(old, "old"), (new, "new")].map(attest));
     figures
 }
 
-/// How a peer does a piece of work in a shop, in the run of a number.
-type Work<'a> = &'a dyn Fn(&Shop, Client, usize) -> Vec<Command>;
+/// How a peer does a piece of work in a workload, in the run of a number.
+type Work<'a> = &'a dyn Fn(&Workload, Client, usize) -> Vec<Command>;
 
 struct Bench {
     peers: Peers,
-    shops: [Shop; SETTINGS.len()],
+    workloads: [Workload; SETTINGS.len()],
     /// How the names of the tables begin that are wanted; all, without any.
     names: Vec<String>,
     done: Vec<Table>,
@@ -137,7 +123,7 @@ impl Bench {
         }
         let absent = if absent.is_empty() { "none".to_owned() } else { absent.join(", ") };
         let load = load();
-        let [near, far] = self.shops.each_ref().map(Shop::runs);
+        let [near, far] = self.workloads.each_ref().map(Workload::runs);
         format!(
             "{}, {cores} cores, {}-{}. Runs: {near} on loopback, {far} with latency. Load before the first \
              run: {load}. quorate {} beside {}. Absent: {absent}.",
@@ -153,16 +139,18 @@ impl Bench {
         self.names.is_empty() || self.names.iter().any(|wanted| name.starts_with(wanted))
     }
 
-    /// Measures in every shop.
-    fn each(&self, figures: impl Fn(&Shop) -> Figures) -> Measured {
-        self.shops.each_ref().map(figures)
+    /// Measures in every workload.
+    fn each(&self, figures: impl Fn(&Workload) -> Figures) -> Measured {
+        self.workloads.each_ref().map(figures)
     }
 
     /// A row for each peer.
     fn rows(&self, peers: &[Peer], work: Work) -> Vec<Row> {
         let measured = |peer: &Peer| {
             let figures = self.peers.get(*peer).map(|program| {
-                self.each(|shop| shop.measure(&|run| work(shop, shop.client(*peer, program), run)))
+                self.each(|workload| {
+                    workload.measure(&|run| work(workload, workload.client(*peer, program), run))
+                })
             });
             (peer.name().to_owned(), figures)
         };
@@ -170,8 +158,8 @@ impl Bench {
     }
 
     /// A row for a command of quorate.
-    fn ours(&self, name: &str, command: impl Fn(&Shop, usize) -> Command) -> Row {
-        (name.to_owned(), Some(self.each(|shop| shop.measure(&|run| vec![command(shop, run)]))))
+    fn ours(&self, name: &str, command: impl Fn(&Workload, usize) -> Command) -> Row {
+        (name.to_owned(), Some(self.each(|workload| workload.measure(&|run| vec![command(workload, run)]))))
     }
 
     fn table(&mut self, title: &str, rows: Vec<Row>) {
@@ -184,16 +172,16 @@ impl Bench {
         if !self.wanted(&format!("assemble-{count}")) {
             return;
         }
-        let target = |shop: &Shop, run: usize| format!("{}:run-{run}", shop.project.image());
-        let mut rows = vec![self.ours("quorate", |shop, run| {
-            let mut command = shop.without_policy(&["assemble", &target(shop, run)]);
-            command.args(shop.sources(count).map(|(_, source)| source));
+        let target = |workload: &Workload, run: usize| format!("{}:run-{run}", workload.project.image());
+        let mut rows = vec![self.ours("quorate", |workload, run| {
+            let mut command = workload.without_policy(&["assemble", &target(workload, run)]);
+            command.args(workload.sources(count).map(|(_, source)| source));
             command
         })];
-        rows.extend(self.rows(&ASSEMBLERS, &|shop, client, run| {
-            let sources: Vec<_> = shop.sources(count).collect();
+        rows.extend(self.rows(&ASSEMBLERS, &|workload, client, run| {
+            let sources: Vec<_> = workload.sources(count).collect();
             let sources: Vec<_> = sources.iter().map(|(platform, source)| (*platform, &**source)).collect();
-            client.assemble(&target(shop, run), &sources)
+            client.assemble(&target(workload, run), &sources)
         }));
         self.table(&format!("assemble, {count} platforms"), rows);
     }
@@ -208,8 +196,9 @@ impl Bench {
         let archive = sample.archive.to_str().unwrap();
         let plain = ["push", archive, "--compress", "none"];
         let ours = |arguments: &[&str]| {
-            self.each(|shop| {
-                shop.bring(&|to| vec![shop.without_policy(&[arguments, &[to, "--no-reuse"]].concat())])
+            self.each(|workload| {
+                workload
+                    .bring(&|to| vec![workload.without_policy(&[arguments, &[to, "--no-reuse"]].concat())])
             })
         };
         let mut rows: Vec<Row> = vec![
@@ -219,7 +208,9 @@ impl Bench {
         ];
         for peer in [Peer::Crane, Peer::Skopeo] {
             let figures = self.peers.get(peer).map(|program| {
-                self.each(|shop| shop.bring(&|to| vec![shop.client(peer, program).push(&sample.archive, to)]))
+                self.each(|workload| {
+                    workload.bring(&|to| vec![workload.client(peer, program).push(&sample.archive, to)])
+                })
             });
             rows.push((peer.name().to_owned(), figures));
         }
@@ -242,30 +233,32 @@ impl Bench {
         let folder = tempfile::tempdir().unwrap();
         let [sample, _] = Sample::write(folder.path());
         let plain = ["push", sample.archive.to_str().unwrap(), "--compress", "none"];
-        let there = |shop: &Shop, form: &str| format!("{}-{form}:1", shop.project.image());
-        for shop in &self.shops {
+        let there = |workload: &Workload, form: &str| format!("{}-{form}:1", workload.project.image());
+        for workload in &self.workloads {
             // First, and in a repository of its own: skopeo would take a layer that is there already, however it
             // is compressed.
-            let mut zstd = shop.client(Peer::Skopeo, skopeo).push(&sample.archive, &there(shop, "zstd"));
-            shop.run(zstd.args(["--dest-compress-format", "zstd"]));
-            shop.run(&shop.without_policy(&[&plain[..2], &[&there(shop, "usual")]].concat()));
-            shop.run(&shop.without_policy(&[&plain[..], &[&there(shop, "plain")]].concat()));
+            let mut zstd =
+                workload.client(Peer::Skopeo, skopeo).push(&sample.archive, &there(workload, "zstd"));
+            workload.run(zstd.args(["--dest-compress-format", "zstd"]));
+            workload.run(&workload.without_policy(&[&plain[..2], &[&there(workload, "usual")]].concat()));
+            workload.run(&workload.without_policy(&[&plain[..], &[&there(workload, "plain")]].concat()));
         }
-        let rows = |forms: &[(&str, &str)], work: &dyn Fn(&Shop, &str) -> Command| {
+        let rows = |forms: &[(&str, &str)], work: &dyn Fn(&Workload, &str) -> Command| {
             let row = |(name, form): &(&str, &str)| {
-                let figures = self.each(|shop| shop.measure(&|_| vec![work(shop, &there(shop, form))]));
+                let figures =
+                    self.each(|workload| workload.measure(&|_| vec![work(workload, &there(workload, form))]));
                 ((*name).to_owned(), Some(figures))
             };
             forms.iter().map(row).collect::<Vec<Row>>()
         };
-        let unpacked = rows(&FORMS, &|shop, image| {
-            let folder = shop.project.path("unpacked");
-            shop.client(Peer::Skopeo, skopeo).unpack(image, &folder)
+        let unpacked = rows(&FORMS, &|workload, image| {
+            let folder = workload.project.path("unpacked");
+            workload.client(Peer::Skopeo, skopeo).unpack(image, &folder)
         });
         // With zstd, skopeo writes another configuration, and so another image.
-        let attested = rows(&FORMS[..2], &|shop, image| {
+        let attested = rows(&FORMS[..2], &|workload, image| {
             // With the layer cache, nothing would be downloaded.
-            let mut vote = shop.vote(image, &sample.config_digest);
+            let mut vote = workload.vote(image, &sample.config_digest);
             vote.arg("--no-reuse");
             vote
         });
@@ -280,8 +273,10 @@ impl Bench {
         let folder = tempfile::tempdir().unwrap();
         let samples = Sample::write(folder.path());
         // Each run has a registry and caches that have not seen these layers.
-        let runs = self.shops.each_ref().map(|shop| {
-            (0..shop.runs()).map(|_| two_releases(&shop.another(), skopeo, &samples)).collect::<Vec<_>>()
+        let runs = self.workloads.each_ref().map(|workload| {
+            (0..workload.runs())
+                .map(|_| two_releases(&workload.another(), skopeo, &samples))
+                .collect::<Vec<_>>()
         });
         let pushes = ["quorate", "skopeo"]
             .into_iter()
@@ -302,15 +297,17 @@ impl Bench {
         if !self.wanted("copy") {
             return;
         }
-        let ours = |shop: &Shop| shop.bring(&|to| vec![shop.without_policy(&["assemble", to, &shop.large])]);
+        let ours = |workload: &Workload| {
+            workload.bring(&|to| vec![workload.without_policy(&["assemble", to, &workload.large])])
+        };
         let mut rows: Vec<Row> = vec![("quorate".to_owned(), Some(self.each(ours)))];
         // Not buildah, which makes an index of its own.
         for peer in [Peer::Crane, Peer::Regctl, Peer::Oras, Peer::Skopeo] {
             let figures = self.peers.get(peer).map(|program| {
-                let from = |shop: &Shop, to: &str| {
-                    shop.client(peer, program).copy(Place::Registry(&shop.large), Place::Registry(to))
+                let from = |workload: &Workload, to: &str| {
+                    workload.client(peer, program).copy(Place::Registry(&workload.large), Place::Registry(to))
                 };
-                self.each(|shop| shop.bring(&|to| from(shop, to)))
+                self.each(|workload| workload.bring(&|to| from(workload, to)))
             });
             rows.push((peer.name().to_owned(), figures));
         }
@@ -323,15 +320,15 @@ impl Bench {
             return;
         }
         let mut rows = vec![
-            self.ours("quorate", |shop, _| shop.project.command(&["verify", &shop.release])),
-            self.ours("quorate, from the pack", |shop, _| {
-                shop.project.command(&["verify", &shop.release, "--evidence", "pack"])
+            self.ours("quorate", |workload, _| workload.project.command(&["verify", &workload.release])),
+            self.ours("quorate, from the pack", |workload, _| {
+                workload.project.command(&["verify", &workload.release, "--evidence", "pack"])
             }),
         ];
         let cosign = self
             .peers
             .get(Peer::Cosign)
-            .map(|program| self.each(|shop| shop.measure(&|_| shop.cosign(program))));
+            .map(|program| self.each(|workload| workload.measure(&|_| workload.cosign(program))));
         rows.push(("cosign, once a vote".to_owned(), cosign));
         self.table("verify, 2 platforms × 2 votes, by digest", rows);
     }
@@ -341,12 +338,12 @@ impl Bench {
             return;
         }
         let tags = |run: usize| ["0", "1", "2"].map(|end| format!("{run}.0.{end}"));
-        let mut rows = vec![self.ours("quorate", |shop, run| {
-            shop.project.command(&["promote", &shop.release, "--tag", &tags(run).join(",")])
+        let mut rows = vec![self.ours("quorate", |workload, run| {
+            workload.project.command(&["promote", &workload.release, "--tag", &tags(run).join(",")])
         })];
         let peers = [Peer::Crane, Peer::Regctl, Peer::Oras, Peer::Buildx, Peer::Skopeo];
-        rows.extend(self.rows(&peers, &|shop, client, run| {
-            client.tag(&shop.release, &tags(run).each_ref().map(String::as_str))
+        rows.extend(self.rows(&peers, &|workload, client, run| {
+            client.tag(&workload.release, &tags(run).each_ref().map(String::as_str))
         }));
         self.table("3 absent tags on a release, 2 platforms × 2 votes", rows);
     }
@@ -356,13 +353,13 @@ impl Bench {
             return;
         }
         let mut rows = vec![
-            self.ours("quorate", |shop, _| shop.without_policy(&["inspect", &shop.images[0]])),
-            self.ours("quorate, each verified", |shop, _| {
-                shop.project.command(&["inspect", &shop.images[0]])
+            self.ours("quorate", |workload, _| workload.without_policy(&["inspect", &workload.images[0]])),
+            self.ours("quorate, each verified", |workload, _| {
+                workload.project.command(&["inspect", &workload.images[0]])
             }),
         ];
-        rows.extend(self.rows(&[Peer::Regctl, Peer::Oras], &|shop, client, _| {
-            client.discover(&shop.images[0]).into_iter().collect()
+        rows.extend(self.rows(&[Peer::Regctl, Peer::Oras], &|workload, client, _| {
+            client.discover(&workload.images[0]).into_iter().collect()
         }));
         self.table("list what is attached to one image: 2 votes", rows);
     }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use crate::SETTINGS;
-use crate::shop::Figures;
+use crate::workload::Figures;
 
 /// What it cost in each setting.
 pub(crate) type Measured = [Figures; SETTINGS.len()];

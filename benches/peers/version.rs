@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::{fs, str};
 
-use crate::project::said;
+use quorate_support::peers::project::said;
 
 /// The version, in the words of the program or of the Go toolchain that built it.
 pub(crate) fn of(program: &Path) -> String {

@@ -1,5 +1,5 @@
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    quorate_fuzz::image_json(bytes);
+libfuzzer_sys::fuzz_target!(init: quorate::init().unwrap(), |bytes: &[u8]| {
+    quorate_fuzz_checks::image_json(bytes);
 });

@@ -1,8 +1,8 @@
 //! SBOMs, provenance and signatures: `assemble` keeps them, `inspect` lists them, and `promote --to` copies them.
 
-use crate::shop::{Release, Run, Shop};
 use quorate_bed::image::{self, Image, MANIFEST};
 use quorate_bed::{Answer, Fault, FaultAction, Registry, RegistryOptions, client};
+use quorate_support::{Release, Run, TestEnv};
 use serde_json::{Value, json};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
@@ -22,8 +22,8 @@ struct Repository {
 }
 
 impl Repository {
-    fn of(shop: &Shop) -> Self {
-        Self { host: shop.host(), name: "acme/app" }
+    fn of(env: &TestEnv) -> Self {
+        Self { host: env.host(), name: "acme/app" }
     }
 
     fn reference(&self) -> String {
@@ -131,7 +131,7 @@ impl Repository {
 
     /// Pushes an image and its provenance as BuildKit does. Returns their entries for an index.
     fn push_buildkit_output(&self, architecture: &str, provenance: &str) -> [Value; 2] {
-        let image = self.push_image(&crate::shop::build(architecture, "hello"), architecture);
+        let image = self.push_image(&quorate_support::build(architecture, "hello"), architecture);
         let mut manifest = self.build_legacy_artifact(IN_TOTO, provenance);
         manifest["layers"][0]["annotations"] = json!({"in-toto.io/predicate-type": PROVENANCE});
         let mut attestation = self.push(None, &manifest);
@@ -172,27 +172,26 @@ fn list_actions(attachments: &Value) -> Vec<&str> {
     actions
 }
 
-fn assemble(shop: &Shop, target: &str, source: &str, more: &[&str]) -> Run {
-    shop.quorate(&[&["assemble", target, &shop.at(source)], more].concat())
+fn assemble(env: &TestEnv, target: &str, source: &str, more: &[&str]) -> Run {
+    env.quorate(&[&["assemble", target, &env.at(source)], more].concat())
 }
 
 #[test]
 fn assemble_keeps_provenance_as_referrers_of_the_images() {
     for referrers in [true, false] {
-        let shop = Shop::new(RegistryOptions { referrers, ..Default::default() });
-        let (release, source) = (shop.release("git-1", "hello"), Repository::of(&shop));
+        let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
+        let (release, source) = (env.release("git-1", "hello"), Repository::of(&env));
         let entries =
             [source.push_buildkit_output("amd64", "one"), source.push_buildkit_output("arm64", "two")];
         source.push_index(Some("built"), &entries.concat());
-        shop.bed.registry.clear_log();
-        let planned =
-            assemble(&shop, &shop.at("git-2"), "built", &["--dry-run", "-o", "json"]).exits(0).json();
+        env.bed.registry.clear_log();
+        let planned = assemble(&env, &env.at("git-2"), "built", &["--dry-run", "-o", "json"]).exits(0).json();
         assert_eq!(list_actions(&planned["attachments"]), ["planned"; 2]);
-        assert!(shop.bed.registry.writes().is_empty());
+        assert!(env.bed.registry.writes().is_empty());
 
-        for target in [Repository::of(&shop), Repository { name: "acme/other", ..Repository::of(&shop) }] {
+        for target in [Repository::of(&env), Repository { name: "acme/other", ..Repository::of(&env) }] {
             let index = format!("{}:git-2", target.reference());
-            let report = assemble(&shop, &index, "built", &["-o", "json"]).exits(0).json();
+            let report = assemble(&env, &index, "built", &["-o", "json"]).exits(0).json();
             assert_eq!(report["image"]["digest"], release.digest.as_str(), "the index has only the images");
             assert_eq!(list_actions(&report["attachments"]), ["copied"; 2]);
             for (image, content) in release.images.iter().zip(["one", "two"]) {
@@ -205,53 +204,53 @@ fn assemble_keeps_provenance_as_referrers_of_the_images() {
                 assert_eq!(layer["annotations"]["in-toto.io/predicate-type"], PROVENANCE);
                 assert_eq!(target.get(&format!("blobs/{}", digest_of(layer))).unwrap(), content.as_bytes());
             }
-            let again = assemble(&shop, &index, "built", &[]).exits(0).stdout;
+            let again = assemble(&env, &index, "built", &[]).exits(0).stdout;
             assert!(again.contains("already has 2 attachments") && !again.contains("left out"), "{again}");
         }
-        shop.attest_all(&release, &["github", "garnix"]);
+        env.attest_all(&release, &["github", "garnix"]);
         assert_eq!(
-            shop.quorate(&["verify", &shop.at("git-2"), "-o", "json"]).exits(0).json()["ignored"],
+            env.quorate(&["verify", &env.at("git-2"), "-o", "json"]).exits(0).json()["ignored"],
             json!([])
         );
-        let tree = shop.quorate(&["inspect", &shop.at("git-2")]).exits(0).stdout;
+        let tree = env.quorate(&["inspect", &env.at("git-2")]).exits(0).stdout;
         assert_eq!(tree.matches(BUILDKIT).count(), 2, "{tree}");
-        let tree = shop.quorate(&["inspect", &shop.at("built")]).exits(0).stdout;
+        let tree = env.quorate(&["inspect", &env.at("built")]).exits(0).stdout;
         assert_eq!(tree.matches("BuildKit's attestation of").count(), 2, "{tree}");
     }
 }
 
 #[test]
 fn assemble_keeps_provenance_in_a_layout() {
-    let shop = Shop::open();
-    let source = Repository::of(&shop);
+    let env = TestEnv::open();
+    let source = Repository::of(&env);
     source.push_index(Some("built"), &source.push_buildkit_output("amd64", "one"));
-    let report = assemble(&shop, "oci:out", "built", &["-o", "json"]).exits(0).json();
-    let listed: Value = serde_json::from_slice(&std::fs::read(shop.path("out/index.json")).unwrap()).unwrap();
+    let report = assemble(&env, "oci:out", "built", &["-o", "json"]).exits(0).json();
+    let listed: Value = serde_json::from_slice(&std::fs::read(env.path("out/index.json")).unwrap()).unwrap();
     assert_eq!(listed["manifests"][0]["digest"], report["attachments"][0]["digest"]);
-    assert!(shop.path("out/blobs/sha256").join(&image::digest(b"one")[7..]).exists());
+    assert!(env.path("out/blobs/sha256").join(&image::digest(b"one")[7..]).exists());
     // The index is still the only image of the layout.
-    let again = shop.quorate(&["assemble", "oci:again", "oci:out", "-o", "json"]).exits(0).json();
+    let again = env.quorate(&["assemble", "oci:again", "oci:out", "-o", "json"]).exits(0).json();
     assert_eq!(again["image"]["digest"], report["image"]["digest"]);
 }
 
 #[test]
 fn provenance_that_cannot_be_kept_does_not_stop_assemble() {
-    let shop = Shop::open();
-    let source = Repository::of(&shop);
+    let env = TestEnv::open();
+    let source = Repository::of(&env);
     let entries = [source.push_buildkit_output("amd64", "one"), source.push_buildkit_output("arm64", "two")];
     source.push_index(Some("built"), &entries.concat());
-    shop.bed.registry.fault(Fault::status(403).method("GET").path(&digest_of(&entries[0][1])).times(1));
-    let run = assemble(&shop, &shop.at("git-1"), "built", &["-o", "json"]).exits(0);
+    env.bed.registry.fault(Fault::status(403).method("GET").path(&digest_of(&entries[0][1])).times(1));
+    let run = assemble(&env, &env.at("git-1"), "built", &["-o", "json"]).exits(0);
     assert_eq!(list_actions(&run.json()["attachments"]), ["copied", "failed"]);
     assert!(run.stderr.contains("run the same command again"), "{}", run.stderr);
-    let again = assemble(&shop, &shop.at("git-1"), "built", &["-o", "json"]).exits(0).json();
+    let again = assemble(&env, &env.at("git-1"), "built", &["-o", "json"]).exits(0).json();
     assert_eq!(list_actions(&again["attachments"]), ["copied", "present"]);
 }
 
 #[test]
 fn assemble_flattens_nested_indexes() {
-    let shop = Shop::open();
-    let (release, source) = (shop.release("git-1", "hello"), Repository::of(&shop));
+    let env = TestEnv::open();
+    let (release, source) = (env.release("git-1", "hello"), Repository::of(&env));
     let mut amd64 = source.push_index(None, &source.push_buildkit_output("amd64", "one"));
     let mut arm64 = source.push_image(&release.images[1], "arm64");
     for _ in 0..4 {
@@ -259,7 +258,7 @@ fn assemble_flattens_nested_indexes() {
     }
     amd64["platform"] = json!({"os": "linux", "architecture": "amd64"});
     source.push_index(Some("nested"), &[amd64.clone(), arm64.clone()]);
-    let report = assemble(&shop, &shop.at("git-2"), "nested", &["-o", "json"]).exits(0).json();
+    let report = assemble(&env, &env.at("git-2"), "nested", &["-o", "json"]).exits(0).json();
     assert_eq!(report["image"]["digest"], release.digest.as_str());
     assert_eq!(list_actions(&report["attachments"]), ["copied"]);
 
@@ -271,7 +270,7 @@ fn assemble_flattens_nested_indexes() {
     {
         source.push_index(Some("nested"), &entries);
         assert_eq!(
-            assemble(&shop, &shop.at("git-3"), "nested", &["-o", "json"]).exits(1).json()["reason"],
+            assemble(&env, &env.at("git-3"), "nested", &["-o", "json"]).exits(1).json()["reason"],
             reason
         );
     }
@@ -279,15 +278,15 @@ fn assemble_flattens_nested_indexes() {
 
 #[test]
 fn assemble_takes_the_gzip_image_of_two_compressions() {
-    let shop = Shop::open();
-    let source = Repository::of(&shop);
-    let plain = crate::shop::build("amd64", "hello");
-    let other = crate::shop::zstd(&crate::shop::build("amd64", "other"));
-    let [gzip, zstd, plain, other] = [plain.gzip(6), crate::shop::zstd(&plain), plain, other]
+    let env = TestEnv::open();
+    let source = Repository::of(&env);
+    let plain = quorate_support::build("amd64", "hello");
+    let other = quorate_support::zstd(&quorate_support::build("amd64", "other"));
+    let [gzip, zstd, plain, other] = [plain.gzip(6), quorate_support::zstd(&plain), plain, other]
         .map(|image| source.push_image(&image, "amd64"));
     let assemble = |entries: [&Value; 2]| {
         source.push_index(Some("built"), &entries.map(Value::clone));
-        assemble(&shop, &shop.at("git-1"), "built", &["--platforms", "linux/amd64", "-o", "json"])
+        assemble(&env, &env.at("git-1"), "built", &["--platforms", "linux/amd64", "-o", "json"])
     };
     for entries in [[&gzip, &zstd], [&zstd, &gzip]] {
         let report = assemble(entries).exits(0).json();
@@ -308,8 +307,8 @@ fn assemble_takes_the_gzip_image_of_two_compressions() {
 #[test]
 fn inspect_lists_referrers_and_the_tags_of_cosign() {
     for referrers in [true, false] {
-        let shop = Shop::new(RegistryOptions { referrers, ..Default::default() });
-        let (release, source) = (shop.release("git-1", "hello"), Repository::of(&shop));
+        let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
+        let (release, source) = (env.release("git-1", "hello"), Repository::of(&env));
         let mut bundle = source.build_referrer(&release.digest, BUNDLE, "signature");
         bundle["annotations"][PREDICATE_TYPE] = COSIGN_SIGNATURE.into();
         // cosign 3.0.4 lists its bundle in the referrers tag without its type and its annotations.
@@ -319,7 +318,7 @@ fn inspect_lists_referrers_and_the_tags_of_cosign() {
         let amd64 = &release.images[0].manifest_digest;
         let (sbom, signature) = (source.attach_sbom(amd64, "sbom"), source.sign(amd64, "signature"));
 
-        let root = &shop.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json()["root"];
+        let root = &env.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json()["root"];
         let [listed] = &root["referrers"].as_array().unwrap()[..] else { panic!("{root}") };
         assert_eq!(
             (&listed["digest"], &listed["predicateType"]),
@@ -328,7 +327,7 @@ fn inspect_lists_referrers_and_the_tags_of_cosign() {
         let of_image = root["manifests"][0]["referrers"].as_array().unwrap().iter();
         let of_image: Vec<_> = of_image.map(|one| (digest_of(one), one["tag"].clone())).collect();
         assert_eq!(of_image, [(sbom, Value::Null), (signature, json!(tag_of(amd64, ".sig")))]);
-        let tree = shop.quorate(&["inspect", &release.reference]).exits(0).stdout;
+        let tree = env.quorate(&["inspect", &release.reference]).exits(0).stdout;
         assert!(
             [COSIGN_SIGNATURE, SPDX, "cosign's tag .sig"].iter().all(|kind| tree.contains(kind)),
             "{tree}"
@@ -337,18 +336,18 @@ fn inspect_lists_referrers_and_the_tags_of_cosign() {
         // On GitLab, the referrers tag can be an alias of the index. Its images are no referrers.
         let index = source.get(&format!("manifests/{}", release.digest)).unwrap();
         client::put_manifest(&source.host, source.name, &tag_of(&release.digest, ""), INDEX, &index).unwrap();
-        let root = &shop.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json()["root"];
+        let root = &env.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json()["root"];
         assert_eq!(source.has_referrer(&release.digest, &digest_of(&entry)), referrers);
         assert_eq!(root["referrers"].as_array().unwrap().len(), usize::from(referrers));
 
-        shop.bed.registry.fault(Fault::status(501).path(".sig"));
-        shop.quorate(&["inspect", &release.reference]).exits(3);
+        env.bed.registry.fault(Fault::status(501).path(".sig"));
+        env.quorate(&["inspect", &release.reference]).exits(3);
     }
 }
 
 /// An approved release in one registry, and a policy for a repository in another registry.
 struct Promotion {
-    shop: Shop,
+    env: TestEnv,
     release: Release,
     source: Repository,
     target: Repository,
@@ -357,19 +356,16 @@ struct Promotion {
 
 impl Promotion {
     fn new(source_has_api: bool, target_has_api: bool) -> Self {
-        let shop = Shop::new(RegistryOptions { referrers: source_has_api, ..Default::default() });
+        let env = TestEnv::new(RegistryOptions { referrers: source_has_api, ..Default::default() });
         let target_registry =
             Registry::start(RegistryOptions { referrers: target_has_api, ..Default::default() });
-        let release = shop.release("git-1", "hello");
-        shop.attest_all(&release, &["github", "garnix"]);
+        let release = env.release("git-1", "hello");
+        env.attest_all(&release, &["github", "garnix"]);
         let (source, target) =
-            (Repository::of(&shop), Repository { host: target_registry.host(), name: "acme/production" });
+            (Repository::of(&env), Repository { host: target_registry.host(), name: "acme/production" });
         let rule = format!("{}\"\nnames = [\"{}\"]", target.reference(), source.reference());
-        shop.write(
-            "production.toml",
-            shop.policy(2).replacen(&format!("{}\"", source.reference()), &rule, 1),
-        );
-        Self { shop, release, source, target, target_registry }
+        env.write("production.toml", env.policy(2).replacen(&format!("{}\"", source.reference()), &rule, 1));
+        Self { env, release, source, target, target_registry }
     }
 
     /// Promotes the release, and asserts that it can be verified at the target.
@@ -377,9 +373,9 @@ impl Promotion {
     fn run(&self, more: &[&str]) -> Run {
         let (to, policy) = (self.target.reference(), ["--policy", "production.toml"]);
         let promote = ["promote", &self.release.reference, "--to", &to, "--tag", "1.0.0"];
-        let run = self.shop.quorate(&[&promote[..], &policy, more].concat()).exits(0);
+        let run = self.env.quorate(&[&promote[..], &policy, more].concat()).exits(0);
         let verified =
-            self.shop.quorate(&[&["verify", &format!("{to}:1.0.0"), "-o", "json"][..], &policy].concat());
+            self.env.quorate(&[&["verify", &format!("{to}:1.0.0"), "-o", "json"][..], &policy].concat());
         assert_eq!(verified.exits(0).json()["image"]["digest"], self.release.digest.as_str());
         run
     }
@@ -431,11 +427,11 @@ fn promote_copies_referrers_and_the_tags_of_cosign() {
 #[test]
 fn an_option_leaves_attachments_behind() {
     let promotion = Promotion::new(true, true);
-    let Promotion { shop, release, source, target, .. } = &promotion;
+    let Promotion { env, release, source, target, .. } = &promotion;
     let sbom = source.attach_sbom(&release.digest, "sbom");
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     assert_eq!(promotion.run(&["--no-attachments", "-o", "json"]).json()["copied"]["attachments"], json!([]));
-    assert!(shop.bed.registry.log().iter().all(|request| !request.path.contains(".sig")));
+    assert!(env.bed.registry.log().iter().all(|request| !request.path.contains(".sig")));
     assert!(!target.has_referrer(&release.digest, &sbom));
     assert_eq!(list_actions(&promotion.copy()), ["copied"]);
 }
@@ -470,11 +466,11 @@ fn tags_and_referrers_at_the_target_stay() {
 #[test]
 fn the_referrers_tag_is_read_in_addition_to_the_api() {
     let promotion = Promotion::new(true, true);
-    let Promotion { shop, release, source, target, .. } = &promotion;
+    let Promotion { env, release, source, target, .. } = &promotion;
     let sbom = source.push(None, &source.build_referrer(&release.digest, SPDX, "sbom"));
     source.push_index(Some(&tag_of(&release.digest, "")), std::slice::from_ref(&sbom));
     let empty = Answer::status(200).body(INDEX, r#"{"manifests":[]}"#);
-    shop.bed
+    env.bed
         .registry
         .fault(Fault::new(FaultAction::Status(empty)).path(&format!("referrers/{}", release.digest)));
     assert_eq!(list_actions(&promotion.copy()), ["copied"]);
@@ -495,7 +491,7 @@ fn images_votes_and_misplaced_artifacts_are_not_copied() {
     };
     let signature = bundle(amd64, Some(COSIGN_SIGNATURE), "signature");
     let large_record = bundle(index, Some("https://slsa.dev/verification_summary/v1"), &"x".repeat(65 << 10));
-    let unapproved = crate::shop::build("amd64", "unapproved");
+    let unapproved = quorate_support::build("amd64", "unapproved");
     unapproved.push(&source.host, source.name, &tag_of(index, ".sig")).unwrap();
     let misplaced = source.push(None, &source.build_referrer(amd64, SPDX, "misplaced"));
     source.push_index(
@@ -514,7 +510,7 @@ fn images_votes_and_misplaced_artifacts_are_not_copied() {
 #[test]
 fn attachments_leave_room_for_votes() {
     let promotion = Promotion::new(true, true);
-    let Promotion { shop, release, source, target, .. } = &promotion;
+    let Promotion { env, release, source, target, .. } = &promotion;
     let [amd64, arm64] = [0, 1].map(|position| &release.images[position].manifest_digest);
     let mut sbom = source.build_referrer(amd64, SPDX, "sbom");
     for number in 0..260 {
@@ -528,7 +524,7 @@ fn attachments_leave_room_for_votes() {
     }
     let vote = ["--policy", "production.toml"];
     let image = format!("{}:1.0.0", target.reference());
-    shop.attest_as(&image, "basement", crate::shop::AMD64.1, &release.images[0].config_digest, &vote)
+    env.attest_as(&image, "basement", quorate_support::AMD64.1, &release.images[0].config_digest, &vote)
         .exits(0);
     assert_eq!(target.list_referrers(arm64).len(), 2);
 }
@@ -536,7 +532,7 @@ fn attachments_leave_room_for_votes() {
 #[test]
 fn large_attachments_are_not_copied() {
     let promotion = Promotion::new(true, true);
-    let Promotion { shop, release, source, .. } = &promotion;
+    let Promotion { env, release, source, .. } = &promotion;
     let mut wordy = source.build_referrer(&release.images[0].manifest_digest, SPDX, "wordy");
     wordy["annotations"]["note"] = "x".repeat(50_000).into();
     source.attach(&wordy);
@@ -544,19 +540,19 @@ fn large_attachments_are_not_copied() {
     let mut huge = source.build_legacy_artifact(SPDX, "huge");
     huge["layers"][0]["size"] = (1_u64 << 30).into();
     let answer = FaultAction::Status(Answer::status(200).body(MANIFEST, huge.to_string()));
-    shop.bed.registry.fault(Fault::new(answer).path(&tag_of(&release.digest, ".sbom")));
+    env.bed.registry.fault(Fault::new(answer).path(&tag_of(&release.digest, ".sbom")));
     assert_eq!(list_actions(&promotion.copy()), ["copied", "limit", "limit"]);
 }
 
 #[test]
 fn a_failed_attachment_does_not_stop_a_promotion() {
     let promotion = Promotion::new(true, true);
-    let Promotion { shop, release, source, target_registry, .. } = &promotion;
+    let Promotion { env, release, source, target_registry, .. } = &promotion;
     let sbom = source.attach_sbom(&release.images[0].manifest_digest, "refused");
     source.attach_sbom(&release.digest, "unlisted");
     source.sign(&release.digest, "signature");
     target_registry.fault(Fault::status(400).method("PUT").path(&sbom).times(1));
-    shop.bed.registry.fault(Fault::status(403).path(&format!("referrers/{}", release.digest)).times(1));
+    env.bed.registry.fault(Fault::status(403).path(&format!("referrers/{}", release.digest)).times(1));
     let run = promotion.run(&["-o", "json"]);
     assert_eq!(list_actions(&run.json()["copied"]["attachments"]), ["copied", "failed", "failed"]);
     assert!(run.stderr.contains("some attachments were not copied"), "{}", run.stderr);

@@ -6,31 +6,31 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::Command;
 
-use crate::shop::{AMD64, ARM64, COMMIT, NAR_HASH, OTHER_COMMIT, Run, Shop};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use quorate_bed::image::Image;
 use quorate_bed::{Answer, Fault, FaultAction, Log, RegistryOptions, RekorV1, Tsa, trusted_root};
+use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, OTHER_COMMIT, Run, TestEnv};
 use serde_json::{Value, json};
 
 const BUILD: [&str; 8] =
     ["--builder", "github", "--key", "github.key", "--commit", COMMIT, "--sequence", "1763700000"];
 
 /// Runs `attest` without `--config-digest`.
-fn attest(shop: &Shop, image: &str, system: &str, more: &[&str]) -> Run {
+fn attest(env: &TestEnv, image: &str, system: &str, more: &[&str]) -> Run {
     let mut arguments = vec!["attest", image, "--system", system, "-o", "json"];
     arguments.extend(BUILD);
     arguments.extend(more);
-    shop.quorate(&arguments)
+    env.quorate(&arguments)
 }
 
-fn predicate(shop: &Shop, system: &str, more: &[&str]) -> Run {
+fn predicate(env: &TestEnv, system: &str, more: &[&str]) -> Run {
     let mut arguments = vec!["predicate", "--builder", "github", "--system", system];
     arguments.extend(["--commit", COMMIT, "--sequence", "1763700000"]);
     arguments.extend(more);
-    shop.quorate(&arguments)
+    env.quorate(&arguments)
 }
 
 fn zstd(bytes: &[u8]) -> Vec<u8> {
@@ -46,7 +46,7 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 /// The output of nix2container for an image, and the image that it pushes, with
 /// the escapes and the order of Go.
 fn nix2container(architecture: &str) -> (String, Image) {
-    let image = crate::shop::build(architecture, "hello");
+    let image = quorate_support::build(architecture, "hello");
     let diff_id = &image.diff_id;
     let result = json!({
         "version": 1,
@@ -67,27 +67,27 @@ fn nix2container(architecture: &str) -> (String, Image) {
     (serde_json::to_string_pretty(&result).unwrap(), image)
 }
 
-fn push(shop: &Shop, image: &Image, tag: &str) -> String {
-    image.push(&shop.host(), "acme/app", tag).unwrap();
-    shop.at(tag)
+fn push(env: &TestEnv, image: &Image, tag: &str) -> String {
+    image.push(&env.host(), "acme/app", tag).unwrap();
+    env.at(tag)
 }
 
 #[test]
 fn the_configuration_digest_is_computed_from_the_build() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let (result, image) = nix2container("arm64");
-    shop.write("image.json", result);
-    let reference = push(&shop, &image, "nix2container");
-    let attested = attest(&shop, &reference, ARM64.1, &["--result", "image.json"]).exits(0).json();
+    env.write("image.json", result);
+    let reference = push(&env, &image, "nix2container");
+    let attested = attest(&env, &reference, ARM64.1, &["--result", "image.json"]).exits(0).json();
     assert_eq!(attested["configDigest"], image.config_digest.as_str());
     assert_eq!(attested["outcome"], "attested");
 
-    let image = shop.push("docker-tools", "amd64", "hello");
-    shop.write("plain.tar", image.docker_archive());
-    shop.write("image.tar.gz", gzip(&image.docker_archive()));
-    shop.write("image.tar.zst", zstd(&image.docker_archive()));
-    shop.write("stream", "#!/bin/sh\nexec print-an-image\n");
-    shop.quorate(&["assemble", "oci:layout:app", &shop.at("docker-tools")]).exits(0);
+    let image = env.push("docker-tools", "amd64", "hello");
+    env.write("plain.tar", image.docker_archive());
+    env.write("image.tar.gz", gzip(&image.docker_archive()));
+    env.write("image.tar.zst", zstd(&image.docker_archive()));
+    env.write("stream", "#!/bin/sh\nexec print-an-image\n");
+    env.quorate(&["assemble", "oci:layout:app", &env.at("docker-tools")]).exits(0);
     for more in [
         vec!["--result", "plain.tar"],
         vec!["--result", "image.tar.gz"],
@@ -99,65 +99,65 @@ fn the_configuration_digest_is_computed_from_the_build() {
         vec!["--result", "stream", "--config-digest", &image.config_digest],
         vec!["--result", "plain.tar", "--config-digest", &image.config_digest],
     ] {
-        let printed = predicate(&shop, AMD64.1, &more).exits(0).json();
+        let printed = predicate(&env, AMD64.1, &more).exits(0).json();
         assert_eq!(printed["configDigest"], image.config_digest.as_str(), "{more:?}");
     }
     let attested =
-        attest(&shop, &shop.at("docker-tools"), AMD64.1, &["--result", "image.tar.gz"]).exits(0).json();
+        attest(&env, &env.at("docker-tools"), AMD64.1, &["--result", "image.tar.gz"]).exits(0).json();
     assert_eq!(attested["configDigest"], image.config_digest.as_str());
 }
 
 #[test]
 fn a_digest_that_does_not_match_the_build_is_refused() {
-    let shop = Shop::open();
-    let image = shop.push("app", "amd64", "hello");
-    let other = crate::shop::build("amd64", "something else");
-    shop.write("image.tar", image.docker_archive());
-    shop.bed.registry.clear_log();
+    let env = TestEnv::open();
+    let image = env.push("app", "amd64", "hello");
+    let other = quorate_support::build("amd64", "something else");
+    env.write("image.tar", image.docker_archive());
+    env.bed.registry.clear_log();
     let refused = attest(
-        &shop,
-        &shop.at("app"),
+        &env,
+        &env.at("app"),
         AMD64.1,
         &["--result", "image.tar", "--config-digest", &other.config_digest],
     )
     .exits(2)
     .says("`--config-digest` is ");
     assert!(refused.stderr.contains(&image.config_digest) && refused.stderr.contains(&other.config_digest));
-    assert!(shop.bed.registry.log().is_empty(), "no request is sent");
+    assert!(env.bed.registry.log().is_empty(), "no request is sent");
 
     // Another build than the pushed one, and the right one.
-    shop.write("other.tar", other.docker_archive());
-    let differs = attest(&shop, &shop.at("app"), AMD64.1, &["--result", "other.tar"]).exits(1).json();
+    env.write("other.tar", other.docker_archive());
+    let differs = attest(&env, &env.at("app"), AMD64.1, &["--result", "other.tar"]).exits(1).json();
     assert_eq!(differs["reason"], "config-differs");
-    assert!(shop.bed.registry.writes().is_empty());
-    attest(&shop, &shop.at("app"), AMD64.1, &["--result", "image.tar"]).exits(0);
+    assert!(env.bed.registry.writes().is_empty());
+    attest(&env, &env.at("app"), AMD64.1, &["--result", "image.tar"]).exits(0);
 }
 
 #[test]
 fn an_unreadable_build_is_refused_with_a_reason() {
-    let shop = Shop::open();
-    let image = shop.push("app", "amd64", "hello");
+    let env = TestEnv::open();
+    let image = env.push("app", "amd64", "hello");
     let (json, _) = nix2container("amd64");
-    shop.write("good.json", &json);
-    shop.write("unknown.json", json.replacen("\"version\"", "\"os\": \"linux\",\n  \"version\"", 1));
-    shop.write("twice.json", json.replacen("\"version\"", "\"version\": 2,\n  \"version\"", 1));
-    shop.write("stream", "#!/bin/sh\n");
-    shop.write("text", "hello\n");
+    env.write("good.json", &json);
+    env.write("unknown.json", json.replacen("\"version\"", "\"os\": \"linux\",\n  \"version\"", 1));
+    env.write("twice.json", json.replacen("\"version\"", "\"version\": 2,\n  \"version\"", 1));
+    env.write("stream", "#!/bin/sh\n");
+    env.write("text", "hello\n");
     let tar = image.docker_archive();
-    shop.write("good.tar.gz", gzip(&tar));
-    shop.write("cut.tar", &tar[..1000]);
-    shop.write("cut.tar.gz", &gzip(&tar)[..500]);
-    shop.write("tail.tar.gz", [&gzip(&tar)[..], b"other bytes"].concat());
+    env.write("good.tar.gz", gzip(&tar));
+    env.write("cut.tar", &tar[..1000]);
+    env.write("cut.tar.gz", &gzip(&tar)[..500]);
+    env.write("tail.tar.gz", [&gzip(&tar)[..], b"other bytes"].concat());
     // Output of the program `zstd`: with its default level, with level 19, and with a window of 128 MiB.
     let made = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/zstd");
     for name in ["made.tar.zst", "made-19.tar.zst", "made-long.tar.zst"] {
-        shop.write(name, fs::read(made.join(name)).unwrap());
+        env.write(name, fs::read(made.join(name)).unwrap());
     }
     let made = fs::read(made.join("made.tar.zst")).unwrap();
-    shop.write("cut.tar.zst", &made[..made.len() / 2]);
-    shop.write("tail.tar.zst", [&made[..], b"other bytes"].concat());
-    shop.write("other.tar.zst", zstd(b"no archive"));
-    fs::create_dir(shop.path("folder")).unwrap();
+    env.write("cut.tar.zst", &made[..made.len() / 2]);
+    env.write("tail.tar.zst", [&made[..], b"other bytes"].concat());
+    env.write("other.tar.zst", zstd(b"no archive"));
+    fs::create_dir(env.path("folder")).unwrap();
     for (path, says) in [
         ("good.json", ""),
         ("good.tar.gz", ""),
@@ -177,56 +177,56 @@ fn an_unreadable_build_is_refused_with_a_reason() {
         ("tail.tar.zst", "other data after"),
         ("other.tar.zst", "not a tar archive"),
     ] {
-        let run = predicate(&shop, AMD64.1, &["--result", path]);
+        let run = predicate(&env, AMD64.1, &["--result", path]);
         if says.is_empty() {
             run.exits(0)
         } else {
             run.exits(2).says(says)
         };
     }
-    predicate(&shop, ARM64.1, &["--result", "good.json"]).exits(2).says("is for linux/amd64");
-    predicate(&shop, AMD64.1, &["--nar-hash", NAR_HASH])
+    predicate(&env, ARM64.1, &["--result", "good.json"]).exits(2).says("is for linux/amd64");
+    predicate(&env, AMD64.1, &["--nar-hash", NAR_HASH])
         .exits(2)
         .says("the image configuration of the build is not known");
-    predicate(&shop, AMD64.1, &["--nar-hash", NAR_HASH, "--built-image", "text"])
+    predicate(&env, AMD64.1, &["--nar-hash", NAR_HASH, "--built-image", "text"])
         .exits(2)
         .says("contains no image with a known format");
 }
 
 #[test]
 fn layers_of_a_layout_must_match_its_configuration() {
-    let shop = Shop::open();
-    shop.push("app", "amd64", "hello");
-    shop.quorate(&["assemble", "oci:layout", &shop.at("app")]).exits(0);
-    predicate(&shop, AMD64.1, &["--result", "layout"]).exits(0);
-    predicate(&shop, ARM64.1, &["--result", "layout"]).exits(2).says("is for linux/amd64");
+    let env = TestEnv::open();
+    env.push("app", "amd64", "hello");
+    env.quorate(&["assemble", "oci:layout", &env.at("app")]).exits(0);
+    predicate(&env, AMD64.1, &["--result", "layout"]).exits(0);
+    predicate(&env, ARM64.1, &["--result", "layout"]).exits(2).says("is for linux/amd64");
     // The index now names an image whose layer does not match its configuration.
-    let index: Value = serde_json::from_slice(&fs::read(shop.path("layout/index.json")).unwrap()).unwrap();
-    let image = crate::shop::build("amd64", "hello");
-    let foreign = crate::shop::build("amd64", "other").with_config(image.config.clone());
+    let index: Value = serde_json::from_slice(&fs::read(env.path("layout/index.json")).unwrap()).unwrap();
+    let image = quorate_support::build("amd64", "hello");
+    let foreign = quorate_support::build("amd64", "other").with_config(image.config.clone());
     let mut changed = index.clone();
     changed["manifests"][0] = json!({
         "mediaType": "application/vnd.oci.image.manifest.v1+json",
         "digest": foreign.manifest_digest,
         "size": foreign.manifest.len(),
     });
-    shop.write("layout/index.json", changed.to_string());
+    env.write("layout/index.json", changed.to_string());
     for (digest, bytes) in
         [(&foreign.manifest_digest, &foreign.manifest), (&foreign.layer_digest, &foreign.layer)]
     {
-        shop.write(&format!("layout/blobs/sha256/{}", &digest["sha256:".len()..]), bytes);
+        env.write(&format!("layout/blobs/sha256/{}", &digest["sha256:".len()..]), bytes);
     }
-    predicate(&shop, AMD64.1, &["--result", "layout"]).exits(2).says("layer-differs");
+    predicate(&env, AMD64.1, &["--result", "layout"]).exits(2).says("layer-differs");
 }
 
 #[test]
 fn missing_options_are_named_together() {
-    let shop = Shop::open();
-    shop.quorate(&["predicate", "--builder", "github"]).exits(2).says("`--system` must be given");
-    shop.quorate(&["predicate"]).exits(2).says("`--builder` and `--system` must be given");
+    let env = TestEnv::open();
+    env.quorate(&["predicate", "--builder", "github"]).exits(2).says("`--system` must be given");
+    env.quorate(&["predicate"]).exits(2).says("`--builder` and `--system` must be given");
     let known = ["predicate", "--builder", "github", "--system", AMD64.1];
-    shop.quorate(&known).exits(2).says("`--commit` must be given");
-    shop.quorate(&[&known[..], &["--commit", COMMIT]].concat()).exits(2).says("`--sequence` must be given");
+    env.quorate(&known).exits(2).says("`--commit` must be given");
+    env.quorate(&[&known[..], &["--commit", COMMIT]].concat()).exits(2).says("`--sequence` must be given");
 }
 
 /// A key that OpenSSL made. See `tests/keys/README.md`.
@@ -236,13 +236,13 @@ fn key(name: &str) -> String {
 
 #[test]
 fn encrypted_keys_are_opened_with_the_passphrase_of_a_variable() {
-    let shop = Shop::open();
-    let plain = fs::read_to_string(shop.path("github.key")).unwrap();
+    let env = TestEnv::open();
+    let plain = fs::read_to_string(env.path("github.key")).unwrap();
     for name in ["pbkdf2.key", "scrypt.key", "costly.key", "pbes1.key"] {
-        shop.write(name, key(name));
+        env.write(name, key(name));
     }
     let public = |key: &str, more: &[&str], environment: &[(&str, &str)]| {
-        shop.quorate_with(&[&["key", "public", key], more].concat(), environment)
+        env.quorate_with(&[&["key", "public", key], more].concat(), environment)
     };
     let passphrase = [("QUORATE_KEY_PASSPHRASE", "correct horse")];
     for name in ["pbkdf2.key", "scrypt.key"] {
@@ -259,7 +259,7 @@ fn encrypted_keys_are_opened_with_the_passphrase_of_a_variable() {
         );
     }
     for name in ["ed25519.key", "ed25519-encrypted.key"] {
-        shop.write(name, key(name));
+        env.write(name, key(name));
         assert_eq!(public(name, &[], &passphrase).exits(0).stdout, key("ed25519.pub"), "{name}");
     }
     public("costly.key", &[], &passphrase).exits(2).says("too much time or memory");
@@ -270,7 +270,7 @@ fn encrypted_keys_are_opened_with_the_passphrase_of_a_variable() {
     let environment = [("BUILDER_KEY", whole.as_str()), passphrase[0]];
     assert_eq!(public("env:BUILDER_KEY", &[], &environment).exits(0).stdout, key("builder.pub"));
     let own = public("env:BUILDER_KEY", &[], &[("BUILDER_KEY", &plain)]).exits(0).stdout;
-    assert_eq!(own, fs::read_to_string(shop.path("github.key.pub")).unwrap());
+    assert_eq!(own, fs::read_to_string(env.path("github.key.pub")).unwrap());
     public("env:BUILDER_KEY", &[], &[]).exits(2).says("the variable `BUILDER_KEY` is not set");
     let bad = public("env:BUILDER_KEY", &[], &[("BUILDER_KEY", "hunter2")]).exits(2);
     assert!(!bad.says("no `PRIVATE KEY` block").stderr.contains("hunter2"), "a key is not shown");
@@ -279,13 +279,13 @@ fn encrypted_keys_are_opened_with_the_passphrase_of_a_variable() {
 /// CI systems, secret stores and shells change the form of a key.
 #[test]
 fn keys_are_accepted_in_the_forms_of_secret_stores() {
-    let shop = Shop::open();
-    let pem = fs::read_to_string(shop.path("github.key")).unwrap();
-    let public = fs::read_to_string(shop.path("github.key.pub")).unwrap();
+    let env = TestEnv::open();
+    let pem = fs::read_to_string(env.path("github.key")).unwrap();
+    let public = fs::read_to_string(env.path("github.key.pub")).unwrap();
     let base64 = |text: &str| STANDARD.encode(text);
     let body = |pem: &str| pem.lines().filter(|line| !line.starts_with('-')).collect::<String>();
     let printed =
-        |value: &str| shop.quorate_with(&["key", "public", "env:BUILDER_KEY"], &[("BUILDER_KEY", value)]);
+        |value: &str| env.quorate_with(&["key", "public", "env:BUILDER_KEY"], &[("BUILDER_KEY", value)]);
     for (what, value) in [
         ("line ends written out", pem.replace('\n', "\\n")),
         ("line ends lost", pem.replace('\n', "")),
@@ -295,7 +295,7 @@ fn keys_are_accepted_in_the_forms_of_secret_stores() {
         ("in quotes", format!("\"{pem}\"")),
         ("SEC 1", key("sec1.key")),
         ("SEC 1 in base64", base64(&key("sec1.key"))),
-        ("a variable of the type file", shop.path("github.key").display().to_string()),
+        ("a variable of the type file", env.path("github.key").display().to_string()),
     ] {
         let expected = if what.starts_with("SEC") { key("sec1.pub") } else { public.clone() };
         assert_eq!(printed(&value).exits(0).stdout, expected, "{what}");
@@ -314,14 +314,14 @@ fn keys_are_accepted_in_the_forms_of_secret_stores() {
 
     // A key that is given instead of its file name is not printed, whatever its form.
     for secret in [pem.clone(), pem.replace('\n', "\\n"), base64(&pem), body(&pem)] {
-        let run = shop.quorate(&["key", "public", &secret]).exits(2).says("contains a private key");
+        let run = env.quorate(&["key", "public", &secret]).exits(2).says("contains a private key");
         assert!(!run.stderr.contains(&secret[40..80]), "{}", run.stderr);
     }
 
     // The passphrase may end with the line end of a file.
-    shop.write("encrypted.key", base64(&key("pbkdf2.key")));
+    env.write("encrypted.key", base64(&key("pbkdf2.key")));
     let opened = |passphrase: &str| {
-        shop.quorate_with(&["key", "public", "encrypted.key"], &[("QUORATE_KEY_PASSPHRASE", passphrase)])
+        env.quorate_with(&["key", "public", "encrypted.key"], &[("QUORATE_KEY_PASSPHRASE", passphrase)])
     };
     for passphrase in ["correct horse", "correct horse\n", "correct horse\r\n"] {
         assert_eq!(opened(passphrase).exits(0).stdout, key("builder.pub"), "{passphrase:?}");
@@ -337,10 +337,10 @@ fn keys_are_accepted_in_the_forms_of_secret_stores() {
         ("der.pub", STANDARD.decode(body(&public)).unwrap()),
         ("powershell.pub", [0xff, 0xfe].into_iter().chain(sixteen).collect()),
     ] {
-        shop.write(name, form);
-        shop.write("forms.toml", shop.policy(2).replace("github.key.pub", name));
-        let checked = shop.quorate(&["policy", "check", "forms.toml", "-o", "json"]).exits(0).json();
-        let known = shop.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
+        env.write(name, form);
+        env.write("forms.toml", env.policy(2).replace("github.key.pub", name));
+        let checked = env.quorate(&["policy", "check", "forms.toml", "-o", "json"]).exits(0).json();
+        let known = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
         assert_eq!(checked["builders"][0]["keys"], known["builders"][0]["keys"], "{name}");
     }
 }
@@ -348,52 +348,52 @@ fn keys_are_accepted_in_the_forms_of_secret_stores() {
 /// An empty secret is an error. It must not lead to another way to sign.
 #[test]
 fn an_empty_variable_is_named() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     let mut arguments = vec!["attest", &release.reference, "--system", AMD64.1, "--nar-hash", NAR_HASH];
     arguments.extend(["--config-digest", &release.images[0].config_digest]);
     arguments.extend(["--builder", "github", "--commit", COMMIT, "--sequence", "1763700000"]);
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     for (more, variable, says) in [
         (&[][..], ("QUORATE_KEY", ""), "the variable `QUORATE_KEY` is empty"),
         (&["--key", ""], ("X", ""), "`--key` is empty"),
         (&["--key", "env:BUILDER_KEY"], ("BUILDER_KEY", ""), "the variable `BUILDER_KEY` is empty"),
         (&[], ("QUORATE_IDENTITY_TOKEN", ""), "the variable `QUORATE_IDENTITY_TOKEN` is empty"),
     ] {
-        let run = shop.quorate_with(&[&arguments[..], more].concat(), &[variable]).exits(2).says(says);
+        let run = env.quorate_with(&[&arguments[..], more].concat(), &[variable]).exits(2).says(says);
         assert!(run.stderr.contains("hint: "), "{}", run.stderr);
     }
-    assert!(shop.bed.registry.log().is_empty(), "no request is sent");
-    assert_eq!(shop.bed.log.size(), 0);
+    assert!(env.bed.registry.log().is_empty(), "no request is sent");
+    assert_eq!(env.bed.log.size(), 0);
 }
 
 #[test]
 fn an_encrypted_key_votes() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.write("github.key", key("pbkdf2.key"));
-    shop.write("github.key.pub", key("builder.pub"));
-    shop.attest_all(&release, &["garnix"]);
-    shop.bed.registry.clear_log();
-    shop.attest(&release, "github", AMD64.1, &[]).exits(2).says("is encrypted");
-    assert!(shop.bed.registry.log().is_empty(), "no request is sent");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.write("github.key", key("pbkdf2.key"));
+    env.write("github.key.pub", key("builder.pub"));
+    env.attest_all(&release, &["garnix"]);
+    env.bed.registry.clear_log();
+    env.attest(&release, "github", AMD64.1, &[]).exits(2).says("is encrypted");
+    assert!(env.bed.registry.log().is_empty(), "no request is sent");
     for (image, (_, system)) in release.images.iter().zip([AMD64, ARM64]) {
         let mut arguments = vec!["attest", &release.reference, "--system", system, "--nar-hash", NAR_HASH];
         arguments.extend(["--config-digest", &image.config_digest]);
         arguments.extend(BUILD);
-        shop.quorate_with(&arguments, &[("QUORATE_KEY_PASSPHRASE", "correct horse")]).exits(0);
+        env.quorate_with(&arguments, &[("QUORATE_KEY_PASSPHRASE", "correct horse")]).exits(0);
     }
-    let verified = shop.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
-    assert_eq!(crate::shop::cell(&verified, "linux/amd64", "github"), "counted");
+    let verified = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
+    assert_eq!(quorate_support::cell(&verified, "linux/amd64", "github"), "counted");
 }
 
-/// Runs git in the shop's folder, and returns its output.
-fn git(shop: &Shop, arguments: &[&str]) -> String {
+/// Runs git in the test environment's folder, and returns its output.
+fn git(env: &TestEnv, arguments: &[&str]) -> String {
     let output = Command::new("git")
         .args(["-c", "user.name=a", "-c", "user.email=a@r.example", "-c", "commit.gpgsign=false"])
         .args(arguments)
-        .current_dir(shop.folder())
-        .env("HOME", shop.folder())
+        .current_dir(env.folder())
+        .env("HOME", env.folder())
         .env("GIT_COMMITTER_DATE", "1763700000 +0100")
         .output()
         .expect("run git");
@@ -401,10 +401,10 @@ fn git(shop: &Shop, arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
-/// Creates a checkout with one commit in the shop's folder, and returns the commit.
-fn checkout(shop: &Shop) -> String {
-    let git = |arguments: &[&str]| git(shop, arguments);
-    shop.write("flake.nix", "{ }");
+/// Creates a checkout with one commit in the test environment's folder, and returns the commit.
+fn checkout(env: &TestEnv) -> String {
+    let git = |arguments: &[&str]| git(env, arguments);
+    env.write("flake.nix", "{ }");
     git(&["init", "--quiet", "--initial-branch", "main"]);
     git(&["add", "flake.nix"]);
     git(&["commit", "--quiet", "--message", "one"]);
@@ -413,18 +413,18 @@ fn checkout(shop: &Shop) -> String {
 }
 
 /// Runs `predicate` without options about the source.
-fn inferred(shop: &Shop, more: &[&str], environment: &[(&str, &str)]) -> Run {
+fn inferred(env: &TestEnv, more: &[&str], environment: &[(&str, &str)]) -> Run {
     let build = ["predicate", "--builder", "github", "--system", AMD64.1, "--nar-hash", NAR_HASH];
-    let config = crate::shop::build("amd64", "hello").config_digest;
-    shop.quorate_with(&[&build[..], &["--config-digest", &config], more].concat(), environment)
+    let config = quorate_support::build("amd64", "hello").config_digest;
+    env.quorate_with(&[&build[..], &["--config-digest", &config], more].concat(), environment)
 }
 
 #[test]
 fn commit_sequence_source_and_ref_come_from_the_checkout() {
-    let shop = Shop::open();
-    inferred(&shop, &[], &[]).exits(2).says("`--commit` must be given");
-    let commit = checkout(&shop);
-    let run = inferred(&shop, &[], &[]).exits(0);
+    let env = TestEnv::open();
+    inferred(&env, &[], &[]).exits(2).says("`--commit` must be given");
+    let commit = checkout(&env);
+    let run = inferred(&env, &[], &[]).exits(0);
     let printed = run.json();
     assert_eq!(printed["commit"], commit.as_str());
     assert_eq!(printed["sequence"], 1_763_700_000);
@@ -434,19 +434,19 @@ fn commit_sequence_source_and_ref_come_from_the_checkout() {
     assert!(!run.stderr.contains("hunter2") && !run.stdout.contains("hunter2"), "a password is not shown");
 
     // Options override the checkout. Another commit takes nothing from it.
-    let given = inferred(&shop, &["--ref", "refs/tags/v1", "--sequence", "7"], &[]).exits(0).json();
+    let given = inferred(&env, &["--ref", "refs/tags/v1", "--sequence", "7"], &[]).exits(0).json();
     assert_eq!((&given["ref"], &given["sequence"]), (&"refs/tags/v1".into(), &7.into()));
-    let other = inferred(&shop, &["--commit", COMMIT, "--sequence", "7"], &[]).exits(0).json();
+    let other = inferred(&env, &["--commit", COMMIT, "--sequence", "7"], &[]).exits(0).json();
     assert_eq!((other.get("sourceUri"), other.get("ref")), (None, None));
-    inferred(&shop, &["--commit", COMMIT], &[]).exits(2).says("`--sequence` must be given");
-    inferred(&shop, &["--no-infer"], &[]).exits(2).says("`--commit` must be given");
+    inferred(&env, &["--commit", COMMIT], &[]).exits(2).says("`--sequence` must be given");
+    inferred(&env, &["--no-infer"], &[]).exits(2).says("`--commit` must be given");
 
     // Untracked files do not matter, changed ones do.
-    shop.write("notes.txt", "mine");
-    inferred(&shop, &[], &[]).exits(0);
-    shop.write("flake.nix", "{ changed = true; }");
-    inferred(&shop, &[], &[]).exits(2).says("has changes that are not in").says(": `flake.nix`");
-    let said = inferred(&shop, &["--commit", &commit], &[]).exits(0);
+    env.write("notes.txt", "mine");
+    inferred(&env, &[], &[]).exits(0);
+    env.write("flake.nix", "{ changed = true; }");
+    inferred(&env, &[], &[]).exits(2).says("has changes that are not in").says(": `flake.nix`");
+    let said = inferred(&env, &["--commit", &commit], &[]).exits(0);
     assert!(said.stderr.contains("were they built?"), "{}", said.stderr);
 }
 
@@ -454,12 +454,12 @@ fn commit_sequence_source_and_ref_come_from_the_checkout() {
 #[test]
 fn symlinks_are_followed_up_to_the_store_path() {
     use std::os::unix::fs::symlink;
-    let shop = Shop::open();
-    fs::create_dir_all(shop.path("nix/store")).unwrap();
+    let env = TestEnv::open();
+    fs::create_dir_all(env.path("nix/store")).unwrap();
     let stored = |name: &str| format!("nix/store/0123456789abcdfghijklmnpqrsvwxyz-{name}");
     let (image, link) = (stored("image"), stored("link"));
-    shop.write(&image, "of some kind");
-    shop.write("image", "elsewhere");
+    env.write(&image, "of some kind");
+    env.write("image", "elsewhere");
     for (target, link) in [
         ("../../image", &*link),
         (&link, "result"),
@@ -469,14 +469,14 @@ fn symlinks_are_followed_up_to_the_store_path() {
         ("image", "outside"),
         ("loop", "loop"),
     ] {
-        symlink(target, shop.path(link)).unwrap();
+        symlink(target, env.path(link)).unwrap();
     }
-    let hash = |path: &str| shop.quorate(&["nar-hash", path]).exits(0).stdout.trim().to_owned();
+    let hash = |path: &str| env.quorate(&["nar-hash", path]).exits(0).stdout.trim().to_owned();
     let of = |result: &str| {
         let build = ["predicate", "--builder", "github", "--system", AMD64.1, "--result", result];
-        let config = crate::shop::build("amd64", "hello").config_digest;
+        let config = quorate_support::build("amd64", "hello").config_digest;
         let more = ["--config-digest", &config, "--commit", COMMIT, "--sequence", "7", "--no-infer"];
-        shop.quorate(&[&build[..], &more].concat())
+        env.quorate(&[&build[..], &more].concat())
     };
     for (result, path) in [
         ("result", &*link),
@@ -496,21 +496,21 @@ fn symlinks_are_followed_up_to_the_store_path() {
 
 #[test]
 fn changes_in_submodules_are_found() {
-    let shop = Shop::open();
-    checkout(&shop);
-    let own = shop.folder().display().to_string();
-    git(&shop, &["-c", "protocol.file.allow=always", "submodule", "--quiet", "add", &own, "part"]);
-    git(&shop, &["commit", "--quiet", "--message", "two"]);
-    inferred(&shop, &[], &[]).exits(0);
-    shop.write("part/notes.txt", "mine");
-    inferred(&shop, &[], &[]).exits(0);
-    shop.write("part/flake.nix", "{ changed = true; }");
-    inferred(&shop, &[], &[]).exits(2).says("has changes that are not in");
+    let env = TestEnv::open();
+    checkout(&env);
+    let own = env.folder().display().to_string();
+    git(&env, &["-c", "protocol.file.allow=always", "submodule", "--quiet", "add", &own, "part"]);
+    git(&env, &["commit", "--quiet", "--message", "two"]);
+    inferred(&env, &[], &[]).exits(0);
+    env.write("part/notes.txt", "mine");
+    inferred(&env, &[], &[]).exits(0);
+    env.write("part/flake.nix", "{ changed = true; }");
+    inferred(&env, &[], &[]).exits(2).says("has changes that are not in");
 }
 
 #[test]
 fn a_ci_job_and_its_checkout_must_have_the_same_commit() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let job = |commit: &'static str| {
         [
             ("GITLAB_CI", "true"),
@@ -520,57 +520,57 @@ fn a_ci_job_and_its_checkout_must_have_the_same_commit() {
         ]
     };
     // Without a checkout, the job knows all but the sequence.
-    inferred(&shop, &[], &job(COMMIT)).exits(2).says("`--sequence` must be given");
-    let printed = inferred(&shop, &["--sequence", "7"], &job(COMMIT)).exits(0).json();
+    inferred(&env, &[], &job(COMMIT)).exits(2).says("`--sequence` must be given");
+    let printed = inferred(&env, &["--sequence", "7"], &job(COMMIT)).exits(0).json();
     assert_eq!((&printed["commit"], &printed["ref"]), (&COMMIT.into(), &"refs/tags/v1".into()));
     assert_eq!(printed["sourceUri"], "git+https://gitlab.example/acme/app");
     // The job of a rebuilder does not state its own source for a commit of another repository.
     let more = ["--sequence", "7", "--commit", OTHER_COMMIT];
-    let rebuilt = inferred(&shop, &more, &job(COMMIT)).exits(0).json();
+    let rebuilt = inferred(&env, &more, &job(COMMIT)).exits(0).json();
     assert_eq!((rebuilt.get("sourceUri"), rebuilt.get("ref")), (None, None));
 
-    let commit: &'static str = checkout(&shop).leak();
-    let run = inferred(&shop, &[], &job(COMMIT)).exits(2).says("the GitLab CI job is for");
+    let commit: &'static str = checkout(&env).leak();
+    let run = inferred(&env, &[], &job(COMMIT)).exits(2).says("the GitLab CI job is for");
     assert!(run.stderr.contains(COMMIT) && run.stderr.contains(commit), "{}", run.stderr);
-    let printed = inferred(&shop, &[], &job(commit)).exits(0).json();
+    let printed = inferred(&env, &[], &job(commit)).exits(0).json();
     assert_eq!((&printed["commit"], &printed["ref"]), (&commit.into(), &"refs/tags/v1".into()));
     assert_eq!(printed["sequence"], 1_763_700_000);
-    shop.write("flake.nix", "{ changed = true; }");
-    inferred(&shop, &[], &job(commit)).exits(2).says("has changes that are not in");
+    env.write("flake.nix", "{ changed = true; }");
+    inferred(&env, &[], &job(commit)).exits(2).says("has changes that are not in");
 }
 
 #[cfg(unix)]
 #[test]
 fn an_error_of_git_is_not_a_missing_checkout() {
     use std::os::unix::fs::PermissionsExt as _;
-    let shop = Shop::open();
-    fs::create_dir(shop.path("bin")).unwrap();
+    let env = TestEnv::open();
+    fs::create_dir(env.path("bin")).unwrap();
     let git = |script: &str| {
-        shop.write("bin/git", format!("#!/bin/sh\n{script}\n"));
-        fs::set_permissions(shop.path("bin/git"), fs::Permissions::from_mode(0o755)).unwrap();
+        env.write("bin/git", format!("#!/bin/sh\n{script}\n"));
+        fs::set_permissions(env.path("bin/git"), fs::Permissions::from_mode(0o755)).unwrap();
     };
-    let path = format!("{}:/usr/bin:/bin", shop.path("bin").display());
+    let path = format!("{}:/usr/bin:/bin", env.path("bin").display());
     let environment = [("PATH", path.as_str())];
     git("echo 'fatal: not a git repository' >&2; exit 128");
-    inferred(&shop, &[], &environment).exits(2).says("`--commit` must be given");
+    inferred(&env, &[], &environment).exits(2).says("`--commit` must be given");
     git("echo 'fatal: detected dubious ownership' >&2; exit 128");
-    inferred(&shop, &[], &environment).exits(3).says("safe.directory");
+    inferred(&env, &[], &environment).exits(3).says("safe.directory");
     let given = ["--commit", COMMIT, "--sequence", "7"];
-    let run = inferred(&shop, &given, &environment).exits(0);
+    let run = inferred(&env, &given, &environment).exits(0);
     assert!(run.stderr.contains("nothing was taken from the checkout"), "{}", run.stderr);
 }
 
 const VOTE: [&str; 6] = ["--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1763700000"];
 
 /// Signs the votes of one builder without attaching them, to `<builder>-<system>.json`.
-fn sign_separately(shop: &Shop, release: &crate::shop::Release, builder: &str) {
+fn sign_separately(env: &TestEnv, release: &quorate_support::Release, builder: &str) {
     for (image, (_, system)) in release.images.iter().zip([AMD64, ARM64]) {
         let (key, file) = (format!("{builder}.key"), format!("{builder}-{system}.json"));
         let mut arguments = vec!["attest", &release.reference, "--system", system, "--key", &key];
         arguments.extend(["--builder", builder, "--config-digest", &image.config_digest]);
         arguments.extend(["--no-attach", "--bundle-out", &file]);
         arguments.extend(VOTE);
-        let run = shop.quorate(&arguments).exits(0);
+        let run = env.quorate(&arguments).exits(0);
         assert!(run.stdout.contains("signed, not attached"), "{}", run.stdout);
     }
 }
@@ -578,76 +578,76 @@ fn sign_separately(shop: &Shop, release: &crate::shop::Release, builder: &str) {
 #[test]
 fn a_separately_signed_bundle_is_verified_and_attached() {
     for referrers in [true, false] {
-        let shop = Shop::new(RegistryOptions { referrers, ..Default::default() });
-        let release = shop.release("git-1", "hello");
-        shop.attest_all(&release, &["garnix"]);
-        shop.bed.registry.clear_log();
-        sign_separately(&shop, &release, "github");
-        assert!(shop.bed.registry.writes().is_empty(), "nothing is attached");
-        shop.quorate(&["verify", &release.reference]).exits(1);
+        let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
+        let release = env.release("git-1", "hello");
+        env.attest_all(&release, &["garnix"]);
+        env.bed.registry.clear_log();
+        sign_separately(&env, &release, "github");
+        assert!(env.bed.registry.writes().is_empty(), "nothing is attached");
+        env.quorate(&["verify", &release.reference]).exits(1);
 
         // The policy has the key. Without a policy, `--public-key` names it.
         let amd64 = ["attest", &release.reference, "--bundle", "github-x86_64-linux.json", "-o", "json"];
-        let attached = shop.quorate(&amd64).exits(0).json();
+        let attached = env.quorate(&amd64).exits(0).json();
         assert_eq!(attached["builder"], "github");
         assert!(attached["attached"]["manifest"].is_string());
         let arm64 = ["attest", &release.reference, "--bundle", "github-aarch64-linux.json"];
-        shop.quorate(&[&arm64[..], &["--public-key", "github.key.pub"]].concat()).exits(0);
-        shop.quorate(&["verify", &release.reference]).exits(0);
-        shop.bed.registry.clear_log();
-        assert_eq!(shop.quorate(&amd64).exits(0).json()["outcome"], "already");
-        assert!(shop.bed.registry.writes().is_empty(), "an equal vote is not attached twice");
+        env.quorate(&[&arm64[..], &["--public-key", "github.key.pub"]].concat()).exits(0);
+        env.quorate(&["verify", &release.reference]).exits(0);
+        env.bed.registry.clear_log();
+        assert_eq!(env.quorate(&amd64).exits(0).json()["outcome"], "already");
+        assert!(env.bed.registry.writes().is_empty(), "an equal vote is not attached twice");
     }
 }
 
 #[test]
 fn a_separately_signed_bundle_needs_the_trust_of_its_builder() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    sign_separately(&shop, &release, "github");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    sign_separately(&env, &release, "github");
     // The command line trusts another log. For one builder, the policy trusts the log of the bundle.
-    fs::rename(shop.path("root.json"), shop.path("own.json")).unwrap();
-    shop.write("root.json", trusted_root(&[&Log::start()], &[&Tsa::start()]).to_string());
+    fs::rename(env.path("root.json"), env.path("own.json")).unwrap();
+    env.write("root.json", trusted_root(&[&Log::start()], &[&Tsa::start()]).to_string());
     let policy = |trusted: &str| {
         let builder = format!("name = \"{trusted}\"\n");
-        let policy = shop.policy(1).replace(&builder, &format!("{builder}trust = \"own\"\n"));
-        shop.write("quorate.toml", policy + "\n[trust.own]\ntrusted_root = \"own.json\"\n");
+        let policy = env.policy(1).replace(&builder, &format!("{builder}trust = \"own\"\n"));
+        env.write("quorate.toml", policy + "\n[trust.own]\ntrusted_root = \"own.json\"\n");
     };
     let attest = |more: &[&str]| {
         let bundle = ["attest", &release.reference, "--bundle", "github-x86_64-linux.json", "-o", "json"];
-        shop.quorate(&[&bundle[..], more].concat())
+        env.quorate(&[&bundle[..], more].concat())
     };
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     // The trust settings of another builder do not apply.
     policy("garnix");
     attest(&[]).exits(1).says("(log-unknown)");
     attest(&["--public-key", "github.key.pub"]).exits(1).says("(log-unknown)");
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
     policy("github");
     attest(&["--public-key", "garnix.key.pub"]).exits(1).says("(signer-unknown)");
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
     assert_eq!(attest(&[]).exits(0).json()["outcome"], "attested");
     // Existing votes are read with the same trust settings.
     assert_eq!(attest(&["--public-key", "github.key.pub"]).exits(0).json()["outcome"], "already");
-    let verified = shop.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
-    assert_eq!(crate::shop::cell(&verified, "linux/amd64", "github"), "counted");
+    let verified = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
+    assert_eq!(quorate_support::cell(&verified, "linux/amd64", "github"), "counted");
 }
 
 #[test]
 fn an_invalid_bundle_is_not_attached() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    let other = shop.release("git-2", "other");
-    sign_separately(&shop, &release, "github");
-    let bundle = fs::read_to_string(shop.path("github-x86_64-linux.json")).unwrap();
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    let other = env.release("git-2", "other");
+    sign_separately(&env, &release, "github");
+    let bundle = fs::read_to_string(env.path("github-x86_64-linux.json")).unwrap();
     let mut changed: Value = serde_json::from_str(&bundle).unwrap();
     changed["verificationMaterial"]["tlogEntries"][0]["logIndex"] = "7".into();
-    shop.write("changed.json", changed.to_string());
-    shop.write("none.json", "{}");
+    env.write("changed.json", changed.to_string());
+    env.write("none.json", "{}");
     let attest = |image: &str, bundle: &str, more: &[&str]| {
-        shop.quorate(&[&["attest", image, "--bundle", bundle], more].concat())
+        env.quorate(&[&["attest", image, "--bundle", bundle], more].concat())
     };
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     let file = "github-x86_64-linux.json";
     attest(&release.reference, "none.json", &[]).exits(1).says("(bundle-version)");
     attest(&release.reference, "changed.json", &[]).exits(1).says("(log-proof)");
@@ -661,46 +661,46 @@ fn an_invalid_bundle_is_not_attached() {
     attest(&elsewhere, file, &[]).exits(1).says("(name-mismatch): it is for");
     attest(&release.reference, file, &["--record-dissent"]).exits(2).says("cannot be used with");
     let arguments = ["attest", &release.reference, "--bundle", file];
-    shop.quorate_with(&arguments, &[("QUORATE_POLICY", "")]).exits(2);
-    assert!(shop.bed.registry.writes().is_empty());
+    env.quorate_with(&arguments, &[("QUORATE_POLICY", "")]).exits(2);
+    assert!(env.bed.registry.writes().is_empty());
     attest(&release.reference, file, &[]).exits(0);
 }
 
 #[test]
 fn a_separately_signed_dissent_is_attached_only_to_the_disputed_image() {
-    let shop = Shop::open();
-    let image = shop.push("app", "amd64", "hello");
-    shop.push("lie", "amd64", "other");
+    let env = TestEnv::open();
+    let image = env.push("app", "amd64", "hello");
+    env.push("lie", "amd64", "other");
     let mut arguments = vec!["attest", "", "--system", AMD64.1, "--key", "github.key", "--builder", "github"];
-    let reference = shop.at("lie");
+    let reference = env.at("lie");
     arguments[1] = &reference;
     arguments.extend(["--config-digest", &image.config_digest, "--record-dissent"]);
     arguments.extend(["--no-attach", "--bundle-out", "dissent.json"]);
     arguments.extend(VOTE);
-    shop.quorate(&arguments).exits(0);
-    shop.bed.registry.clear_log();
-    let attach = |image: &str| shop.quorate(&["attest", image, "--bundle", "dissent.json"]);
-    attach(&shop.at("app")).exits(1).says("(other-manifest): it is for");
-    assert!(shop.bed.registry.writes().is_empty());
+    env.quorate(&arguments).exits(0);
+    env.bed.registry.clear_log();
+    let attach = |image: &str| env.quorate(&["attest", image, "--bundle", "dissent.json"]);
+    attach(&env.at("app")).exits(1).says("(other-manifest): it is for");
+    assert!(env.bed.registry.writes().is_empty());
     attach(&reference).exits(0);
     // The image was incomplete when the dissent was signed. Now nothing is left to dispute.
-    let whole = shop.at("app");
+    let whole = env.at("app");
     arguments[1] = &whole;
-    shop.bed.registry.fault(Fault::status(404).method("GET").path("/blobs/"));
-    shop.quorate(&arguments).exits(0);
-    shop.bed.registry.clear_faults();
-    shop.bed.registry.clear_log();
-    shop.quorate(&["attest", &whole, "--bundle", "dissent.json"]).exits(1).says("(nothing-disputed)");
-    assert!(shop.bed.registry.writes().is_empty());
+    env.bed.registry.fault(Fault::status(404).method("GET").path("/blobs/"));
+    env.quorate(&arguments).exits(0);
+    env.bed.registry.clear_faults();
+    env.bed.registry.clear_log();
+    env.quorate(&["attest", &whole, "--bundle", "dissent.json"]).exits(1).says("(nothing-disputed)");
+    assert!(env.bed.registry.writes().is_empty());
 }
 
 #[test]
 fn a_bundle_is_attached_and_written_to_a_file() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     let kept = ["--bundle-out", "kept.json", "-o", "json"];
-    let attested = shop.attest(&release, "github", AMD64.1, &kept).exits(0).json();
-    let bundle = fs::read(shop.path("kept.json")).unwrap();
+    let attested = env.attest(&release, "github", AMD64.1, &kept).exits(0).json();
+    let bundle = fs::read(env.path("kept.json")).unwrap();
     assert_eq!(quorate_bed::image::digest(&bundle), attested["bundle"].as_str().unwrap());
     // This is the first entry of the log. Zero and empty fields are written,
     // because some readers require them.
@@ -709,116 +709,116 @@ fn a_bundle_is_attached_and_written_to_a_file() {
     assert_eq!((&entry["logIndex"], &entry["inclusionProof"]["logIndex"]), (&json!("0"), &json!("0")));
     assert_eq!(entry["inclusionProof"]["hashes"], json!([]));
     // An existing vote is written to the file, too. A registry error does not lose the bundle.
-    fs::remove_file(shop.path("kept.json")).unwrap();
-    shop.attest(&release, "github", AMD64.1, &kept).exits(0);
-    assert_eq!(fs::read(shop.path("kept.json")).unwrap(), bundle);
-    shop.bed.registry.fault(Fault::status(403).method("PUT"));
-    shop.attest(&release, "garnix", AMD64.1, &["--bundle-out", "lost.json"]).exits(3);
-    shop.bed.registry.clear_faults();
-    shop.quorate(&["attest", &release.reference, "--bundle", "lost.json"]).exits(0);
-    shop.quorate(&["attest", &release.reference, "--no-attach"]).exits(2).says("--bundle-out");
+    fs::remove_file(env.path("kept.json")).unwrap();
+    env.attest(&release, "github", AMD64.1, &kept).exits(0);
+    assert_eq!(fs::read(env.path("kept.json")).unwrap(), bundle);
+    env.bed.registry.fault(Fault::status(403).method("PUT"));
+    env.attest(&release, "garnix", AMD64.1, &["--bundle-out", "lost.json"]).exits(3);
+    env.bed.registry.clear_faults();
+    env.quorate(&["attest", &release.reference, "--bundle", "lost.json"]).exits(0);
+    env.quorate(&["attest", &release.reference, "--no-attach"]).exits(2).says("--bundle-out");
 }
 
 #[test]
 fn a_file_that_cannot_be_written_loses_no_signature() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.bed.registry.clear_log();
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.bed.registry.clear_log();
     for path in [".", "absent/bundle.json"] {
-        let run = shop.attest(&release, "github", AMD64.1, &["--bundle-out", path]).exits(2);
+        let run = env.attest(&release, "github", AMD64.1, &["--bundle-out", path]).exits(2);
         run.says("`--bundle-out` cannot be written");
     }
-    assert_eq!((shop.bed.log.size(), shop.bed.registry.log().len()), (0, 0), "no request is sent");
+    assert_eq!((env.bed.log.size(), env.bed.registry.log().len()), (0, 0), "no request is sent");
     // A full disk is only noticed after the vote was signed.
     if Path::new("/dev/full").exists() {
-        shop.attest(&release, "github", AMD64.1, &["--bundle-out", "/dev/full"])
+        env.attest(&release, "github", AMD64.1, &["--bundle-out", "/dev/full"])
             .exits(3)
             .says("cannot write the bundle to `/dev/full`");
     } else {
-        shop.attest(&release, "github", AMD64.1, &[]).exits(0);
+        env.attest(&release, "github", AMD64.1, &[]).exits(0);
     }
-    shop.attest(&release, "github", AMD64.1, &["--bundle-out", "kept.json"]).exits(0);
-    assert_eq!(shop.bed.log.size(), 1, "it was attached, and found there");
-    let report = shop.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
-    assert_eq!(crate::shop::cell(&report, "linux/amd64", "github"), "counted");
-    let kept = shop.quorate(&["attest", &release.reference, "--bundle", "kept.json", "-o", "json"]);
+    env.attest(&release, "github", AMD64.1, &["--bundle-out", "kept.json"]).exits(0);
+    assert_eq!(env.bed.log.size(), 1, "it was attached, and found there");
+    let report = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
+    assert_eq!(quorate_support::cell(&report, "linux/amd64", "github"), "counted");
+    let kept = env.quorate(&["attest", &release.reference, "--bundle", "kept.json", "-o", "json"]);
     assert_eq!(kept.exits(0).json()["outcome"], "already");
     // If the bundle can be stored in neither place, the error names both.
     if Path::new("/dev/full").exists() {
-        shop.bed.registry.fault(Fault::status(403).method("PUT"));
-        let lost = shop.attest(&release, "garnix", AMD64.1, &["--bundle-out", "/dev/full"]).exits(3);
+        env.bed.registry.fault(Fault::status(403).method("PUT"));
+        let lost = env.attest(&release, "garnix", AMD64.1, &["--bundle-out", "/dev/full"]).exits(3);
         let lost = lost.says("the bundle is not attached nor written to `/dev/full`");
         assert!(lost.stderr.contains("registry-denied") && lost.stderr.contains("completes the signed vote"));
-        shop.bed.registry.clear_faults();
-        shop.attest(&release, "garnix", AMD64.1, &[]).exits(0);
+        env.bed.registry.clear_faults();
+        env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
     }
 }
 
 #[test]
 fn an_unreadable_timestamp_leads_to_the_documentation() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.bed.registry.clear_log();
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.bed.registry.clear_log();
     let stranger = Tsa::start();
-    let run = shop.attest(&release, "github", AMD64.1, &["--tsa-url", &stranger.url()]).exits(3);
+    let run = env.attest(&release, "github", AMD64.1, &["--tsa-url", &stranger.url()]).exits(3);
     let run = run.says("(timestamp-invalid)");
     assert!(
         run.stderr.contains("hint: the trusted root must name the timestamp authority"),
         "{}",
         run.stderr
     );
-    assert_eq!(shop.bed.log.size(), 0, "a vote that verifiers refuse is not logged");
-    assert!(shop.bed.registry.writes().is_empty());
-    shop.attest(&release, "github", AMD64.1, &[]).exits(0);
+    assert_eq!(env.bed.log.size(), 0, "a vote that verifiers refuse is not logged");
+    assert!(env.bed.registry.writes().is_empty());
+    env.attest(&release, "github", AMD64.1, &[]).exits(0);
 }
 
 /// Each entry of a log must belong to a vote: `monitor` reports the others.
 #[test]
 fn nothing_is_logged_without_a_timestamp() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.bed.tsa.fault(Fault::status(500));
-    let failed = shop.attest(&release, "github", AMD64.1, &["-o", "json"]).exits(3).says("answered 500");
-    assert_eq!(shop.bed.log.size(), 0);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.bed.tsa.fault(Fault::status(500));
+    let failed = env.attest(&release, "github", AMD64.1, &["-o", "json"]).exits(3).says("answered 500");
+    assert_eq!(env.bed.log.size(), 0);
     let (failed, message) = (failed.json(), Value::String(String::new()));
     assert!(failed.get("message").is_some_and(|found| *found != message), "{failed}");
-    shop.bed.tsa.clear_faults();
-    shop.attest(&release, "github", AMD64.1, &[]).exits(0);
-    assert_eq!(shop.bed.log.size(), 1);
+    env.bed.tsa.clear_faults();
+    env.attest(&release, "github", AMD64.1, &[]).exits(0);
+    assert_eq!(env.bed.log.size(), 1);
 }
 
 #[test]
 fn an_unfinished_vote_is_completed_without_a_new_signature() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    let kept = || fs::read_dir(shop.path(".local/state/quorate/unattached")).map_or(0, Iterator::count);
-    let attest = |builder: &str| shop.attest(&release, builder, AMD64.1, &["-o", "json"]);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    let kept = || fs::read_dir(env.path(".local/state/quorate/unattached")).map_or(0, Iterator::count);
+    let attest = |builder: &str| env.attest(&release, builder, AMD64.1, &["-o", "json"]);
     // The log has the entry, but each response is lost.
-    shop.bed.log.fault(Fault::new(FaultAction::AfterWriteStatus(Answer::status(500))).method("POST"));
+    env.bed.log.fault(Fault::new(FaultAction::AfterWriteStatus(Answer::status(500))).method("POST"));
     let cut = attest("github").exits(3).says("answered 500");
     assert!(cut.stderr.contains("the same command completes the signed vote"), "{}", cut.stderr);
-    assert_eq!((shop.bed.log.size(), kept()), (1, 1));
-    shop.bed.log.clear_faults();
+    assert_eq!((env.bed.log.size(), kept()), (1, 1));
+    env.bed.log.clear_faults();
     let done = attest("github").exits(0).json();
-    assert_eq!((shop.bed.log.size(), kept()), (1, 0));
+    assert_eq!((env.bed.log.size(), kept()), (1, 0));
     assert_eq!((&done["message"], &done["logIndex"]), (&cut.json()["message"], &0.into()));
     // The registry refuses the vote.
-    shop.bed.registry.fault(Fault::status(403).method("PUT"));
+    env.bed.registry.fault(Fault::status(403).method("PUT"));
     let denied = attest("garnix").exits(3).says("registry-denied").json();
-    shop.bed.registry.clear_faults();
-    assert_eq!((shop.bed.log.size(), kept()), (2, 1));
+    env.bed.registry.clear_faults();
+    assert_eq!((env.bed.log.size(), kept()), (2, 1));
     let done = attest("garnix").exits(0).json();
-    assert_eq!((shop.bed.log.size(), kept()), (2, 0));
+    assert_eq!((env.bed.log.size(), kept()), (2, 0));
     assert_eq!(done["message"], denied["message"]);
-    let verified = shop.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
+    let verified = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
     for builder in ["github", "garnix"] {
-        assert_eq!(crate::shop::cell(&verified, "linux/amd64", builder), "counted");
+        assert_eq!(quorate_support::cell(&verified, "linux/amd64", builder), "counted");
     }
     // A changed file is not attached as a vote.
-    shop.bed.registry.fault(Fault::status(403).method("PUT"));
+    env.bed.registry.fault(Fault::status(403).method("PUT"));
     attest("basement").exits(3);
-    shop.bed.registry.clear_faults();
-    let folder = shop.path(".local/state/quorate/unattached");
+    env.bed.registry.clear_faults();
+    let folder = env.path(".local/state/quorate/unattached");
     let file = fs::read_dir(&folder).unwrap().next().unwrap().unwrap().path();
     let mut bundle: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
     let signature = &mut bundle["dsseEnvelope"]["signatures"][0]["sig"];
@@ -827,132 +827,132 @@ fn an_unfinished_vote_is_completed_without_a_new_signature() {
     *signature = STANDARD.encode(bytes).into();
     fs::write(&file, bundle.to_string()).unwrap();
     attest("basement").exits(0);
-    assert_eq!((shop.bed.log.size(), kept()), (4, 0));
+    assert_eq!((env.bed.log.size(), kept()), (4, 0));
 }
 
 /// Each CI job runs on a new machine.
 #[test]
 fn a_saved_bundle_is_completed_on_another_machine() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    let attest = || shop.attest(&release, "github", AMD64.1, &["--bundle-out", "vote.json"]);
-    shop.bed.registry.fault(Fault::status(403).method("PUT"));
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    let attest = || env.attest(&release, "github", AMD64.1, &["--bundle-out", "vote.json"]);
+    env.bed.registry.fault(Fault::status(403).method("PUT"));
     attest().exits(3);
-    shop.bed.registry.clear_faults();
-    fs::remove_dir_all(shop.path(".local")).unwrap();
+    env.bed.registry.clear_faults();
+    fs::remove_dir_all(env.path(".local")).unwrap();
     attest().exits(0);
-    assert_eq!(shop.bed.log.size(), 1);
+    assert_eq!(env.bed.log.size(), 1);
 }
 
 #[test]
 fn a_bundle_without_its_log_entry_is_completed_on_another_machine() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    let attest = || shop.attest(&release, "github", AMD64.1, &["--bundle-out", "vote.json"]);
-    shop.bed.log.fault(Fault::status(500));
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    let attest = || env.attest(&release, "github", AMD64.1, &["--bundle-out", "vote.json"]);
+    env.bed.log.fault(Fault::status(500));
     attest().exits(3);
-    shop.bed.log.clear_faults();
-    fs::remove_dir_all(shop.path(".local")).unwrap();
+    env.bed.log.clear_faults();
+    fs::remove_dir_all(env.path(".local")).unwrap();
     // A new signature would need a new timestamp.
-    shop.bed.tsa.fault(Fault::status(500));
+    env.bed.tsa.fault(Fault::status(500));
     attest().exits(0);
-    assert_eq!(shop.bed.log.size(), 1);
+    assert_eq!(env.bed.log.size(), 1);
 }
 
 #[test]
 fn errors_of_a_gateway_are_retried_like_a_busy_service() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.bed.log.fault(Fault::status(502).times(2));
-    shop.bed.log.fault(Fault::status(504).times(1));
-    shop.attest(&release, "github", AMD64.1, &[]).exits(0);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.bed.log.fault(Fault::status(502).times(2));
+    env.bed.log.fault(Fault::status(504).times(1));
+    env.attest(&release, "github", AMD64.1, &[]).exits(0);
 }
 
 #[test]
 fn requests_to_a_busy_log_wait_as_long_as_retry_after_requires() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     let busy = |seconds: &str| FaultAction::Status(Answer::status(503).header("Retry-After", seconds));
-    shop.bed.log.fault(Fault::new(busy("1")).times(5));
-    shop.attest(&release, "github", AMD64.1, &[]).exits(0);
-    assert_eq!(shop.bed.log.size(), 1);
-    shop.bed.log.fault(Fault::new(busy("3600")));
-    let run = shop.attest(&release, "garnix", AMD64.1, &[]).exits(3).says("answered 503");
+    env.bed.log.fault(Fault::new(busy("1")).times(5));
+    env.attest(&release, "github", AMD64.1, &[]).exits(0);
+    assert_eq!(env.bed.log.size(), 1);
+    env.bed.log.fault(Fault::new(busy("3600")));
+    let run = env.attest(&release, "garnix", AMD64.1, &[]).exits(3).says("answered 503");
     assert!(run.stderr.contains("again after 3600 s"), "{}", run.stderr);
 }
 
 #[test]
 fn errors_of_frozen_and_old_logs_name_the_next_step() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.bed.log.freeze();
-    let run = shop.attest(&release, "github", AMD64.1, &[]).exits(3).says("answered 405");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.bed.log.freeze();
+    let run = env.attest(&release, "github", AMD64.1, &[]).exits(3).says("answered 405");
     assert!(run.stderr.contains("use the log that replaces it"), "{}", run.stderr);
     let old = RekorV1::start();
-    let run = shop.attest(&release, "github", AMD64.1, &["--rekor-url", &old.url()]).exits(3);
+    let run = env.attest(&release, "github", AMD64.1, &["--rekor-url", &old.url()]).exits(3);
     assert!(run.says("answered 404").stderr.contains("`--rekor-version 1`"));
 }
 
 #[test]
 fn attest_warns_before_the_first_bundle_next_to_older_signatures() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     let [amd64, arm64] = &release.images;
     let older = format!("{}.sig", amd64.manifest_digest.replace(':', "-"));
-    arm64.push(&shop.host(), "acme/app", &older).unwrap();
-    let warned = shop.attest(&release, "github", AMD64.1, &[]).exits(0);
+    arm64.push(&env.host(), "acme/app", &older).unwrap();
+    let warned = env.attest(&release, "github", AMD64.1, &[]).exits(0);
     assert!(warned.stderr.contains(&format!("warning: the tag `{older}`")), "{}", warned.stderr);
     // There is no warning if a bundle exists already, or if there are no such tags.
     for (builder, system) in [("garnix", AMD64.1), ("github", ARM64.1)] {
-        let run = shop.attest(&release, builder, system, &[]).exits(0);
+        let run = env.attest(&release, builder, system, &[]).exits(0);
         assert!(!run.stderr.contains("warning"), "{}", run.stderr);
     }
     // An error is not reported as missing signatures.
-    let second = shop.release("git-2", "other");
-    shop.bed.registry.fault(Fault::status(403).path(".sig"));
-    shop.bed.registry.clear_log();
-    shop.attest(&second, "github", AMD64.1, &[]).exits(3).says("registry-denied");
-    assert!(shop.bed.registry.writes().is_empty());
+    let second = env.release("git-2", "other");
+    env.bed.registry.fault(Fault::status(403).path(".sig"));
+    env.bed.registry.clear_log();
+    env.attest(&second, "github", AMD64.1, &[]).exits(3).says("registry-denied");
+    assert!(env.bed.registry.writes().is_empty());
 }
 
 #[test]
 fn an_old_vote_is_renewed_with_the_option() {
-    let shop = Shop::open();
-    let aged = shop.policy(1).replacen("quorum = 1\n", "quorum = 1\nmax_age = \"1h\"\n", 1);
-    shop.write("quorate.toml", aged);
-    let release = shop.release("git-1", "hello");
-    let by_digest = format!("{}@{}", shop.repository(), release.digest);
+    let env = TestEnv::open();
+    let aged = env.policy(1).replacen("quorum = 1\n", "quorum = 1\nmax_age = \"1h\"\n", 1);
+    env.write("quorate.toml", aged);
+    let release = env.release("git-1", "hello");
+    let by_digest = format!("{}@{}", env.repository(), release.digest);
     let promote = ["promote", &by_digest, "--tag", "1.0.0", "-o", "json"];
     let two_hours_ago = std::time::SystemTime::now() - std::time::Duration::from_secs(7200);
-    shop.bed.tsa.set_time(Some(two_hours_ago));
-    shop.attest_all(&release, &["github"]);
-    shop.bed.tsa.set_time(None);
-    let report = shop.quorate(&promote).exits(1).json();
-    assert_eq!(crate::shop::cell(&report, "linux/amd64", "github"), "rejected too-old");
+    env.bed.tsa.set_time(Some(two_hours_ago));
+    env.attest_all(&release, &["github"]);
+    env.bed.tsa.set_time(None);
+    let report = env.quorate(&promote).exits(1).json();
+    assert_eq!(quorate_support::cell(&report, "linux/amd64", "github"), "rejected too-old");
     // An equal vote is not signed again without `--again`.
-    shop.attest_all(&release, &["github"]);
-    assert_eq!(shop.bed.log.size(), 2);
-    shop.quorate(&promote).exits(1);
+    env.attest_all(&release, &["github"]);
+    assert_eq!(env.bed.log.size(), 2);
+    env.quorate(&promote).exits(1);
     for (_, system) in [AMD64, ARM64] {
-        shop.attest(&release, "github", system, &["--again"]).exits(0);
+        env.attest(&release, "github", system, &["--again"]).exits(0);
     }
-    assert_eq!(shop.bed.log.size(), 4);
-    let report = shop.quorate(&promote).exits(0).json();
-    assert_eq!(crate::shop::cell(&report, "linux/amd64", "github"), "counted");
+    assert_eq!(env.bed.log.size(), 4);
+    let report = env.quorate(&promote).exits(0).json();
+    assert_eq!(quorate_support::cell(&report, "linux/amd64", "github"), "counted");
 }
 
 #[test]
 fn an_equal_bundle_is_attached_only_with_the_option() {
     for referrers in [true, false] {
-        let shop = Shop::new(RegistryOptions { referrers, ..Default::default() });
-        let release = shop.release("git-1", "hello");
-        sign_separately(&shop, &release, "github");
-        shop.attest_all(&release, &["github"]);
+        let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
+        let release = env.release("git-1", "hello");
+        sign_separately(&env, &release, "github");
+        env.attest_all(&release, &["github"]);
         let attach = |more: &[&str]| {
-            shop.bed.registry.clear_log();
+            env.bed.registry.clear_log();
             let bundle = ["attest", &release.reference, "--bundle", "github-x86_64-linux.json", "-o", "json"];
-            let outcome = shop.quorate(&[&bundle[..], more].concat()).exits(0).json()["outcome"].clone();
-            (outcome, shop.bed.registry.writes().is_empty())
+            let outcome = env.quorate(&[&bundle[..], more].concat()).exits(0).json()["outcome"].clone();
+            (outcome, env.bed.registry.writes().is_empty())
         };
         assert_eq!(attach(&[]), ("already".into(), true));
         assert_eq!(attach(&["--again"]), ("attested".into(), false));
@@ -962,40 +962,40 @@ fn an_equal_bundle_is_attached_only_with_the_option() {
 
 #[test]
 fn options_can_be_inferred() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     for (image, (architecture, _)) in release.images.iter().zip([AMD64, ARM64]) {
-        shop.write(&format!("result-{architecture}"), image.docker_archive());
+        env.write(&format!("result-{architecture}"), image.docker_archive());
     }
     let here = ["--commit", COMMIT, "--sequence", "1763700000"];
     // The system comes from the image, and the builder from the policy, by its key.
     let whole = ["attest", &release.reference, "--key", "garnix.key", "--result", "result-amd64"];
-    let run = shop.quorate_with(&[&whole[..], &here].concat(), &[("CI", "")]).exits(0);
+    let run = env.quorate_with(&[&whole[..], &here].concat(), &[("CI", "")]).exits(0);
     for said in ["using system x86_64-linux of the image", "using builder garnix, the owner of the key"] {
         assert!(run.stderr.contains(said), "{}", run.stderr);
     }
     let both = ["attest", &release.reference, "--key", "github.key", "--result", "result-amd64"];
     let both = [&both[..], &["--result", "result-arm64"], &here].concat();
-    let run = shop.quorate_with(&both, &[("CI", "")]).exits(0);
+    let run = env.quorate_with(&both, &[("CI", "")]).exits(0);
     assert!(run.stderr.contains("system aarch64-linux"), "{}", run.stderr);
     // A CI job with the wrong key must not vote as another builder.
-    let run = shop.quorate_with(&both, &[("CI", "true")]).exits(2);
+    let run = env.quorate_with(&both, &[("CI", "true")]).exits(2);
     assert!(run.stderr.contains("error: `--builder` must be given"), "{}", run.stderr);
 
     let row = |report: &Value| [0, 1].map(|at| report["platforms"][at]["have"].as_u64());
-    let found = shop.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
+    let found = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
     assert_eq!(row(&found), [Some(2), Some(1)]);
 }
 
 #[test]
 fn attest_warns_before_it_signs_a_vote_that_cannot_count() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     let vote = |builder: &str, key: &str, more: &[&str]| {
         let config = release.images[0].config_digest.as_str();
         let all = ["attest", &release.reference, "--builder", builder, "--key", key, "--system", AMD64.1];
         let said = ["--config-digest", config, "--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1"];
-        shop.quorate(&[&all[..], &said, &["--no-infer"], more].concat()).exits(0).stderr
+        env.quorate(&[&all[..], &said, &["--no-infer"], more].concat()).exits(0).stderr
     };
     for (builder, key, reason) in
         [("garnx", "garnix.key", "builder-claim"), ("garnix", "github.key", "builder-claim")]
@@ -1008,7 +1008,7 @@ fn attest_warns_before_it_signs_a_vote_that_cannot_count() {
     }
     assert!(!vote("basement", "basement.key", &[]).contains("will not count"));
     let sources = "sources = [\"https://github.com/acme/app\"]\n\n[[builder]]";
-    shop.write("quorate.toml", shop.policy(2).replacen("[[builder]]", sources, 1));
+    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", sources, 1));
     let warned = vote("github", "github.key", &["--source-uri", "git+https://github.com/acme/other"]);
     assert!(warned.contains("source-not-allowed"), "{warned}");
     let taken = vote("github", "github.key", &["--source-uri", "git+https://github.com/acme/app"]);
@@ -1017,31 +1017,31 @@ fn attest_warns_before_it_signs_a_vote_that_cannot_count() {
 
 #[test]
 fn the_image_can_be_named_by_the_metadata_of_its_build() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     let image = &release.images[0];
     let attest = |builder: &str, file: &str| {
         let key = format!("{builder}.key");
         let given = ["--builder", builder, "--key", &key, "--system", AMD64.1, "--build-metadata", file];
         let of = ["--commit", COMMIT, "--sequence", "1763700000"];
-        shop.quorate(&[&["attest", &release.reference], &given[..], &of].concat())
+        env.quorate(&[&["attest", &release.reference], &given[..], &of].concat())
     };
     // The files of `--iidfile` (buildah, podman, docker) and `--metadata-file` (buildx).
-    shop.write("id", &image.config_digest);
+    env.write("id", &image.config_digest);
     attest("github", "id").exits(0);
     let index =
         |name: &str| format!(r#"{{"containerimage.digest":"{}","image.name":"{name}"}}"#, release.digest);
-    shop.write("metadata.json", index(&shop.repository()));
+    env.write("metadata.json", index(&env.repository()));
     attest("garnix", "metadata.json").exits(2).says("only names the image in the repository of the release");
     // The image that the builder pushed is read from its own repository.
-    let elsewhere = format!("{}/garnix/app", shop.host());
-    let place = image.push(&shop.host(), "garnix/app", "1").unwrap();
+    let elsewhere = format!("{}/garnix/app", env.host());
+    let place = image.push(&env.host(), "garnix/app", "1").unwrap();
     let named = format!(r#"{{"containerimage.digest":"{place}","image.name":"{elsewhere}:1"}}"#);
-    shop.write("metadata.json", named);
+    env.write("metadata.json", named);
     attest("garnix", "metadata.json").exits(0);
-    shop.write("id", &release.images[1].config_digest);
+    env.write("id", &release.images[1].config_digest);
     attest("basement", "id").exits(1).says("config-differs");
-    let judged = shop.quorate(&["verify", &release.reference, "--platform", "linux/amd64"]);
+    let judged = env.quorate(&["verify", &release.reference, "--platform", "linux/amd64"]);
     assert!(judged.exits(0).stdout.contains("✓ approved"), "the files differ, and the images do not");
 
     // A repeated job of buildx has other metadata, and signs nothing again.
@@ -1049,17 +1049,17 @@ fn the_image_can_be_named_by_the_metadata_of_its_build() {
         r#"{{"buildx.build.ref":"b/b0/2","containerimage.config.digest":"{}"}}"#,
         image.config_digest
     );
-    shop.write("metadata.json", rerun);
-    shop.bed.registry.clear_log();
+    env.write("metadata.json", rerun);
+    env.bed.registry.clear_log();
     attest("garnix", "metadata.json").exits(0);
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
     // The narHash is that of the image ID in a file, or the given one.
-    shop.write("id", &image.config_digest);
-    let hash_of = |file: &str| shop.quorate(&["nar-hash", file]).exits(0).stdout.trim().to_owned();
+    env.write("id", &image.config_digest);
+    let hash_of = |file: &str| env.quorate(&["nar-hash", file]).exits(0).stdout.trim().to_owned();
     let predicate =
         ["predicate", "--builder", "github", "--system", AMD64.1, "--build-metadata", "metadata.json"];
     let of = ["--commit", COMMIT, "--sequence", "1763700000"];
-    let stated = |more: &[&str]| shop.quorate(&[&predicate[..], &of, more].concat()).exits(0).stdout;
+    let stated = |more: &[&str]| env.quorate(&[&predicate[..], &of, more].concat()).exits(0).stdout;
     assert!(stated(&[]).contains(&hash_of("id")));
     let of_the_file = hash_of("metadata.json");
     assert!(stated(&["--nar-hash", &of_the_file]).contains(&of_the_file));

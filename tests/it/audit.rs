@@ -4,14 +4,14 @@ use std::fs;
 use std::io::Write as _;
 use std::process::Stdio;
 
-use crate::shop::{Run, Shop};
+use quorate_support::{Run, TestEnv};
 use serde_json::{Value, json};
 
 const BOTH: [&str; 2] = ["github", "garnix"];
 
 /// Runs `quorate audit -` with `input` on its standard input.
-fn piped(shop: &Shop, input: &str, more: &[&str]) -> Run {
-    let mut command = shop.command(&[&["audit", "-"], more].concat());
+fn piped(env: &TestEnv, input: &str, more: &[&str]) -> Run {
+    let mut command = env.command(&[&["audit", "-"], more].concat());
     let pipes = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = pipes.spawn().unwrap();
     // The program may stop reading early.
@@ -39,11 +39,11 @@ fn answers(document: &Value) -> Vec<&str> {
 
 #[test]
 fn each_covered_image_is_judged_once() {
-    let shop = Shop::open();
-    let (good, short) = (shop.release("git-1", "1"), shop.release("git-2", "2"));
-    shop.attest_all(&good, &BOTH);
+    let env = TestEnv::open();
+    let (good, short) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&good, &BOTH);
     // No request is sent for images that the policy does not cover.
-    let elsewhere = format!("{}/other/app:1", shop.host());
+    let elsewhere = format!("{}/other/app:1", env.host());
     let owned = |name: &str| {
         let mut one = pod(name, &good.reference, "");
         one["metadata"]["labels"] = json!({ "pod-template-hash": "5d4f" });
@@ -57,19 +57,19 @@ fn each_covered_image_is_judged_once() {
         pod("old", &short.reference, ""),
         pod("x", &elsewhere, ""),
     ];
-    shop.bed.registry.clear_log();
-    let document = piped(&shop, &list(&pods), &["-o", "json"]).exits(1).json();
+    env.bed.registry.clear_log();
+    let document = piped(&env, &list(&pods), &["-o", "json"]).exits(1).json();
     assert_eq!(answers(&document), ["met", "refused", "uncovered"]);
     assert_eq!((&document["answer"], &document["totals"]["met"]), (&"refused".into(), &1.into()));
     assert_eq!(document["images"][0]["digest"], good.digest.as_str());
     assert_eq!(document["images"][0]["result"]["verdict"], "met");
     let web = &document["workloads"][0];
     assert_eq!((&web["kind"], &web["name"], &web["pods"]), (&"Deployment".into(), &"web".into(), &2.into()));
-    let log = shop.bed.registry.log();
+    let log = env.bed.registry.log();
     assert!(log.iter().all(|request| !request.path.contains("/other/")));
     assert_eq!(log.iter().filter(|request| request.path.ends_with("/manifests/git-1")).count(), 1);
 
-    let run = piped(&shop, &list(&pods), &[]).exits(1).says("2 of 3 images would not run");
+    let run = piped(&env, &list(&pods), &[]).exits(1).says("2 of 3 images would not run");
     for line in [
         "shop\n",
         "  Deployment web (2 Pods)\n",
@@ -79,18 +79,18 @@ fn each_covered_image_is_judged_once() {
         assert!(run.stdout.contains(line), "{line:?} is not in {}", run.stdout);
     }
     assert!(run.stdout.contains("2 votes are missing on each platform"), "{}", run.stdout);
-    piped(&shop, &list(&pods[..2]), &[]).exits(0);
+    piped(&env, &list(&pods[..2]), &[]).exits(0);
 }
 
 #[test]
 fn the_running_image_is_judged_and_not_the_current_tag() {
-    let shop = Shop::open();
-    let (old, new) = (shop.release("git-1", "1"), shop.release("git-2", "2"));
-    shop.attest_all(&old, &BOTH);
-    shop.quorate(&["promote", &old.reference, "--tag", "latest"]).exits(0);
-    let latest = shop.at("latest");
-    let at = |digest: &str| format!("{}@{digest}", shop.repository());
-    let child = shop.named("git-1-amd64").unwrap();
+    let env = TestEnv::open();
+    let (old, new) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&old, &BOTH);
+    env.quorate(&["promote", &old.reference, "--tag", "latest"]).exits(0);
+    let latest = env.at("latest");
+    let at = |digest: &str| format!("{}@{digest}", env.repository());
+    let child = env.named("git-1-amd64").unwrap();
     let [config, other] = [&old, &new].map(|release| release.images[0].config_digest.clone());
     for (running, code, answer, note) in [
         (at(&old.digest), 0, "met", ""),
@@ -103,7 +103,7 @@ fn the_running_image_is_judged_and_not_the_current_tag() {
         ("app:1".to_owned(), 3, "undecided", ""),
     ] {
         let document =
-            piped(&shop, &list(&[pod("web", &latest, &running)]), &["-o", "json"]).exits(code).json();
+            piped(&env, &list(&[pod("web", &latest, &running)]), &["-o", "json"]).exits(code).json();
         assert_eq!(answers(&document), [answer], "{running}");
         let notes = document["images"][0]["notes"].to_string();
         assert_eq!(notes != "[]", !note.is_empty(), "{running}: {notes}");
@@ -113,28 +113,28 @@ fn the_running_image_is_judged_and_not_the_current_tag() {
 
 #[test]
 fn the_image_of_one_platform_is_judged_by_its_release_wherever_the_tag_is() {
-    let shop = Shop::open();
-    let (old, new) = (shop.agreed("git-1", "1"), shop.agreed("git-2", "2"));
-    shop.release("git-3", "3");
-    let part = |tag: &str| format!("{}@{}", shop.repository(), shop.named(tag).unwrap());
-    let latest = shop.at("latest");
+    let env = TestEnv::open();
+    let (old, new) = (env.agreed("git-1", "1"), env.agreed("git-2", "2"));
+    env.release("git-3", "3");
+    let part = |tag: &str| format!("{}@{}", env.repository(), env.named(tag).unwrap());
+    let latest = env.at("latest");
     let answer = |image: &str, running: &str| {
-        let run = piped(&shop, &list(&[pod("web", image, running)]), &["-o", "json"]);
+        let run = piped(&env, &list(&[pod("web", image, running)]), &["-o", "json"]);
         let image = run.json()["images"][0].clone();
         (image["answer"].as_str().unwrap().to_owned(), image)
     };
-    shop.quorate(&["promote", &old.reference, "--tag", "latest"]).exits(0);
+    env.quorate(&["promote", &old.reference, "--tag", "latest"]).exits(0);
     let running = part("git-1-amd64");
     assert_eq!(answer(&latest, &running).0, "met");
-    shop.quorate(&["promote", &new.reference, "--tag", "latest"]).exits(0);
+    env.quorate(&["promote", &new.reference, "--tag", "latest"]).exits(0);
     let (word, image) = answer(&latest, &running);
     assert_eq!((word.as_str(), &image["digest"]), ("met", &old.digest.as_str().into()), "{image:#}");
     assert!(image["notes"][0].as_str().unwrap().contains(&new.digest), "{image:#}");
     // Its release has no quorum.
     assert_eq!(answer(&latest, &part("git-3-amd64")).0, "refused");
     // No tag names a release of it.
-    let alone = shop.push("alone-amd64", "amd64", "alone");
-    let (word, image) = answer(&latest, &format!("{}@{}", shop.repository(), alone.manifest_digest));
+    let alone = env.push("alone-amd64", "amd64", "alone");
+    let (word, image) = answer(&latest, &format!("{}@{}", env.repository(), alone.manifest_digest));
     assert!(
         word == "undecided" && image["detail"].as_str().unwrap().contains("no tag names an index"),
         "{image:#}"
@@ -142,57 +142,57 @@ fn the_image_of_one_platform_is_judged_by_its_release_wherever_the_tag_is() {
 
     // A manifest that names such an image is refused, with the name to use.
     let (word, image) = answer(&running, "");
-    let index = format!("name the index, `{}@{}`", shop.repository(), old.digest);
+    let index = format!("name the index, `{}@{}`", env.repository(), old.digest);
     assert!(word == "refused" && image["detail"].as_str().unwrap().contains(&index), "{image:#}");
-    let index = format!("name the index that contains it: `{}@{}`", shop.repository(), old.digest);
-    shop.quorate(&["verify", &running]).exits(1).says(&index);
+    let index = format!("name the index that contains it: `{}@{}`", env.repository(), old.digest);
+    env.quorate(&["verify", &running]).exits(1).says(&index);
 }
 
 #[test]
 fn objects_of_other_programs_are_named_and_not_refused() {
-    let shop = Shop::open();
-    let good = shop.agreed("git-1", "1");
+    let env = TestEnv::open();
+    let good = env.agreed("git-1", "1");
     let web = format!("kind: Pod\nspec: {{containers: [{{image: '{}'}}]}}\n", good.reference);
     let pooler =
         "apiVersion: postgresql.cnpg.io/v1\nkind: Pooler\nmetadata: {name: db}\nspec: {template: {spec: ";
     let workflow = "apiVersion: argoproj.io/v1alpha1\nkind: CronWorkflow\nspec: {workflowSpec: {templates: [{container: {image: a}}]}}\n";
     for containers in ["{containers: []}", "{containers: [{name: pgbouncer, resources: {}}]}"] {
         let both = format!("{web}---\n{pooler}{containers}}}}}\n");
-        let run = piped(&shop, &both, &["--pin"]).exits(0);
+        let run = piped(&env, &both, &["--pin"]).exits(0);
         assert!(run.stdout.contains(&good.digest), "{}", run.stdout);
         assert!(run.stderr.contains("not checked: Pooler (1)"), "{}", run.stderr);
     }
     // One that has an image is checked.
     let own =
         format!("{pooler}{{containers: [{{name: pgbouncer, image: 'quay.io/acme/pgbouncer:1'}}]}}}}}}\n");
-    let run = piped(&shop, &own, &[]).exits(1);
+    let run = piped(&env, &own, &[]).exits(1);
     assert!(run.stdout.contains("✗ no rule   quay.io/acme/pgbouncer:1"), "{}", run.stdout);
 
     let kinds = format!(
         "{workflow}---\n{workflow}---\nkind: Service\n---\napiVersion: rbac.authorization.k8s.io/v1\nkind: Role\n"
     );
-    let run = piped(&shop, &kinds, &["--report", "report.html"]).exits(0);
+    let run = piped(&env, &kinds, &["--report", "report.html"]).exits(0);
     assert!(run.stdout.contains("not checked: CronWorkflow (2)."), "{}", run.stdout);
     assert!(run.stderr.contains("no object was checked"), "{}", run.stderr);
-    assert!(fs::read_to_string(shop.path("report.html")).unwrap().contains("CronWorkflow (2)"));
-    let document = piped(&shop, &kinds, &["-o", "json"]).exits(0).json();
+    assert!(fs::read_to_string(env.path("report.html")).unwrap().contains("CronWorkflow (2)"));
+    let document = piped(&env, &kinds, &["-o", "json"]).exits(0).json();
     assert_eq!(document["unchecked"], json!([{ "kind": "CronWorkflow", "objects": 2 }]));
     // A Deployment without containers is a patch, and no answer is found for it.
-    piped(&shop, "apiVersion: apps/v1\nkind: Deployment\nspec: {template: {spec: {containers: []}}}", &[])
+    piped(&env, "apiVersion: apps/v1\nkind: Deployment\nspec: {template: {spec: {containers: []}}}", &[])
         .exits(2);
 }
 
 #[test]
 fn a_hundred_images_without_a_rule_are_grouped() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let image = |number: usize| match number {
         0 => "registry.k8s.io/pause:3".to_owned(),
         1..60 => format!("quay.io/tools/tool-{number}:1"),
         // The policy has a rule for an image of this owner.
-        _ => format!("{}/acme/other-{number}:1", shop.host()),
+        _ => format!("{}/acme/other-{number}:1", env.host()),
     };
     let pods: Vec<Value> = (0..100).map(|number| pod(&format!("p{number}"), &image(number), "")).collect();
-    let run = piped(&shop, &list(&pods), &[]).exits(1);
+    let run = piped(&env, &list(&pods), &[]).exits(1);
     assert_eq!(run.stdout.matches("neither the policy nor an exemption").count(), 1, "{}", run.stdout);
     for group in ["quay.io/tools/* (59 images)", "registry.k8s.io/pause:3", "/acme/* (40 images)"] {
         assert!(
@@ -201,25 +201,25 @@ fn a_hundred_images_without_a_rule_are_grouped() {
             run.stdout
         );
     }
-    let draft = piped(&shop, &list(&pods), &["--exempt"]).exits(0).stdout;
+    let draft = piped(&env, &list(&pods), &["--exempt"]).exits(0).stdout;
     assert_eq!(draft.matches("[[exempt]]").count(), 42, "{draft}");
     assert!(draft.contains("\"quay.io/tools/*\"") && !draft.contains("/acme/*"), "{draft}");
-    shop.write("cluster.toml", &draft);
-    piped(&shop, &list(&pods), &["--cluster", "cluster.toml"]).exits(0);
+    env.write("cluster.toml", &draft);
+    piped(&env, &list(&pods), &["--cluster", "cluster.toml"]).exits(0);
 
     let of_team = |number| pod(&format!("p{number}"), &format!("quay.io/team-{number}/app:1"), "");
-    let run = piped(&shop, &list(&(0..100).map(of_team).collect::<Vec<_>>()), &[]).exits(1);
+    let run = piped(&env, &list(&(0..100).map(of_team).collect::<Vec<_>>()), &[]).exits(1);
     assert!(run.stdout.contains("quay.io/* (100 images)"), "{}", run.stdout);
 }
 
 #[test]
 fn a_manifest_cannot_claim_a_running_image() {
-    let shop = Shop::open();
-    let (good, short) = (shop.release("git-1", "1"), shop.release("git-2", "2"));
-    shop.attest_all(&good, &BOTH);
-    let running = format!("{}@{}", shop.repository(), good.digest);
+    let env = TestEnv::open();
+    let (good, short) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&good, &BOTH);
+    let running = format!("{}@{}", env.repository(), good.digest);
     let answer = |pod: &Value| {
-        let run = piped(&shop, &list(std::slice::from_ref(pod)), &["-o", "json"]);
+        let run = piped(&env, &list(std::slice::from_ref(pod)), &["-o", "json"]);
         answers(&run.json())[0].to_owned()
     };
     // `kubectl apply` ignores `status`, and starts the image that is named.
@@ -243,86 +243,86 @@ fn a_manifest_cannot_claim_a_running_image() {
 
 #[test]
 fn exempt_images_pass() {
-    let shop = Shop::open();
-    let short = shop.release("git-1", "1");
+    let env = TestEnv::open();
+    let short = env.release("git-1", "1");
     let pods = list(&[pod("web", "nginx:1.27", ""), pod("db", "quay.io/acme/db", "")]);
-    piped(&shop, &pods, &[]).exits(1).says("audit --exempt");
-    let draft = piped(&shop, &pods, &["--exempt"]).exits(0).stdout;
+    piped(&env, &pods, &[]).exits(1).says("audit --exempt");
+    let draft = piped(&env, &pods, &["--exempt"]).exits(0).stdout;
     assert!(draft.contains("repository = \"docker.io/library/nginx\"\nreason = \"runs in shop\""), "{draft}");
-    shop.write("cluster.toml", &draft);
-    let document = piped(&shop, &pods, &["--cluster", "cluster.toml", "-o", "json"]).exits(0).json();
+    env.write("cluster.toml", &draft);
+    let document = piped(&env, &pods, &["--cluster", "cluster.toml", "-o", "json"]).exits(0).json();
     assert_eq!(answers(&document), ["exempt", "exempt"]);
-    let more = piped(&shop, &pods, &["--cluster", "cluster.toml", "--exempt", "-o", "json"]).exits(0).json();
+    let more = piped(&env, &pods, &["--cluster", "cluster.toml", "--exempt", "-o", "json"]).exits(0).json();
     assert_eq!(more["exempt"], json!([]));
 
     // A temporary exemption for one image that the policy covers.
     let glass = |until: &str| {
         format!(
             "version = 1\n[[exempt]]\nrepository = \"{}\"\ndigest = \"{}\"\nreason = \"outage\"\nuntil = {until}\n",
-            shop.repository(),
+            env.repository(),
             short.digest
         )
     };
     for (until, code, answer) in
         [("2999-01-01T00:00:00Z", 0, "exempt"), ("2020-01-01T00:00:00Z", 1, "refused")]
     {
-        shop.write("cluster.toml", glass(until));
+        env.write("cluster.toml", glass(until));
         let pods = list(&[pod("web", &short.reference, "")]);
-        let document = piped(&shop, &pods, &["--cluster", "cluster.toml", "-o", "json"]).exits(code).json();
+        let document = piped(&env, &pods, &["--cluster", "cluster.toml", "-o", "json"]).exits(code).json();
         assert_eq!(answers(&document), [answer]);
     }
-    shop.write(
+    env.write(
         "cluster.toml",
-        format!("version = 1\n[[exempt]]\nrepository = \"{}\"\nreason = \"x\"", shop.repository()),
+        format!("version = 1\n[[exempt]]\nrepository = \"{}\"\nreason = \"x\"", env.repository()),
     );
-    piped(&shop, &pods, &["--cluster", "cluster.toml"]).exits(2).says("needs `digest` and `until`");
+    piped(&env, &pods, &["--cluster", "cluster.toml"]).exits(2).says("needs `digest` and `until`");
 }
 
 #[test]
 fn manifests_are_pinned_to_judged_digests() {
-    let shop = Shop::open();
-    let (good, short) = (shop.release("git-1", "1"), shop.release("git-2", "2"));
-    shop.attest_all(&good, &BOTH);
+    let env = TestEnv::open();
+    let (good, short) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&good, &BOTH);
     let manifest = |image: &str| {
         format!(
             "# ours\nkind: Pod\nmetadata: {{name: web}}\nspec:\n  containers:\n  - image: \"{image}\"  # moves\n"
         )
     };
     let pinned = manifest(&format!("{}@{}", good.reference, good.digest));
-    fs::create_dir(shop.path("deploy")).unwrap();
-    shop.write("deploy/good.yaml", manifest(&good.reference));
-    shop.write("deploy/short.yml", manifest(&short.reference));
-    shop.write("deploy/values.yaml", "image: {tag: 1}\n");
-    let run = shop.quorate(&["audit", "deploy", "--pin"]).exits(1);
+    fs::create_dir(env.path("deploy")).unwrap();
+    env.write("deploy/good.yaml", manifest(&good.reference));
+    env.write("deploy/short.yml", manifest(&short.reference));
+    env.write("deploy/values.yaml", "image: {tag: 1}\n");
+    let run = env.quorate(&["audit", "deploy", "--pin"]).exits(1);
     assert!(run.stderr.contains("skipping `deploy/values.yaml`"), "{}", run.stderr);
-    assert_eq!(fs::read_to_string(shop.path("deploy/good.yaml")).unwrap(), pinned);
-    assert_eq!(fs::read_to_string(shop.path("deploy/short.yml")).unwrap(), manifest(&short.reference));
+    assert_eq!(fs::read_to_string(env.path("deploy/good.yaml")).unwrap(), pinned);
+    assert_eq!(fs::read_to_string(env.path("deploy/short.yml")).unwrap(), manifest(&short.reference));
     // A second run changes nothing.
-    shop.quorate(&["audit", "deploy/good.yaml", "--pin"]).exits(0);
-    assert_eq!(fs::read_to_string(shop.path("deploy/good.yaml")).unwrap(), pinned);
+    env.quorate(&["audit", "deploy/good.yaml", "--pin"]).exits(0);
+    assert_eq!(fs::read_to_string(env.path("deploy/good.yaml")).unwrap(), pinned);
 
-    assert_eq!(piped(&shop, &manifest(&good.reference), &["--pin"]).exits(0).stdout, pinned);
+    assert_eq!(piped(&env, &manifest(&good.reference), &["--pin"]).exits(0).stdout, pinned);
     // If one image is refused, nothing is printed, so `kubectl apply` gets no objects.
     let both = format!("{}---\n{}", manifest(&good.reference), manifest(&short.reference));
-    let run = piped(&shop, &both, &["--pin"]).exits(1);
+    let run = piped(&env, &both, &["--pin"]).exits(1);
     assert_eq!(run.stdout, "");
     assert!(run.stderr.contains("votes are missing"), "{}", run.stderr);
 }
 
 #[test]
 fn every_manifest_that_kubectl_applies_is_judged() {
-    let shop = Shop::open();
-    let (good, short) = (shop.release("git-1", "1"), shop.release("git-2", "2"));
-    shop.attest_all(&good, &BOTH);
-    fs::create_dir_all(shop.path("deploy/.more")).unwrap();
+    let env = TestEnv::open();
+    let (good, short) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&good, &BOTH);
+    fs::create_dir_all(env.path("deploy/.more")).unwrap();
     let manifest = |image: &str| format!("kind: Pod\nspec: {{containers: [{{image: '{image}'}}]}}\n");
-    shop.write("deploy/web.yaml", manifest(&good.reference));
+    env.write("deploy/web.yaml", manifest(&good.reference));
     // Files of other tools, without Kubernetes objects.
-    shop.write("deploy/tsconfig.json", "/* Options */\n{ \"files\": [\"a.ts\"] } // all\n");
-    shop.write("deploy/.gitlab-ci.yml", "a: &a {image: b}\njob:\n  image: c\n  <<: *a\n");
-    shop.write("deploy/tasks.json", "// See\n{ \"tasks\": [{ \"group\": { \"kind\": \"build\" } }] }\n");
-    shop.write("deploy/texts_de.yml", b"title: \"Gr\xfc\xdfe!\"\n");
-    let run = shop.quorate(&["audit", "deploy"]).exits(0);
+    env.write("deploy/tsconfig.json", "/* Options */\n{ \"files\": [\"a.ts\"] } // all\n");
+    env.write("deploy/.gitlab-ci.yml", "a: &a {image: b}\njob:\n  image: c\n  <<: *a\n");
+    env.write("deploy/tasks.json", "// See\n{ \"tasks\": [{ \"group\": { \"kind\": \"build\" } }] }\n");
+    env.write("deploy/texts_de.yml", b"title: \"Gr\xfc\xdfe!\"\n");
+    let run = env.quorate(&["audit", "deploy"]).exits(0);
     for name in ["tsconfig.json", ".gitlab-ci.yml", "tasks.json", "texts_de.yml"] {
         assert!(run.stderr.contains(&format!("note: skipping `deploy/{name}`")), "{}", run.stderr);
     }
@@ -330,26 +330,26 @@ fn every_manifest_that_kubectl_applies_is_judged() {
         let name = format!("deploy/{name}");
         let notes = if name.contains("notes") { "---\nnotes: ask first\n" } else { "" };
         for (release, code) in [(&good, 0), (&short, 1)] {
-            shop.write(&name, manifest(&release.reference) + notes);
-            let run = shop.quorate(&["audit", "deploy"]).exits(code);
+            env.write(&name, manifest(&release.reference) + notes);
+            let run = env.quorate(&["audit", "deploy"]).exits(code);
             assert_eq!(run.stderr.contains("document 2 of"), !notes.is_empty(), "{}", run.stderr);
         }
-        fs::remove_file(shop.path(&name)).unwrap();
+        fs::remove_file(env.path(&name)).unwrap();
     }
     // `kubectl` applies the objects before a syntax error.
-    shop.write("deploy/web.yaml", manifest(&short.reference) + "---\n[\n");
-    let run = shop.quorate(&["audit", "deploy"]).exits(2);
+    env.write("deploy/web.yaml", manifest(&short.reference) + "---\n[\n");
+    let run = env.quorate(&["audit", "deploy"]).exits(2);
     assert!(run.stderr.contains("cannot read the objects of `deploy/web.yaml`"), "{}", run.stderr);
 }
 
 #[test]
 fn incomplete_objects_are_never_approved() {
-    let shop = Shop::open();
-    fs::create_dir_all(shop.path("base")).unwrap();
-    fs::create_dir_all(shop.path("chart/templates")).unwrap();
-    shop.write("base/kustomization.yaml", "resources: [web.yaml]");
-    shop.write("base/web.yaml", "kind: Pod");
-    shop.write("chart/Chart.yaml", "name: web");
+    let env = TestEnv::open();
+    fs::create_dir_all(env.path("base")).unwrap();
+    fs::create_dir_all(env.path("chart/templates")).unwrap();
+    env.write("base/kustomization.yaml", "resources: [web.yaml]");
+    env.write("base/web.yaml", "kind: Pod");
+    env.write("chart/Chart.yaml", "name: web");
     for (input, code, says) in [
         ("", 2, "the input has no objects"),
         ("{\"kind\":\"List\",\"items\":[]}", 2, "the input has no objects"),
@@ -368,27 +368,27 @@ fn incomplete_objects_are_never_approved() {
         ("kind: Pod\nspec: {containers: [{image: 'app:${TAG}'}]}", 2, "1 of 1 images"),
         ("services:\n  web:\n    image: nginx\n", 2, "this is a Compose file"),
     ] {
-        piped(&shop, input, &[]).exits(code).says(says);
+        piped(&env, input, &[]).exits(code).says(says);
     }
     // The image stands there as it is written.
     let address = "https://ghcr.io/acme/app:1";
-    let run = piped(&shop, &list(&[pod("web", address, "")]), &[]).exits(2);
+    let run = piped(&env, &list(&[pod("web", address, "")]), &[]).exits(2);
     assert!(run.stdout.contains(&format!("? undecided {address}\n")), "{}", run.stdout);
     assert!(run.stdout.contains("the name of an image has no `https://`: delete it"), "{}", run.stdout);
-    shop.quorate(&["audit", "base"]).exits(2).says("kustomize build base | quorate audit -");
-    shop.quorate(&["audit", "chart"]).exits(2).says("helm template chart | quorate audit -");
-    let run = piped(&shop, "kind: Service\nmetadata: {name: web}", &[]).exits(0);
+    env.quorate(&["audit", "base"]).exits(2).says("kustomize build base | quorate audit -");
+    env.quorate(&["audit", "chart"]).exits(2).says("helm template chart | quorate audit -");
+    let run = piped(&env, "kind: Service\nmetadata: {name: web}", &[]).exits(0);
     assert!(run.stderr.contains("no object uses an image"), "{}", run.stderr);
 }
 
 #[test]
 fn untrusted_text_is_escaped() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let hostile = "web\u{1b}[2J<script>|`x`\n::error::";
     let mut one = pod(hostile, "nginx", "");
     one["metadata"]["namespace"] = hostile.into();
-    let run = piped(&shop, &list(&[one]), &["--report", "report.html"]).exits(1);
+    let run = piped(&env, &list(&[one]), &["--report", "report.html"]).exits(1);
     assert!(!run.stdout.contains('\u{1b}') && !run.stdout.contains("\n::error"), "{}", run.stdout);
-    let page = fs::read_to_string(shop.path("report.html")).unwrap();
+    let page = fs::read_to_string(env.path("report.html")).unwrap();
     assert!(page.contains("&lt;script&gt;") && !page.contains("<script"), "{page}");
 }

@@ -4,22 +4,22 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use crate::shop::{Run, Shop};
 use quorate_bed::{Answer, Fault, FaultAction};
+use quorate_support::{Run, TestEnv};
 use serde_json::Value;
 
 /// Runs a command as a step of a job. Returns the step outputs and the summary.
-fn step(shop: &Shop, arguments: &[&str]) -> (Run, BTreeMap<String, String>, String) {
+fn step(env: &TestEnv, arguments: &[&str]) -> (Run, BTreeMap<String, String>, String) {
     for file in ["output", "summary"] {
-        shop.write(file, "");
+        env.write(file, "");
     }
-    let (output, summary) = (shop.path("output"), shop.path("summary"));
+    let (output, summary) = (env.path("output"), env.path("summary"));
     let environment = [
         ("GITHUB_ACTIONS", "true"),
         ("GITHUB_OUTPUT", output.to_str().unwrap()),
         ("GITHUB_STEP_SUMMARY", summary.to_str().unwrap()),
     ];
-    let run = shop.quorate_with(arguments, &environment);
+    let run = env.quorate_with(arguments, &environment);
     (run, outputs(&fs::read_to_string(&output).unwrap()), fs::read_to_string(&summary).unwrap())
 }
 
@@ -49,15 +49,15 @@ fn names(outputs: &BTreeMap<String, String>) -> Vec<&str> {
 
 #[test]
 fn each_command_writes_outputs_and_a_summary() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     for architecture in ["amd64", "arm64"] {
-        shop.push(&format!("git-1-{architecture}"), architecture, "hello");
+        env.push(&format!("git-1-{architecture}"), architecture, "hello");
     }
-    let (target, amd64, arm64) = (shop.at("git-1"), shop.at("git-1-amd64"), shop.at("git-1-arm64"));
-    let (run, told, summary) = step(&shop, &["assemble", &target, &amd64, &arm64, "--tag", "pr-7"]);
+    let (target, amd64, arm64) = (env.at("git-1"), env.at("git-1-amd64"), env.at("git-1-arm64"));
+    let (run, told, summary) = step(&env, &["assemble", &target, &amd64, &arm64, "--tag", "pr-7"]);
     let run = run.exits(0);
-    let digest = shop.named("git-1").unwrap();
-    let image = format!("{}@{digest}", shop.repository());
+    let digest = env.named("git-1").unwrap();
+    let image = format!("{}@{digest}", env.repository());
     assert_eq!(run.stdout.lines().next(), Some(image.as_str()));
     assert!(!run.stderr.contains("::"), "{}", run.stderr);
     assert_eq!(names(&told), ["digest", "image", "json", "tags"]);
@@ -66,7 +66,7 @@ fn each_command_writes_outputs_and_a_summary() {
     assert_eq!(json["image"]["digest"], digest.as_str());
     assert!(summary.contains(&image) && summary.contains("| `linux/arm64` |"), "{summary}");
 
-    let (run, told, summary) = step(&shop, &["verify", &target]);
+    let (run, told, summary) = step(&env, &["verify", &target]);
     let run = run.exits(1);
     assert_eq!(names(&told), ["json", "verdict"], "a refused image is not an output");
     assert_eq!(told["verdict"], "short");
@@ -75,13 +75,13 @@ fn each_command_writes_outputs_and_a_summary() {
         "::error title=quorate::2 votes are missing on each platform: github, garnix or basement%0Ahint: ";
     assert_eq!(run.stderr.lines().filter(|line| line.starts_with(annotation)).count(), 1, "{}", run.stderr);
 
-    let release = crate::shop::Release {
+    let release = quorate_support::Release {
         reference: target.clone(),
         digest: digest.clone(),
-        images: ["amd64", "arm64"].map(|architecture| crate::shop::build(architecture, "hello")),
+        images: ["amd64", "arm64"].map(|architecture| quorate_support::build(architecture, "hello")),
     };
-    shop.attest_all(&release, &["github", "garnix"]);
-    let (run, told, summary) = step(&shop, &["promote", &target, "--tag", "latest"]);
+    env.attest_all(&release, &["github", "garnix"]);
+    let (run, told, summary) = step(&env, &["promote", &target, "--tag", "latest"]);
     run.exits(0);
     assert_eq!(names(&told), ["digest", "image", "json", "outcome", "tags", "verdict"]);
     assert_eq!(
@@ -90,18 +90,18 @@ fn each_command_writes_outputs_and_a_summary() {
     );
     assert!(summary.contains("| `linux/amd64` | 2 of 2 | ✓ counted | ✓ counted | · missing |"), "{summary}");
     assert!(summary.contains(&format!("| `latest` | created | `{digest}` |")), "{summary}");
-    let (run, told, _) = step(&shop, &["verify", &target]);
+    let (run, told, _) = step(&env, &["verify", &target]);
     run.exits(0);
     assert_eq!((told["verdict"].as_str(), &told["image"]), ("met", &image));
 }
 
 #[test]
 fn no_image_is_output_after_a_refusal_or_a_dry_run() {
-    let shop = Shop::open();
-    shop.push("git-1-amd64", "amd64", "hello");
-    let source = shop.at("git-1-amd64");
+    let env = TestEnv::open();
+    env.push("git-1-amd64", "amd64", "hello");
+    let source = env.at("git-1-amd64");
     let assemble = |more: &[&str]| {
-        let (run, told, summary) = step(&shop, &[&["assemble", &shop.at("git-1"), &source], more].concat());
+        let (run, told, summary) = step(&env, &[&["assemble", &env.at("git-1"), &source], more].concat());
         assert_eq!(names(&told), ["json"], "{more:?}");
         (run, summary)
     };
@@ -118,57 +118,57 @@ fn no_image_is_output_after_a_refusal_or_a_dry_run() {
 
 #[test]
 fn outputs_are_written_only_in_a_ci_job() {
-    let shop = Shop::open();
-    shop.push("git-1-amd64", "amd64", "hello");
-    let (source, target) = (shop.at("git-1-amd64"), shop.at("git-1"));
+    let env = TestEnv::open();
+    env.push("git-1-amd64", "amd64", "hello");
+    let (source, target) = (env.at("git-1-amd64"), env.at("git-1"));
     let arguments = ["assemble", &target, &source];
-    let (run, told, summary) = step(&shop, &[&arguments[..], &["--ci", "none"]].concat());
+    let (run, told, summary) = step(&env, &[&arguments[..], &["--ci", "none"]].concat());
     assert!(!run.exits(1).stderr.contains("::error"));
     assert!(told.is_empty() && summary.is_empty());
-    let output = shop.path("output");
+    let output = env.path("output");
     let environment = [("GITHUB_OUTPUT", output.to_str().unwrap())];
-    shop.quorate_with(&arguments, &environment).exits(1);
+    env.quorate_with(&arguments, &environment).exits(1);
     assert_eq!(fs::read_to_string(&output).unwrap(), "");
     // Without these files, the job gets only annotations.
-    let run = shop.quorate_with(&arguments, &[("GITHUB_ACTIONS", "true")]).exits(1);
+    let run = env.quorate_with(&arguments, &[("GITHUB_ACTIONS", "true")]).exits(1);
     assert!(run.stderr.contains("\n::error title=quorate::"), "{}", run.stderr);
 }
 
 #[test]
 fn a_result_that_cannot_be_written_for_the_job_is_an_error() {
-    let shop = Shop::open();
-    shop.push("git-1-amd64", "amd64", "hello");
-    let arguments = ["assemble", &shop.at("git-1"), &shop.at("git-1-amd64"), "--platforms", "linux/amd64"];
-    let folder = shop.folder().to_str().unwrap();
-    let run = shop.quorate_with(&arguments, &[("GITHUB_ACTIONS", "true"), ("GITHUB_OUTPUT", folder)]);
+    let env = TestEnv::open();
+    env.push("git-1-amd64", "amd64", "hello");
+    let arguments = ["assemble", &env.at("git-1"), &env.at("git-1-amd64"), "--platforms", "linux/amd64"];
+    let folder = env.folder().to_str().unwrap();
+    let run = env.quorate_with(&arguments, &[("GITHUB_ACTIONS", "true"), ("GITHUB_OUTPUT", folder)]);
     run.exits(3).says("for the CI job");
-    shop.quorate(&arguments).exits(0);
+    env.quorate(&arguments).exits(0);
 }
 
 #[cfg(target_os = "linux")]
 #[test]
 fn a_result_that_cannot_be_printed_is_an_error() {
-    let shop = Shop::open();
-    let release = shop.agreed("git-1", "1");
-    let mut command = shop.command(&["verify", &release.reference]);
+    let env = TestEnv::open();
+    let release = env.agreed("git-1", "1");
+    let mut command = env.command(&["verify", &release.reference]);
     let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
     let output = command.stdout(full).output().unwrap();
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(3), "{said}");
     assert!(said.contains("error: cannot write the result to stdout"), "{said}");
-    shop.quorate(&["verify", &release.reference]).exits(0);
+    env.quorate(&["verify", &release.reference]).exits(0);
 }
 
 #[test]
 fn untrusted_text_is_no_command_of_the_runner() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let hostile = "x\r\n::set-output name=digest::evil\n  ::stop-commands::x\n##[set-output name=digest]evil";
     let body = serde_json::json!({"errors": [{"code": "DENIED", "message": hostile}]}).to_string();
     let answer = Answer::status(403).body("application/json", body);
-    shop.bed.registry.fault(Fault::new(FaultAction::Status(answer)).path("manifests/hostile"));
-    let target = shop.at("hostile");
+    env.bed.registry.fault(Fault::new(FaultAction::Status(answer)).path("manifests/hostile"));
+    let target = env.at("hostile");
     for more in [&[][..], &["-o", "json"]] {
-        let (run, told, summary) = step(&shop, &[&["verify", &target], more].concat());
+        let (run, told, summary) = step(&env, &[&["verify", &target], more].concat());
         let run = run.exits(3).says("evil");
         assert_eq!(commands(&run), Vec::<String>::new());
         assert_eq!(names(&told), ["json"]);
@@ -176,14 +176,14 @@ fn untrusted_text_is_no_command_of_the_runner() {
     }
     // An argument that an error message repeats.
     for arguments in [&["verify", hostile][..], &["promote", &target, "--tag", hostile], &[hostile]] {
-        let (run, told, summary) = step(&shop, arguments);
+        let (run, told, summary) = step(&env, arguments);
         let run = run.exits(2).says("evil");
         assert_eq!(commands(&run), Vec::<String>::new(), "{}", run.stderr);
         assert!(run.stderr.contains("\n::error title=quorate::"), "{}", run.stderr);
         assert!(told.is_empty() && summary.is_empty());
     }
     // A label that an error message repeats.
-    let mut image = crate::shop::build("amd64", "hello");
+    let mut image = quorate_support::build("amd64", "hello");
     let mut config: Value = serde_json::from_slice(&image.config).unwrap();
     config["config"]["Labels"] = serde_json::json!({"org.opencontainers.image.revision": hostile});
     let old = (image.config_digest.clone(), image.config.len());
@@ -194,12 +194,19 @@ fn untrusted_text_is_no_command_of_the_runner() {
         .replace(&old.0, &image.config_digest)
         .replace(&format!("\"size\":{}", old.1), &format!("\"size\":{}", image.config.len()))
         .into_bytes();
-    image.push(&shop.host(), "acme/app", "labelled").unwrap();
-    let labelled = shop.at("labelled");
-    let arguments =
-        ["assemble", &shop.at("x"), &labelled, "--platforms", "linux/amd64", "--commit", crate::shop::COMMIT];
+    image.push(&env.host(), "acme/app", "labelled").unwrap();
+    let labelled = env.at("labelled");
+    let arguments = [
+        "assemble",
+        &env.at("x"),
+        &labelled,
+        "--platforms",
+        "linux/amd64",
+        "--commit",
+        quorate_support::COMMIT,
+    ];
     for more in [&[][..], &["-o", "json"]] {
-        let (run, told, summary) = step(&shop, &[&arguments[..], more].concat());
+        let (run, told, summary) = step(&env, &[&arguments[..], more].concat());
         let run = run.exits(1).says("revision-mismatch");
         assert_eq!(commands(&run), Vec::<String>::new(), "{}{}", run.stdout, run.stderr);
         assert_eq!(names(&told), ["json"]);
@@ -212,25 +219,25 @@ fn untrusted_text_is_no_command_of_the_runner() {
 
 #[test]
 fn names_in_the_output_of_promote_are_no_commands() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     // An operator and a file whose names contain commands of the runner.
     let hostile = "##[add-path]/tmp ::set-output name=digest::evil";
-    let policy = shop.policy(3).replace("operator = \"Garnix\"", &format!("operator = \"{hostile}\""));
-    shop.write("quorate.toml", policy);
-    shop.attest_all(&release, &["github", "garnix"]);
+    let policy = env.policy(3).replace("operator = \"Garnix\"", &format!("operator = \"{hostile}\""));
+    env.write("quorate.toml", policy);
+    env.attest_all(&release, &["github", "garnix"]);
     for more in [&[][..], &["-o", "json"]] {
         let arguments = [&["promote", &release.reference, "--tag", "latest,1.0.0"], more].concat();
-        let (run, told, summary) = step(&shop, &arguments);
+        let (run, told, summary) = step(&env, &arguments);
         assert_eq!(commands(&run.exits(1)), Vec::<String>::new());
         assert_eq!(names(&told), ["json", "outcome", "verdict"], "a refused image is not an output");
         assert_eq!((told["outcome"].as_str(), told["verdict"].as_str()), ("refused", "short"));
         assert!(!summary.contains("\n::") && !summary.contains("##["), "{summary}");
 
         let file = "x\n::stop-commands::x\n##[add-path]tmp";
-        shop.write(file.replace('/', "_").as_str(), "no journal\n");
+        env.write(file.replace('/', "_").as_str(), "no journal\n");
         let arguments = [&arguments[..], &["--journal", file]].concat();
-        let (run, told, summary) = step(&shop, &arguments);
+        let (run, told, summary) = step(&env, &arguments);
         let run = run.exits(2);
         assert!(run.stderr.contains("journal-malformed"), "{}", run.stderr);
         assert_eq!(commands(&run), Vec::<String>::new(), "{}", run.stderr);
@@ -238,14 +245,14 @@ fn names_in_the_output_of_promote_are_no_commands() {
         assert!(!summary.contains("\n::") && !summary.contains("##["), "{summary}");
     }
     // If a tag must not move, the summary and the outputs have the reason.
-    shop.write("quorate.toml", shop.policy(2));
-    let (run, told, summary) = step(&shop, &["promote", &release.reference, "--tag", "latest,1.0.0"]);
+    env.write("quorate.toml", env.policy(2));
+    let (run, told, summary) = step(&env, &["promote", &release.reference, "--tag", "latest,1.0.0"]);
     run.exits(0);
-    assert_eq!(told["image"], format!("{}@{}", shop.repository(), release.digest));
+    assert_eq!(told["image"], format!("{}@{}", env.repository(), release.digest));
     assert!(summary.contains("| `1.0.0` | created |"), "{summary}");
-    let other = shop.release("git-2", "other");
-    shop.attest_all(&other, &["github", "garnix"]);
-    let (run, told, summary) = step(&shop, &["promote", &other.reference, "--tag", "1.0.0"]);
+    let other = env.release("git-2", "other");
+    env.attest_all(&other, &["github", "garnix"]);
+    let (run, told, summary) = step(&env, &["promote", &other.reference, "--tag", "1.0.0"]);
     let run = run.exits(1);
     assert!(
         run.stderr
@@ -258,32 +265,32 @@ fn names_in_the_output_of_promote_are_no_commands() {
 #[cfg(target_os = "linux")]
 #[test]
 fn if_the_result_cannot_be_printed_moved_tags_are_reported() {
-    let shop = Shop::open();
-    let release = shop.agreed("git-1", "1");
+    let env = TestEnv::open();
+    let release = env.agreed("git-1", "1");
     let arguments = ["promote", &release.reference, "--tag", "latest"];
     // Known problems are reported before tags move.
-    let folder = shop.folder().to_str().unwrap().to_owned();
+    let folder = env.folder().to_str().unwrap().to_owned();
     let job = [("GITHUB_ACTIONS", "true"), ("GITHUB_OUTPUT", folder.as_str())];
-    shop.quorate_with(&arguments, &job).exits(3).says("for the CI job");
-    assert_eq!(shop.named("latest"), None);
+    env.quorate_with(&arguments, &job).exits(3).says("for the CI job");
+    assert_eq!(env.named("latest"), None);
 
     let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
-    let output = shop.command(&arguments).stdout(full).output().unwrap();
+    let output = env.command(&arguments).stdout(full).output().unwrap();
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(3), "{said}");
     assert!(said.contains(&format!("but `latest` has moved to {}", release.digest)), "{said}");
-    assert_eq!(shop.named("latest").as_deref(), Some(release.digest.as_str()));
-    let again = shop.quorate(&arguments).exits(0);
+    assert_eq!(env.named("latest").as_deref(), Some(release.digest.as_str()));
+    let again = env.quorate(&arguments).exits(0);
     assert!(again.stdout.contains("already promoted"), "{}", again.stdout);
 }
 
 #[cfg(unix)]
 #[test]
 fn a_pipe_without_data_does_not_outlast_the_timeout() {
-    let shop = Shop::open();
-    let pipe = shop.path("pipe");
+    let env = TestEnv::open();
+    let pipe = env.path("pipe");
     assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    let image = shop.at("git-1");
-    let run = shop.quorate(&["verify", &image, "--policy", pipe.to_str().unwrap(), "--timeout", "1"]);
+    let image = env.at("git-1");
+    let run = env.quorate(&["verify", &image, "--policy", pipe.to_str().unwrap(), "--timeout", "1"]);
     run.exits(3).says("the time is over").says("a pipe that no process writes to");
 }

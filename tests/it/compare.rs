@@ -2,27 +2,27 @@
 
 use std::fs;
 
-use crate::shop::{Shop, build};
 use quorate_bed::client;
+use quorate_support::{TestEnv, build};
 use serde_json::Value;
 
-fn compare(shop: &Shop, one: &str, other: &str, code: i32) -> Value {
-    shop.quorate(&["compare", one, other, "-o", "json"]).exits(code).json()
+fn compare(env: &TestEnv, one: &str, other: &str, code: i32) -> Value {
+    env.quorate(&["compare", one, other, "-o", "json"]).exits(code).json()
 }
 
 #[test]
 fn equal_images_are_equal_in_every_location() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     let [amd64, _] = &release.images;
-    shop.write("built.tar", amd64.docker_archive());
-    let whole = format!("{}@{}", shop.repository(), release.digest);
-    assert_eq!(compare(&shop, &release.reference, &whole, 0)["platforms"].as_array().unwrap().len(), 2);
+    env.write("built.tar", amd64.docker_archive());
+    let whole = format!("{}@{}", env.repository(), release.digest);
+    assert_eq!(compare(&env, &release.reference, &whole, 0)["platforms"].as_array().unwrap().len(), 2);
     // A build is for one platform, so only that platform is compared.
     for (one, other) in
         [("built.tar", &*whole), (&whole, "./built.tar"), ("docker-archive:built.tar", &whole)]
     {
-        let found = compare(&shop, one, other, 0);
+        let found = compare(&env, one, other, 0);
         assert_eq!(
             (&found["same"], found["platforms"].as_array().unwrap().len()),
             (&true.into(), 1),
@@ -32,10 +32,10 @@ fn equal_images_are_equal_in_every_location() {
     }
     // Compressed, the image has another manifest.
     let packed = amd64.gzip(6);
-    packed.push(&shop.host(), "acme/app", "packed").unwrap();
-    let found = compare(&shop, &shop.at("packed"), "built.tar", 0);
+    packed.push(&env.host(), "acme/app", "packed").unwrap();
+    let found = compare(&env, &env.at("packed"), "built.tar", 0);
     assert_eq!(found["platforms"][0]["cause"], "split-compression", "{found}");
-    let text = shop.quorate(&["compare", &shop.at("packed"), "built.tar"]).exits(0).stdout;
+    let text = env.quorate(&["compare", &env.at("packed"), "built.tar"]).exits(0).stdout;
     assert!(
         text.starts_with("= linux/amd64  the images are the same") && text.contains("packed differently"),
         "{text}"
@@ -44,52 +44,52 @@ fn equal_images_are_equal_in_every_location() {
 
 #[test]
 fn a_forged_layer_is_not_another_compression() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let (image, other) = (build("amd64", "hello"), build("amd64", "forged").gzip(6));
-    shop.write("built.tar", image.docker_archive());
-    let forged = shop.at("forged");
+    env.write("built.tar", image.docker_archive());
+    let forged = env.at("forged");
     for (layer, cause) in [(other.layer, "split-files"), (b"no gzip".to_vec(), "split-unknown")] {
-        image.with_layer(layer, other.layer_media_type).push(&shop.host(), "acme/app", "forged").unwrap();
+        image.with_layer(layer, other.layer_media_type).push(&env.host(), "acme/app", "forged").unwrap();
         for (one, other) in [(&*forged, "built.tar"), ("built.tar", &forged)] {
-            assert_eq!(compare(&shop, one, other, 1)["platforms"][0]["cause"], cause);
+            assert_eq!(compare(&env, one, other, 1)["platforms"][0]["cause"], cause);
         }
     }
 }
 
 #[test]
 fn the_first_difference_is_named() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let (one, other) = (build("amd64", "hello"), build("amd64", "hallo"));
-    shop.write("one.tar", one.docker_archive());
-    shop.write("other.tar", other.docker_archive());
-    let found = compare(&shop, "one.tar", "other.tar", 1);
+    env.write("one.tar", one.docker_archive());
+    env.write("other.tar", other.docker_archive());
+    let found = compare(&env, "one.tar", "other.tar", 1);
     let platform = &found["platforms"][0];
     assert_eq!((&found["same"], &platform["cause"]), (&false.into(), &"split-files".into()));
     let last = platform["differences"].as_array().unwrap().last().unwrap();
     assert!(last["at"].as_str().unwrap().starts_with("layer 1 of 1: message"), "{last}");
     for (name, code, says) in
-        [("absent.tar", 2, "absent.tar"), (&*shop.at("absent"), 2, "there is no image"), ("./", 2, "./")]
+        [("absent.tar", 2, "absent.tar"), (&*env.at("absent"), 2, "there is no image"), ("./", 2, "./")]
     {
-        let run = shop.quorate(&["compare", "one.tar", name]).exits(code);
+        let run = env.quorate(&["compare", "one.tar", name]).exits(code);
         assert!(run.stderr.contains(says), "{}", run.stderr);
     }
-    fs::write(shop.path("none.tar"), "no archive").unwrap();
-    shop.quorate(&["compare", "one.tar", "none.tar"]).exits(2).says("none.tar");
+    fs::write(env.path("none.tar"), "no archive").unwrap();
+    env.quorate(&["compare", "one.tar", "none.tar"]).exits(2).says("none.tar");
 }
 
 /// Two images that cannot be read do not count as equal.
 #[test]
 fn an_index_without_its_images_cannot_be_compared() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.quorate(&["assemble", "oci:whole", &release.reference]).exits(0);
-    compare(&shop, "oci:whole", "oci:whole", 0);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.quorate(&["assemble", "oci:whole", &release.reference]).exits(0);
+    compare(&env, "oci:whole", "oci:whole", 0);
     let hex = release.images[0].manifest_digest.trim_start_matches("sha256:");
-    fs::remove_file(shop.path("whole/blobs/sha256").join(hex)).unwrap();
-    shop.quorate(&["compare", "oci:whole", "oci:whole"]).exits(2).says("which is missing");
+    fs::remove_file(env.path("whole/blobs/sha256").join(hex)).unwrap();
+    env.quorate(&["compare", "oci:whole", "oci:whole"]).exits(2).says("which is missing");
     let kind = "application/vnd.oci.image.index.v1+json";
     let empty = format!(r#"{{"schemaVersion":2,"mediaType":"{kind}","manifests":[]}}"#);
-    assert_eq!(client::put_manifest(&shop.host(), "acme/app", "empty", kind, empty.as_bytes()).unwrap(), 201);
-    let empty = shop.at("empty");
-    shop.quorate(&["compare", &empty, &empty]).exits(2).says("contains no image");
+    assert_eq!(client::put_manifest(&env.host(), "acme/app", "empty", kind, empty.as_bytes()).unwrap(), 201);
+    let empty = env.at("empty");
+    env.quorate(&["compare", &empty, &empty]).exits(2).says("contains no image");
 }

@@ -4,20 +4,20 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
-use crate::shop::waiting::{wait_until, with_rising_timeout};
-use crate::shop::{Run, Shop};
 use quorate_bed::{Answer, Auth, Fault, FaultAction, RegistryOptions};
+use quorate_support::waiting::{wait_until, with_rising_timeout};
+use quorate_support::{Run, TestEnv};
 
 const USER: &str = "builder";
 const PASSWORD: &str = "correct-horse-battery";
 
-fn shop(auth: Auth) -> Shop {
-    let shop = Shop::new(RegistryOptions { auth, ..RegistryOptions::default() });
+fn start_env(auth: Auth) -> TestEnv {
+    let env = TestEnv::new(RegistryOptions { auth, ..RegistryOptions::default() });
     for architecture in ["amd64", "arm64"] {
-        shop.push(architecture, architecture, "hello");
+        env.push(architecture, architecture, "hello");
     }
-    shop.bed.registry.clear_log();
-    shop
+    env.bed.registry.clear_log();
+    env
 }
 
 fn bearer(anonymous_pull: bool) -> Auth {
@@ -30,29 +30,29 @@ fn bearer(anonymous_pull: bool) -> Auth {
 }
 
 /// Reads both images and writes an index, with verbose output.
-fn assemble(shop: &Shop, more: &[&str], environment: &[(&str, &str)]) -> Run {
-    let [target, amd64, arm64] = ["all", "amd64", "arm64"].map(|tag| shop.at(tag));
+fn assemble(env: &TestEnv, more: &[&str], environment: &[(&str, &str)]) -> Run {
+    let [target, amd64, arm64] = ["all", "amd64", "arm64"].map(|tag| env.at(tag));
     let arguments = [&["assemble", &target, &amd64, &arm64, "--verbose"], more].concat();
-    shop.quorate_with(&arguments, environment)
+    env.quorate_with(&arguments, environment)
 }
 
 /// Writes a program into the scratch folder, where `PATH` from [`path`] finds it first.
-fn program(shop: &Shop, name: &str, script: &str) {
-    shop.write(name, format!("#!/bin/sh\n{script}\n"));
-    fs::set_permissions(shop.path(name), fs::Permissions::from_mode(0o755)).unwrap();
+fn program(env: &TestEnv, name: &str, script: &str) {
+    env.write(name, format!("#!/bin/sh\n{script}\n"));
+    fs::set_permissions(env.path(name), fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-fn path(shop: &Shop) -> String {
-    format!("{}:{}", shop.folder().display(), std::env::var("PATH").unwrap())
+fn path(env: &TestEnv) -> String {
+    format!("{}:{}", env.folder().display(), std::env::var("PATH").unwrap())
 }
 
-fn config(shop: &Shop, content: &serde_json::Value) {
-    shop.write("config.json", content.to_string());
+fn config(env: &TestEnv, content: &serde_json::Value) {
+    env.write("config.json", content.to_string());
 }
 
 /// The method and status of each token request.
-fn tokens(shop: &Shop) -> Vec<String> {
-    let log = shop.bed.registry.log();
+fn tokens(env: &TestEnv) -> Vec<String> {
+    let log = env.bed.registry.log();
     log.iter()
         .filter(|r| r.path == "/token")
         .map(|r| format!("{} {}", r.method, r.status.unwrap_or(0)))
@@ -89,21 +89,21 @@ fn shows_none_of(run: &Run, secrets: &[&str]) {
 #[test]
 fn every_source_of_credentials_works() {
     let encoded = data_encoding::BASE64.encode(format!("{USER}:{PASSWORD}").as_bytes());
-    let shop = shop(bearer(false));
-    let host = shop.host();
-    let identity = shop.bed.registry.identity_token().to_owned();
+    let env = start_env(bearer(false));
+    let host = env.host();
+    let identity = env.bed.registry.identity_token().to_owned();
     let login = format!("{USER}:{PASSWORD}");
     let token = format!(":{identity}");
     let at_host = format!("{host}=LOGIN");
     let gcp = format!("{host}=gcp");
     let mut op = format!("{host}=op://vault/item");
     program(
-        &shop,
+        &env,
         "gcloud",
         &format!("echo \"$@\" >>argv; [ \"$*\" = 'auth print-access-token' ] && echo {PASSWORD}"),
     );
     program(
-        &shop,
+        &env,
         "op",
         &format!(
             "echo \"$@\" >>argv\ncase \"$*\" in 'read op://vault/item/username') echo {USER};; \
@@ -113,9 +113,9 @@ fn every_source_of_credentials_works() {
     let stored = |user: &str, secret: &str| {
         format!("echo \"$@\" >>argv; cat >asked; echo '{{\"Username\":\"{user}\",\"Secret\":\"{secret}\"}}'")
     };
-    program(&shop, "docker-credential-password", &stored(USER, PASSWORD));
-    program(&shop, "docker-credential-identity", &stored("<token>", &identity));
-    let path = path(&shop);
+    program(&env, "docker-credential-password", &stored(USER, PASSWORD));
+    program(&env, "docker-credential-identity", &stored("<token>", &identity));
+    let path = path(&env);
 
     let (get, post) = ("GET 200", "POST 200");
     let empty = serde_json::json!({});
@@ -143,31 +143,31 @@ fn every_source_of_credentials_works() {
         ("1Password for this host", empty.clone(), &["--creds", &op], get),
     ];
     for (name, content, arguments, expected) in cases {
-        config(&shop, content);
-        shop.bed.registry.clear_log();
+        config(&env, content);
+        env.bed.registry.clear_log();
         let environment = [("LOGIN", login.as_str()), ("TOKEN", &token), ("PATH", &path)];
-        let run = assemble(&shop, arguments, &environment);
+        let run = assemble(&env, arguments, &environment);
         assert_eq!(run.code, 0, "{name}: {}", run.stderr);
         // Two images, their configurations and a write need one token.
-        assert_eq!(tokens(&shop), [*expected], "{name}");
+        assert_eq!(tokens(&env), [*expected], "{name}");
         shows_none_of(&run, &[PASSWORD, &identity, &encoded]);
     }
     // The user name for tokens of gcloud is fixed, and this registry has another user.
     op = format!("{host}=op://vault/item/username,op://vault/item/password");
-    config(&shop, &empty);
-    assemble(&shop, &["--creds", &op], &[("PATH", &path)]).exits(0);
-    assemble(&shop, &["--creds", &gcp], &[("PATH", &path)]).denied();
+    config(&env, &empty);
+    assemble(&env, &["--creds", &op], &[("PATH", &path)]).exits(0);
+    assemble(&env, &["--creds", &gcp], &[("PATH", &path)]).denied();
     // No secret was an argument of a program, or was sent to a helper.
-    let argv = fs::read_to_string(shop.path("argv")).unwrap();
+    let argv = fs::read_to_string(env.path("argv")).unwrap();
     assert!(argv.contains("get\n") && argv.contains("auth print-access-token\n"), "{argv}");
     assert!(!argv.contains(PASSWORD) && !argv.contains(&identity), "{argv}");
-    assert_eq!(fs::read_to_string(shop.path("asked")).unwrap(), host);
+    assert_eq!(fs::read_to_string(env.path("asked")).unwrap(), host);
 }
 
 #[test]
 fn logins_of_other_tools_are_found() {
-    let shop = shop(bearer(false));
-    let host = shop.host();
+    let env = start_env(bearer(false));
+    let host = env.host();
     let login = |password: &str| {
         let auth = data_encoding::BASE64.encode(format!("{USER}:{password}\n").as_bytes());
         serde_json::json!({ "auths": { &host: { "auth": auth } } }).to_string()
@@ -177,9 +177,9 @@ fn logins_of_other_tools_are_found() {
     // An empty entry for the repository does not hide the entry for the host.
     let both =
         serde_json::json!({"auths": { format!("{host}/acme"): {"auth": ""}, &host: named }}).to_string();
-    fs::create_dir(shop.path("containers")).unwrap();
-    let folder = shop.folder().to_str().unwrap();
-    let file = shop.path("containers/auth.json").display().to_string();
+    fs::create_dir(env.path("containers")).unwrap();
+    let folder = env.folder().to_str().unwrap();
+    let file = env.path("containers/auth.json").display().to_string();
     for (name, config, auth, environment) in [
         ("docker's variable", "{}", "", vec![("DOCKER_AUTH_CONFIG", good.as_str())]),
         ("docker's file, before its variable", &good, "", vec![("DOCKER_AUTH_CONFIG", &stale)]),
@@ -188,54 +188,55 @@ fn logins_of_other_tools_are_found() {
         ("a byte-order mark", &format!("\u{feff}{good}"), "", vec![]),
         ("empty fields and entries", &both, "", vec![]),
     ] {
-        shop.write("config.json", config);
-        shop.write("containers/auth.json", auth);
-        let run = assemble(&shop, &[], &environment);
+        env.write("config.json", config);
+        env.write("containers/auth.json", auth);
+        let run = assemble(&env, &[], &environment);
         assert_eq!(run.code, 0, "{name}: {}", run.stderr);
         shows_none_of(&run, &[PASSWORD]);
     }
     let with_line_end = format!("{USER}:{PASSWORD}\r\n");
-    shop.write("config.json", &stale);
-    assemble(&shop, &["--creds-env", "LOGIN"], &[("LOGIN", &with_line_end)]).exits(0);
+    env.write("config.json", &stale);
+    assemble(&env, &["--creds-env", "LOGIN"], &[("LOGIN", &with_line_end)]).exits(0);
 
     // The error names the refused login, or the file without a login.
-    let run = assemble(&shop, &[], &[]).denied();
-    let place = format!("sent with the login for `{host}` of {}", shop.path("config.json").display());
+    let run = assemble(&env, &[], &[]).denied();
+    let place = format!("sent with the login for `{host}` of {}", env.path("config.json").display());
     assert!(run.stderr.contains(&place), "{}", run.stderr);
-    let run = assemble(&shop, &[], &[("REGISTRY_AUTH_FILE", "typo.json")]).denied();
+    let run = assemble(&env, &[], &[("REGISTRY_AUTH_FILE", "typo.json")]).denied();
     assert!(run.stderr.contains("sent without credentials: typo.json: No such file"), "{}", run.stderr);
-    let run = assemble(&shop, &[], &[("REGISTRY_AUTH_FILE", ""), ("DOCKER_AUTH_CONFIG", "{\"auths\":")]);
+    let run = assemble(&env, &[], &[("REGISTRY_AUTH_FILE", ""), ("DOCKER_AUTH_CONFIG", "{\"auths\":")]);
     shows_none_of(&run.denied(), &["stale"]);
 }
 
 #[test]
 fn the_token_of_gcloud_is_a_password() {
-    let shop = shop(Auth::Basic { user: "oauth2accesstoken".to_owned(), password: "ya29.token".to_owned() });
-    program(&shop, "gcloud", "echo ya29.token");
-    let path = path(&shop);
-    let gcp = format!("{}=gcp", shop.host());
-    let run = assemble(&shop, &["--creds", &gcp], &[("PATH", &path)]).exits(0);
+    let env =
+        start_env(Auth::Basic { user: "oauth2accesstoken".to_owned(), password: "ya29.token".to_owned() });
+    program(&env, "gcloud", "echo ya29.token");
+    let path = path(&env);
+    let gcp = format!("{}=gcp", env.host());
+    let run = assemble(&env, &["--creds", &gcp], &[("PATH", &path)]).exits(0);
     shows_none_of(&run, &["ya29.token"]);
     // Without a host, the token of Google goes only to registries of Google.
-    shop.bed.registry.clear_log();
-    assemble(&shop, &["--creds", "gcp"], &[("PATH", &path)]).denied();
-    assert!(shop.bed.registry.log().iter().all(|r| !r.authorization));
-    assert!(shop.bed.registry.writes().is_empty());
+    env.bed.registry.clear_log();
+    assemble(&env, &["--creds", "gcp"], &[("PATH", &path)]).denied();
+    assert!(env.bed.registry.log().iter().all(|r| !r.authorization));
+    assert!(env.bed.registry.writes().is_empty());
 }
 
 #[test]
 fn a_source_that_fails_is_named() {
-    let shop = shop(bearer(false));
-    let path = path(&shop);
-    let host = shop.host();
+    let env = start_env(bearer(false));
+    let path = path(&env);
+    let host = env.host();
     let here = |rest: &str| format!("{host}={rest}");
-    program(&shop, "gcloud", "echo s3cret >&2; exit 1");
-    program(&shop, "op", "echo s3cret; echo s3cret");
-    program(&shop, "docker-credential-broken", "echo s3cret; echo s3cret >&2; exit 1");
-    program(&shop, "docker-credential-talks", "echo s3cret");
-    program(&shop, "docker-credential-none", "echo credentials not found in native keychain; exit 1");
-    program(&shop, "docker-credential-empty", r#"echo '{"Username":"","Secret":""}'"#);
-    program(&shop, "docker-credential-flood", "yes s3cret");
+    program(&env, "gcloud", "echo s3cret >&2; exit 1");
+    program(&env, "op", "echo s3cret; echo s3cret");
+    program(&env, "docker-credential-broken", "echo s3cret; echo s3cret >&2; exit 1");
+    program(&env, "docker-credential-talks", "echo s3cret");
+    program(&env, "docker-credential-none", "echo credentials not found in native keychain; exit 1");
+    program(&env, "docker-credential-empty", r#"echo '{"Username":"","Secret":""}'"#);
+    program(&env, "docker-credential-flood", "yes s3cret");
     let helper = |name: &str| serde_json::json!({"credHelpers": { &host: name }});
     for (content, mode, says) in [
         (None, here("gcp"), "`gcloud auth print-access-token` failed; run it by hand"),
@@ -251,30 +252,30 @@ fn a_source_that_fails_is_named() {
         (Some(helper("none")), String::new(), "`docker-credential-none` has no login for "),
         (Some(helper("empty")), String::new(), "`docker-credential-empty` has no login for "),
     ] {
-        config(&shop, &content.unwrap_or_else(|| serde_json::json!({})));
-        shop.bed.registry.clear_log();
+        config(&env, &content.unwrap_or_else(|| serde_json::json!({})));
+        env.bed.registry.clear_log();
         let more: Vec<&str> = if mode.is_empty() { vec![] } else { vec!["--creds", &mode] };
-        let run = assemble(&shop, &more, &[("PATH", &path)]).exits(3);
+        let run = assemble(&env, &more, &[("PATH", &path)]).exits(3);
         assert!(
             run.stderr.contains("registry-denied") && run.stderr.contains(says),
             "{says}: {}",
             run.stderr
         );
         shows_none_of(&run, &["s3cret"]);
-        assert!(shop.bed.registry.writes().is_empty());
+        assert!(env.bed.registry.writes().is_empty());
     }
 }
 
 #[test]
 fn a_program_that_hangs_is_ended_with_the_run() {
-    let shop = shop(bearer(false));
+    let env = start_env(bearer(false));
     // The helper writes its process ID, and then does nothing.
-    program(&shop, "docker-credential-hangs", "echo $$ >pid; exec sleep 600");
-    config(&shop, &serde_json::json!({"credHelpers": { shop.host(): "hangs" }}));
+    program(&env, "docker-credential-hangs", "echo $$ >pid; exec sleep 600");
+    config(&env, &serde_json::json!({"credHelpers": { env.host(): "hangs" }}));
     let mut pid = String::new();
     with_rising_timeout(|seconds| {
-        assemble(&shop, &["--timeout", &seconds.to_string()], &[("PATH", &path(&shop))]).exits(3);
-        pid = fs::read_to_string(shop.path("pid")).unwrap_or_default();
+        assemble(&env, &["--timeout", &seconds.to_string()], &[("PATH", &path(&env))]).exits(3);
+        pid = fs::read_to_string(env.path("pid")).unwrap_or_default();
         !pid.is_empty()
     });
     let gone = || {
@@ -282,12 +283,12 @@ fn a_program_that_hangs_is_ended_with_the_run() {
         fs::read_to_string(format!("/proc/{}/stat", pid.trim())).map_or(true, |stat| stat.contains(") Z "))
     };
     wait_until("the end of the helper", gone);
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
 }
 
 #[test]
 fn malformed_sources_are_refused_before_any_request() {
-    let shop = shop(bearer(false));
+    let env = start_env(bearer(false));
     for (arguments, says) in [
         (["--creds-env", "NOT_SET"], "the variable `NOT_SET` is not set"),
         (["--creds-env", "BARE"], "the variable `BARE` contains neither `user:password` nor `:TOKEN`"),
@@ -296,80 +297,80 @@ fn malformed_sources_are_refused_before_any_request() {
         (["--creds", "s3cret"], "it is `gcp`, `op://VAULT/ITEM`, or `op://USER,op://PASSWORD`"),
     ] {
         let environment = [("BARE", "s3cret-in-bare"), ("EMPTY", "user:"), ("LOGIN", "u:p")];
-        let run = assemble(&shop, &arguments, &environment).exits(2);
+        let run = assemble(&env, &arguments, &environment).exits(2);
         assert!(run.stderr.contains(says), "{says}: {}", run.stderr);
         shows_none_of(&run, &["s3cret-in-bare"]);
     }
-    assert!(shop.bed.registry.log().is_empty());
+    assert!(env.bed.registry.log().is_empty());
 }
 
 #[test]
 fn credentials_of_one_registry_do_not_go_to_another() {
-    let shop = shop(bearer(false));
+    let env = start_env(bearer(false));
     let login = format!("{USER}:{PASSWORD}");
     let environment = [("LOGIN", login.as_str())];
-    assemble(&shop, &["--creds-env", "other.example=LOGIN"], &environment).denied();
-    assert!(shop.bed.registry.log().iter().all(|r| !r.authorization));
-    assert!(shop.bed.registry.writes().is_empty());
+    assemble(&env, &["--creds-env", "other.example=LOGIN"], &environment).denied();
+    assert!(env.bed.registry.log().iter().all(|r| !r.authorization));
+    assert!(env.bed.registry.writes().is_empty());
     // `GITHUB_TOKEN` is only for ghcr.io.
     let github = [("GITHUB_TOKEN", PASSWORD), ("GITHUB_ACTOR", USER)];
-    assemble(&shop, &[], &github).denied();
-    assert!(shop.bed.registry.log().iter().all(|r| !r.authorization));
-    assemble(&shop, &["--creds-env", "LOGIN"], &environment).exits(0);
+    assemble(&env, &[], &github).denied();
+    assert!(env.bed.registry.log().iter().all(|r| !r.authorization));
+    assemble(&env, &["--creds-env", "LOGIN"], &environment).exits(0);
 }
 
 #[test]
 fn tokens_are_requested_as_the_registry_demands() {
     // Anyone may read, but only a login may write.
-    let shop = shop(bearer(true));
-    let [amd64, arm64] = ["amd64", "arm64"].map(|tag| shop.at(tag));
-    shop.quorate(&["assemble", &shop.at("all"), &amd64, &arm64, "--dry-run"]).exits(0);
-    assert_eq!(tokens(&shop), ["GET 200"]);
-    assemble(&shop, &[], &[]).denied();
-    assert_eq!(shop.named("all"), None);
+    let env = start_env(bearer(true));
+    let [amd64, arm64] = ["amd64", "arm64"].map(|tag| env.at(tag));
+    env.quorate(&["assemble", &env.at("all"), &amd64, &arm64, "--dry-run"]).exits(0);
+    assert_eq!(tokens(&env), ["GET 200"]);
+    assemble(&env, &[], &[]).denied();
+    assert_eq!(env.named("all"), None);
     let login = format!("{USER}:{PASSWORD}");
     let environment = [("LOGIN", login.as_str())];
 
     // Several challenges in several headers, some of them unknown.
-    let realm = format!("Bearer realm=\"http://{}/token\",service=\"{}\"", shop.host(), shop.host());
+    let realm = format!("Bearer realm=\"http://{}/token\",service=\"{}\"", env.host(), env.host());
     for challenges in [
         vec!["Negotiate", "Basic realm=\"x\"", &realm],
         vec!["Basic realm=\"x\"", &realm],
         vec![&*realm, "Basic realm=\"x\"", "Digest nonce=\"y\""],
     ] {
         let answer = challenges.iter().fold(Answer::status(401), |a, c| a.header("WWW-Authenticate", c));
-        shop.bed.registry.fault(Fault::new(FaultAction::Status(answer)).path("/v2/").times(1));
-        shop.bed.registry.clear_log();
-        assemble(&shop, &["--creds-env", "LOGIN"], &environment).exits(0);
-        assert_eq!(tokens(&shop), ["GET 200"], "{challenges:?}");
-        shop.bed.registry.clear_faults();
+        env.bed.registry.fault(Fault::new(FaultAction::Status(answer)).path("/v2/").times(1));
+        env.bed.registry.clear_log();
+        assemble(&env, &["--creds-env", "LOGIN"], &environment).exits(0);
+        assert_eq!(tokens(&env), ["GET 200"], "{challenges:?}");
+        env.bed.registry.clear_faults();
     }
 
     // If a token service refuses the wider scope, a token for the current request is fetched.
     let deny = Fault::new(FaultAction::Status(Answer::status(403))).path("/token").times(1);
-    shop.bed.registry.fault(deny);
-    shop.bed.registry.clear_log();
-    assemble(&shop, &["--creds-env", "LOGIN"], &environment).exits(0);
-    assert_eq!(tokens(&shop).len(), 3);
+    env.bed.registry.fault(deny);
+    env.bed.registry.clear_log();
+    assemble(&env, &["--creds-env", "LOGIN"], &environment).exits(0);
+    assert_eq!(tokens(&env).len(), 3);
 }
 
 #[test]
 fn an_expired_token_is_renewed_and_a_wrong_one_is_refused() {
-    let shop = shop(bearer(false));
-    let token = format!(":{}", shop.bed.registry.identity_token());
+    let env = start_env(bearer(false));
+    let token = format!(":{}", env.bed.registry.identity_token());
     let environment = [("TOKEN", token.as_str()), ("WRONG", ":not-the-token")];
     // The token expires once during the run.
     let expired = Answer::status(401).header(
         "WWW-Authenticate",
-        &format!("Bearer realm=\"http://{}/token\",service=\"s\",error=\"invalid_token\"", shop.host()),
+        &format!("Bearer realm=\"http://{}/token\",service=\"s\",error=\"invalid_token\"", env.host()),
     );
-    shop.bed.registry.fault(Fault::new(FaultAction::Status(expired)).path("/blobs/").times(1));
-    assemble(&shop, &["--creds-env", "TOKEN"], &environment).exits(0);
-    assert_eq!(tokens(&shop), ["POST 200", "POST 200"]);
-    shop.bed.registry.clear_faults();
-    shop.bed.registry.clear_log();
-    let run = assemble(&shop, &["--creds-env", "WRONG"], &environment).denied();
+    env.bed.registry.fault(Fault::new(FaultAction::Status(expired)).path("/blobs/").times(1));
+    assemble(&env, &["--creds-env", "TOKEN"], &environment).exits(0);
+    assert_eq!(tokens(&env), ["POST 200", "POST 200"]);
+    env.bed.registry.clear_faults();
+    env.bed.registry.clear_log();
+    let run = assemble(&env, &["--creds-env", "WRONG"], &environment).denied();
     shows_none_of(&run, &["not-the-token"]);
     assert!(run.stderr.contains("these credentials were rejected"), "{}", run.stderr);
-    assert!(shop.bed.registry.writes().iter().all(|r| r.path == "/token"));
+    assert!(env.bed.registry.writes().iter().all(|r| r.path == "/token"));
 }

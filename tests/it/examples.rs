@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::shop::{AMD64, ARM64, COMMIT, Run, Shop, build};
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, keyless_root};
+use quorate_support::{AMD64, ARM64, COMMIT, Run, TestEnv, build};
 
 fn example(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("examples").join(name)
@@ -88,32 +88,32 @@ fn examples_give_the_required_inputs() {
 
 /// A project with the releases of an example, on loopback servers.
 struct Project {
-    shop: Shop,
+    env: TestEnv,
     github: Issuer,
     fulcio: Fulcio,
     policy: String,
 }
 
 impl Project {
-    /// Loads the policy of the example, with the shop's registry instead of `registry`. Each builder
-    /// with a key gets one from the shop.
+    /// Loads the policy of the example, with the test environment's registry instead of `registry`. Each builder
+    /// with a key gets one from the test environment.
     fn new(name: &str, registry: &str) -> Self {
-        let shop = Shop::open();
+        let env = TestEnv::open();
         let github = Issuer::start("https://token.actions.githubusercontent.com");
         let fulcio = Fulcio::start(&[&github]);
-        let root = keyless_root(&[&shop.bed.log], &[], &[&shop.bed.tsa], &[&fulcio]);
-        shop.write("root.json", root.to_string());
+        let root = keyless_root(&[&env.bed.log], &[], &[&env.bed.tsa], &[&fulcio]);
+        env.write("root.json", root.to_string());
         let policy = fs::read_to_string(example(name).join("quorate.toml")).unwrap();
         for key in policy.lines().filter_map(|line| line.strip_prefix("key = \"")?.strip_suffix(".pub\"")) {
-            if !shop.path(&format!("{key}.key")).exists() {
-                shop.quorate(&["key", "generate", &format!("{key}.key")]).exits(0);
+            if !env.path(&format!("{key}.key")).exists() {
+                env.quorate(&["key", "generate", &format!("{key}.key")]).exits(0);
             }
-            fs::copy(shop.path(&format!("{key}.key.pub")), shop.path(&format!("{key}.pub"))).unwrap();
+            fs::copy(env.path(&format!("{key}.key.pub")), env.path(&format!("{key}.pub"))).unwrap();
         }
-        let policy = policy.replace(registry, &shop.host());
-        shop.write("quorate.toml", &policy);
-        shop.quorate(&["policy", "check", "quorate.toml"]).exits(0);
-        Self { shop, github, fulcio, policy }
+        let policy = policy.replace(registry, &env.host());
+        env.write("quorate.toml", &policy);
+        env.quorate(&["policy", "check", "quorate.toml"]).exits(0);
+        Self { env, github, fulcio, policy }
     }
 
     /// The source in the policy.
@@ -123,7 +123,7 @@ impl Project {
     }
 
     fn run(&self, words: &[&str], more: &[(&str, &str)]) -> Run {
-        let mut command = self.shop.command(words);
+        let mut command = self.env.command(words);
         command
             .env("QUORATE_FULCIO_URL", self.fulcio.url())
             .env("QUORATE_NO_INFER", "true")
@@ -141,19 +141,19 @@ impl Project {
     fn build(&self) {
         for (architecture, system) in [AMD64, ARM64] {
             let built = build(architecture, "hello").docker_archive();
-            self.shop.write(&format!("result-{system}"), built);
+            self.env.write(&format!("result-{system}"), built);
         }
     }
 
     fn named(&self, reference: &str) -> Option<String> {
-        let run = self.shop.quorate(&["resolve", reference]);
+        let run = self.env.quorate(&["resolve", reference]);
         (run.code == 0).then(|| run.stdout.trim().to_owned())
     }
 
     /// Does what `images.yml` and `release.yml` do with these inputs. The release is refused
     /// until the second builder has voted.
     fn releases(&self, images: &BTreeMap<String, String>, release: &BTreeMap<String, String>, other: &str) {
-        let repository = format!("{}/{}/{}", self.shop.host(), images["namespace"], images["image-name"]);
+        let repository = format!("{}/{}/{}", self.env.host(), images["namespace"], images["image-name"]);
         assert_eq!(
             (&images["namespace"], &images["image-name"]),
             (&release["namespace"], &release["image-name"])
@@ -183,9 +183,9 @@ impl Project {
         let promote = ["promote", &candidate, "--tag", &release["tags"], "--expect-commit", COMMIT];
 
         // One operator is not enough, however many platforms it built.
-        self.shop.bed.registry.clear_log();
+        self.env.bed.registry.clear_log();
         self.run(&promote, &[]).exits(1).says("missing on");
-        assert!(self.shop.bed.registry.writes().is_empty());
+        assert!(self.env.bed.registry.writes().is_empty());
         assert_eq!(self.named(&format!("{repository}:{}", release["tags"])), None);
 
         for (_, system) in [AMD64, ARM64] {
@@ -224,9 +224,9 @@ fn each_image_of_toolbox_is_released_separately() {
 fn the_forgejo_example_needs_the_vote_of_a_friend() {
     let project = Project::new("forgejo", "git.toph.so");
     let workflow = fs::read_to_string(example("forgejo/build.yml")).unwrap();
-    let workflow = workflow.replace("git.toph.so", &project.shop.host()).replace("${{ github.sha }}", COMMIT);
+    let workflow = workflow.replace("git.toph.so", &project.env.host()).replace("${{ github.sha }}", COMMIT);
     let image = with(&workflow, ".forgejo/actions/image");
-    let repository = format!("{}/{}", project.shop.host(), image["image-name"]);
+    let repository = format!("{}/{}", project.env.host(), image["image-name"]);
     // The steps of the action.
     project.build();
     let words = [
@@ -250,7 +250,7 @@ fn the_forgejo_example_needs_the_vote_of_a_friend() {
     let lines: Vec<&str> = workflow.lines().filter_map(|line| line.trim().strip_prefix("- run: ")).collect();
     let [assemble, promote] = lines[..] else { panic!("{lines:?}") };
     let shell = |line: &str| {
-        let mut command = project.shop.script("/bin/sh".as_ref(), &["-euc", line]);
+        let mut command = project.env.script("/bin/sh".as_ref(), &["-euc", line]);
         command.env("CANDIDATE", &candidate).env("COMMIT", COMMIT);
         Run::of(&mut command)
     };
@@ -266,10 +266,10 @@ fn the_forgejo_example_needs_the_vote_of_a_friend() {
 #[test]
 fn nix_seed_needs_two_jurisdictions() {
     let project = Project::new("nix-seed", "ghcr.io");
-    let image = format!("{}/0compute/nix-seed", project.shop.host());
+    let image = format!("{}/0compute/nix-seed", project.env.host());
     project.build();
     let script = |name: &str, words: &[&str], builder: &str| {
-        let mut command = project.shop.script(&example("nix-seed").join(name), words);
+        let mut command = project.env.script(&example("nix-seed").join(name), words);
         command
             .env("REGISTRY_USER", "user")
             .env("REGISTRY_PASS", "password")
@@ -284,7 +284,7 @@ fn nix_seed_needs_two_jurisdictions() {
     };
     let publish = |builder: &str| {
         for (_, system) in [AMD64, ARM64] {
-            fs::copy(project.shop.path(&format!("result-{system}")), project.shop.path("result")).unwrap();
+            fs::copy(project.env.path(&format!("result-{system}")), project.env.path("result")).unwrap();
             script("publish", &[&image, COMMIT, system], builder).exits(0);
         }
     };

@@ -7,10 +7,7 @@ use std::io::Read as _;
 use std::path::Path;
 
 use flate2::read::GzDecoder;
-
-#[path = "../../fuzz/src/lib.rs"]
-#[allow(unreachable_pub, reason = "a library of its own, there")]
-mod targets;
+use quorate_fuzz_checks as targets;
 
 type Target = fn(&[u8]) -> bool;
 
@@ -33,6 +30,7 @@ const TARGETS: [(&str, Target); 14] = [
 
 #[test]
 fn targets_accept_valid_seeds_and_survive_changed_ones() {
+    quorate::init().unwrap();
     let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz");
     let names = |folder: &str| {
         let mut names: Vec<_> = fs::read_dir(fuzz.join(folder))
@@ -65,6 +63,7 @@ fn targets_accept_valid_seeds_and_survive_changed_ones() {
 
 #[test]
 fn targets_survive_their_corpora() {
+    quorate::init().unwrap();
     let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/corpus");
     for (name, target) in TARGETS {
         let archive = fs::File::open(corpus.join(format!("{name}.tar.gz"))).unwrap();
@@ -94,6 +93,7 @@ fn files(mut tar: &[u8]) -> Vec<&[u8]> {
 
 #[test]
 fn policies_of_the_project_are_accepted() {
+    quorate::init().unwrap();
     let policies = Path::new(env!("CARGO_MANIFEST_DIR")).join("policies");
     for entry in fs::read_dir(policies).unwrap() {
         let path = entry.unwrap().path();

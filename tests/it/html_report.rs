@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::shop::{AMD64, ARM64, Shop};
+use quorate_support::{AMD64, ARM64, TestEnv};
 
 /// The text of a page without its tags. The tags must be known and balanced.
 fn text_of(page: &str) -> String {
@@ -36,12 +36,12 @@ fn text_of(page: &str) -> String {
 
 #[test]
 fn the_page_shows_missing_and_disagreeing_builders() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github"]);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github"]);
     let run = |code: i32| {
-        shop.quorate(&["verify", &release.reference, "--report", "report.html"]).exits(code);
-        text_of(&fs::read_to_string(shop.path("report.html")).unwrap())
+        env.quorate(&["verify", &release.reference, "--report", "report.html"]).exits(code);
+        text_of(&fs::read_to_string(env.path("report.html")).unwrap())
     };
     let short = run(1);
     for said in [
@@ -51,12 +51,12 @@ fn the_page_shows_missing_and_disagreeing_builders() {
     ] {
         assert!(short.contains(said), "{said}: {short}");
     }
-    shop.attest_all(&release, &["garnix"]);
+    env.attest_all(&release, &["garnix"]);
     let met = run(0);
     assert!(met.contains("✓ approved") && met.contains("(tag git-1)") && !met.contains("Next:"), "{met}");
 
-    let other = crate::shop::build("amd64", "something else");
-    shop.attest_as(&release.reference, "basement", AMD64.1, &other.config_digest, &["--record-dissent"])
+    let other = quorate_support::build("amd64", "something else");
+    env.attest_as(&release.reference, "basement", AMD64.1, &other.config_digest, &["--record-dissent"])
         .exits(0);
     let dissent = run(1);
     for said in [
@@ -73,14 +73,14 @@ fn the_page_shows_missing_and_disagreeing_builders() {
 
 /// Asserts that the text, the JSON, the Markdown and the page show both results in full.
 #[track_caller]
-fn shows_all(shop: &Shop, arguments: &[&str], said: &[&str]) -> String {
-    let summary = shop.path("summary.md");
+fn shows_all(env: &TestEnv, arguments: &[&str], said: &[&str]) -> String {
+    let summary = env.path("summary.md");
     let _ = fs::remove_file(&summary);
     let job = [("GITHUB_ACTIONS", "true"), ("GITHUB_STEP_SUMMARY", summary.to_str().unwrap())];
     let verify = [&["verify"], arguments, &["--report", "report.html"]].concat();
-    let text = shop.quorate_with(&verify, &job).exits(1).stdout;
-    let json = shop.quorate(&[&verify[..], &["-o", "json"]].concat()).exits(1).json().to_string();
-    let page = text_of(&fs::read_to_string(shop.path("report.html")).unwrap());
+    let text = env.quorate_with(&verify, &job).exits(1).stdout;
+    let json = env.quorate(&[&verify[..], &["-o", "json"]].concat()).exits(1).json().to_string();
+    let page = text_of(&fs::read_to_string(env.path("report.html")).unwrap());
     let markdown = fs::read_to_string(summary).unwrap();
     for form in [&text, &json, &page, &markdown] {
         for content in said {
@@ -95,12 +95,12 @@ fn shows_all(shop: &Shop, arguments: &[&str], said: &[&str]) -> String {
 #[test]
 fn both_sides_of_a_contradiction_are_shown_in_every_form() {
     const OTHER: &str = "sha256-47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=";
-    let shop = Shop::open();
+    let env = TestEnv::open();
     // One builder against the others, two builders against each other, and one builder against itself.
-    let against = shop.release("git-1", "one");
-    shop.attest_all(&against, &["github", "garnix"]);
-    shop.attest(&against, "basement", AMD64.1, &["--nar-hash", OTHER]).exits(0);
-    let text = shows_all(&shop, &[&against.reference], &[OTHER, crate::shop::NAR_HASH]);
+    let against = env.release("git-1", "one");
+    env.attest_all(&against, &["github", "garnix"]);
+    env.attest(&against, "basement", AMD64.1, &["--nar-hash", OTHER]).exits(0);
+    let text = shows_all(&env, &[&against.reference], &[OTHER, quorate_support::NAR_HASH]);
     assert!(
         text.contains("≠ narHash of basement\n    sha256-47D")
             && text.contains("≠ narHash of the others\n    sha256-pQp"),
@@ -108,23 +108,23 @@ fn both_sides_of_a_contradiction_are_shown_in_every_form() {
     );
     assert!(text.contains("= configuration\n    sha256:"), "the configuration is the same: {text}");
 
-    let tie = shop.release("git-2", "two");
-    shop.attest(&tie, "github", AMD64.1, &[]).exits(0);
-    shop.attest(&tie, "garnix", AMD64.1, &["--nar-hash", OTHER]).exits(0);
-    let text = shows_all(&shop, &[&tie.reference], &[OTHER, crate::shop::NAR_HASH]);
+    let tie = env.release("git-2", "two");
+    env.attest(&tie, "github", AMD64.1, &[]).exits(0);
+    env.attest(&tie, "garnix", AMD64.1, &["--nar-hash", OTHER]).exits(0);
+    let text = shows_all(&env, &[&tie.reference], &[OTHER, quorate_support::NAR_HASH]);
     assert!(
         text.contains("≠ narHash of github\n    sha256-pQp")
             && text.contains("≠ narHash of garnix\n    sha256-47D"),
         "{text}"
     );
 
-    let itself = shop.release("git-3", "three");
+    let itself = env.release("git-3", "three");
     let apart = ["--nar-hash", OTHER, "--no-attach", "--bundle-out", "bundle.json"];
-    shop.attest(&itself, "garnix", AMD64.1, &apart).exits(0);
-    shop.attest_all(&itself, &["github", "garnix"]);
-    shop.quorate(&["verify", &itself.reference]).exits(0);
+    env.attest(&itself, "garnix", AMD64.1, &apart).exits(0);
+    env.attest_all(&itself, &["github", "garnix"]);
+    env.quorate(&["verify", &itself.reference]).exits(0);
     let text =
-        shows_all(&shop, &[&itself.reference, "--bundle", "bundle.json"], &[OTHER, crate::shop::NAR_HASH]);
+        shows_all(&env, &[&itself.reference, "--bundle", "bundle.json"], &[OTHER, quorate_support::NAR_HASH]);
     for side in ["≠ narHash of statement 1\n", "≠ narHash of statement 2\n", "= configuration\n"] {
         assert!(text.contains(side), "{side}: {text}");
     }
@@ -132,18 +132,18 @@ fn both_sides_of_a_contradiction_are_shown_in_every_form() {
 
 #[test]
 fn the_next_step_names_only_builders_that_can_help() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    let whole = fs::read_to_string(shop.path("quorate.toml")).unwrap();
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    let whole = fs::read_to_string(env.path("quorate.toml")).unwrap();
     let verify = |policy: &str| {
-        shop.write("quorate.toml", policy);
-        let run = shop.quorate(&["verify", &release.reference]).exits(1);
+        env.write("quorate.toml", policy);
+        let run = env.quorate(&["verify", &release.reference]).exits(1);
         run.stdout + &run.stderr
     };
     let said = verify(&whole);
     assert!(said.contains("2 votes are missing on each platform: github, garnix or basement"), "{said}");
     assert!(said.contains("no builder of the policy has voted for this image"), "{said}");
-    shop.attest_all(&release, &["github"]);
+    env.attest_all(&release, &["github"]);
     let with = |builder: &str, line: &str| {
         let name = format!("name = \"{builder}\"\n");
         whole.replace(&name, &format!("{name}{line}\n"))
@@ -169,54 +169,54 @@ fn the_next_step_names_only_builders_that_can_help() {
 
 #[test]
 fn a_page_never_shows_an_earlier_result() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github", "garnix"]);
-    let page = || text_of(&fs::read_to_string(shop.path("report.html")).unwrap());
-    shop.quorate(&["verify", &release.reference, "--report", "report.html"]).exits(0);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github", "garnix"]);
+    let page = || text_of(&fs::read_to_string(env.path("report.html")).unwrap());
+    env.quorate(&["verify", &release.reference, "--report", "report.html"]).exits(0);
     assert!(page().contains("✓ approved"));
-    shop.quorate(&["verify", &shop.at("absent"), "--report", "report.html"]).exits(2);
+    env.quorate(&["verify", &env.at("absent"), "--report", "report.html"]).exits(2);
     assert!(page().contains("✗ undecided") && page().contains("there is no image") && !page().contains("✓"));
     // A page that cannot be written is an error before any request.
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     for verb in [&["verify", &release.reference][..], &["promote", &release.reference, "--tag", "latest"]] {
-        let run = shop.quorate(&[verb, &["--report", "absent/report.html"]].concat()).exits(3);
-        assert!(run.stdout.is_empty() && shop.bed.registry.log().is_empty(), "{}", run.stdout);
+        let run = env.quorate(&[verb, &["--report", "absent/report.html"]].concat()).exits(3);
+        assert!(run.stdout.is_empty() && env.bed.registry.log().is_empty(), "{}", run.stdout);
         run.says("cannot write the report");
     }
 }
 
 #[test]
 fn a_promotion_and_several_images_are_one_page() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github", "garnix"]);
-    let page = || text_of(&fs::read_to_string(shop.path("report.html")).unwrap());
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github", "garnix"]);
+    let page = || text_of(&fs::read_to_string(env.path("report.html")).unwrap());
     let promote = ["promote", &release.reference, "--tag", "latest,1.0.0", "--report", "report.html"];
-    shop.quorate(&promote).exits(0);
+    env.quorate(&promote).exits(0);
     for said in ["Tags: moved", "latest", "1.0.0", "created", &release.digest] {
         assert!(page().contains(said), "{said}");
     }
-    shop.quorate(&["verify", &shop.at("latest"), &shop.at("absent"), "--report", "report.html"]).exits(2);
+    env.quorate(&["verify", &env.at("latest"), &env.at("absent"), "--report", "report.html"]).exits(2);
     assert!(page().contains("✓ approved") && page().contains("✗ undecided"));
 }
 
 #[test]
 fn untrusted_text_is_escaped() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let evil = "<img src=x onerror=alert(1)>&\\\"'";
-    let policy = shop.policy(2).replace("operator = \"Acme\"", &format!("operator = \"{evil}\""));
+    let policy = env.policy(2).replace("operator = \"Acme\"", &format!("operator = \"{evil}\""));
     let policy = policy.replace("name = \"basement\"", &format!("name = \"{evil}\"\nslots = [\"evil\"]"));
-    shop.write("quorate.toml", policy);
-    let release = shop.release("git-1", "hello");
+    env.write("quorate.toml", policy);
+    let release = env.release("git-1", "hello");
     for (_, system) in [AMD64, ARM64] {
         for builder in ["github", "garnix"] {
             let target = "</code><script>alert(2)</script>";
-            shop.attest(&release, builder, system, &["--target", target]).exits(0);
+            env.attest(&release, builder, system, &["--target", target]).exits(0);
         }
     }
-    shop.quorate(&["verify", &release.reference, "--report", "report.html"]).exits(0);
-    let page = fs::read_to_string(shop.path("report.html")).unwrap();
+    env.quorate(&["verify", &release.reference, "--report", "report.html"]).exits(0);
+    let page = fs::read_to_string(env.path("report.html")).unwrap();
     let text = text_of(&page);
     assert!(text.contains("&lt;img src=x onerror=alert(1)&gt;&amp;&quot;&#39;"), "{text}");
     assert!(text.contains("&lt;/code&gt;&lt;script&gt;alert(2)"), "{text}");

@@ -6,9 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::shop::{AMD64, ARM64, COMMIT, GITHUB, NAR_HASH, Run, Shop};
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, keyless_root};
+use quorate_support::{AMD64, ARM64, COMMIT, GITHUB, NAR_HASH, Run, TestEnv};
 
 const PIECES: &str = "github.com/OWNER/quorate@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
 const GITHUB_JOBS: &str = ".github/workflows/release-images.yml";
@@ -424,19 +424,19 @@ fn unsupported_options_are_refused() {
 /// The policy in use, with certificates for GitHub jobs.
 #[test]
 fn latest_ignores_incomplete_releases_branches_and_older_versions() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let github = Issuer::start(GITHUB);
     let fulcio = Fulcio::start(&[&github]);
-    shop.write("root.json", keyless_root(&[&shop.bed.log], &[], &[&shop.bed.tsa], &[&fulcio]).to_string());
-    fs::remove_file(shop.path("quorate.toml")).unwrap();
-    git(shop.folder(), &["init", "--quiet"]);
-    git(shop.folder(), &["config", "remote.origin.url", "https://github.com/Acme/App"]);
-    let repository = shop.repository();
+    env.write("root.json", keyless_root(&[&env.bed.log], &[], &[&env.bed.tsa], &[&fulcio]).to_string());
+    fs::remove_file(env.path("quorate.toml")).unwrap();
+    git(env.folder(), &["init", "--quiet"]);
+    git(env.folder(), &["config", "remote.origin.url", "https://github.com/Acme/App"]);
+    let repository = env.repository();
     let words = [&INIT[..], &["--image", &repository]].concat();
-    shop.quorate_with(&words, &[("QUORATE_FULCIO_URL", &fulcio.url())]).exits(0);
+    env.quorate_with(&words, &[("QUORATE_FULCIO_URL", &fulcio.url())]).exits(0);
 
     let release = |name: &str, git_ref: &str, sequence: &str, systems: &[&str]| {
-        let release = shop.release_by_digest(name);
+        let release = env.release_by_digest(name);
         let mut job = github_job("Acme/App", "release-images.yml", git_ref, COMMIT);
         job["job_workflow_ref"] =
             PIECES.replace("github.com/", "").replace('@', "/.github/workflows/images.yml@").into();
@@ -456,46 +456,46 @@ fn latest_ignores_incomplete_releases_branches_and_older_versions() {
             let token = github.token(&job);
             let environment = [("JOB_TOKEN", token.as_str()), ("QUORATE_FULCIO_URL", &fulcio.url())];
             // Like the jobs of `init`, this one has no policy that would advise against its vote.
-            let mut attest = shop.command(&[&words[..], &built, &from].concat());
-            attest.envs(environment).env("QUORATE_TRUSTED_ROOT", shop.path("root.json"));
-            Run::of(attest.env_remove("QUORATE_POLICY").current_dir(shop.path(".git"))).exits(0);
+            let mut attest = env.command(&[&words[..], &built, &from].concat());
+            attest.envs(environment).env("QUORATE_TRUSTED_ROOT", env.path("root.json"));
+            Run::of(attest.env_remove("QUORATE_POLICY").current_dir(env.path(".git"))).exits(0);
         }
-        (release.digest, shop.quorate(&["promote", &release.reference]))
+        (release.digest, env.quorate(&["promote", &release.reference]))
     };
     let both = [AMD64.1, ARM64.1];
     let (newest, run) = release("one", "refs/tags/v1.5.0", "1", &both);
     run.exits(0);
     for tag in ["1.5.0", "1.5", "1", "latest"] {
-        assert_eq!(shop.named(tag).as_ref(), Some(&newest), "{tag}");
+        assert_eq!(env.named(tag).as_ref(), Some(&newest), "{tag}");
     }
     // A fix for an older line gets its own tags.
     let (fix, run) = release("two", "refs/tags/v1.4.3", "2", &both);
     run.exits(0);
-    assert_eq!([shop.named("1.4.3"), shop.named("1.4")], [Some(fix.clone()), Some(fix)]);
+    assert_eq!([env.named("1.4.3"), env.named("1.4")], [Some(fix.clone()), Some(fix)]);
     // An incomplete release and a build of a branch get no tags.
     release("three", "refs/tags/v1.6.0", "3", &both[..1]).1.exits(1).says("1 vote is missing");
     let (branch, run) = release("four", "refs/heads/main", "4", &both);
     run.exits(1);
-    let branch = format!("{}@{branch}", shop.repository());
-    let refused = shop.quorate(&["verify", &branch, "-o", "json"]).exits(1);
+    let branch = format!("{}@{branch}", env.repository());
+    let refused = env.quorate(&["verify", &branch, "-o", "json"]).exits(1);
     assert!(refused.stdout.contains("ref-not-allowed"), "{}", refused.stdout);
-    assert_eq!(shop.named("1.6.0"), None);
-    assert_eq!([shop.named("1"), shop.named("latest")], [Some(newest.clone()), Some(newest.clone())]);
+    assert_eq!(env.named("1.6.0"), None);
+    assert_eq!([env.named("1"), env.named("latest")], [Some(newest.clone()), Some(newest.clone())]);
 
     // The next release moves `latest`, and its withdrawal moves it back.
     let (next, run) = release("five", "refs/tags/v1.7.0", "5", &both);
     run.exits(0);
-    assert_eq!(shop.named("latest"), Some(next));
+    assert_eq!(env.named("latest"), Some(next));
     let withdrawn = format!("{repository}:1.7.0");
-    let lines = shop.quorate(&["policy", "withdraw", &withdrawn]).exits(0).stdout;
+    let lines = env.quorate(&["policy", "withdraw", &withdrawn]).exits(0).stdout;
     assert!(lines.starts_with("# 1.7.0\n"), "{lines}");
-    let inspected = shop.quorate(&["inspect", &withdrawn, "-o", "json"]).exits(0).json();
+    let inspected = env.quorate(&["inspect", &withdrawn, "-o", "json"]).exits(0).json();
     assert_eq!(inspected["root"]["manifests"][0]["evidence"][0]["statement"]["ref"], "refs/tags/v1.7.0");
-    shop.write("quorate.toml", fs::read_to_string(shop.path("quorate.toml")).unwrap() + &lines);
-    shop.quorate(&["verify", &withdrawn]).exits(1);
-    let notes = shop.quorate(&["promote", &format!("{repository}:1.5.0")]).exits(0).stderr;
+    env.write("quorate.toml", fs::read_to_string(env.path("quorate.toml")).unwrap() + &lines);
+    env.quorate(&["verify", &withdrawn]).exits(1);
+    let notes = env.quorate(&["promote", &format!("{repository}:1.5.0")]).exits(0).stderr;
     assert!(notes.contains("withdrawn release, and `verify` refuses them: `1.7`, `1.7.0`\n"), "{notes}");
-    assert_eq!([shop.named("1"), shop.named("latest")], [Some(newest.clone()), Some(newest)]);
+    assert_eq!([env.named("1"), env.named("latest")], [Some(newest.clone()), Some(newest)]);
 }
 
 #[test]
@@ -623,22 +623,22 @@ fn all_missing_options_are_listed_at_once() {
 
 #[test]
 fn the_first_release_replaces_the_current_latest() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let checkout = Checkout::of("https://github.com/acme/app");
     let init = |words: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        command.args(INIT).args(["--image", &shop.repository(), "--dry-run"]).args(words);
+        command.args(INIT).args(["--image", &env.repository(), "--dry-run"]).args(words);
         command.current_dir(checkout.top()).env_clear().env("PATH", std::env::var_os("PATH").unwrap());
         Run::of(command.env("HOME", checkout.0.path())).exits(0).stderr
     };
     let said = init(&[]);
     assert!(!said.contains("adopt:") && !said.contains("`latest` then moves"), "{said}");
-    shop.push("latest", "amd64", "from before");
-    let before = shop.named("latest").unwrap();
+    env.push("latest", "amd64", "from before");
+    let before = env.named("latest").unwrap();
     let said = init(&[]);
     assert!(said.contains(&format!("\n          adopt: '{before}'\n")), "{said}");
     assert!(said.contains(&format!("`latest` then moves from {before}")), "{said}");
-    let back = format!("--tag {0}:latest {0}@{before}", shop.repository());
+    let back = format!("--tag {0}:latest {0}@{before}", env.repository());
     assert!(said.contains(&back), "{said}");
     assert!(!init(&["--offline"]).contains(&before));
 }
@@ -867,8 +867,8 @@ fn copies_download_the_program_that_wrote_them() {
         let line = format!("released_archives='{archives}'\n");
         fs::write(source.join(".github/actions/setup/setup.sh"), &line).unwrap();
         git(&source, &["add", "--all"]);
-        crate::shop::git(&source, &["commit", "--quiet", "--message", "pin"]);
-        let commit = crate::shop::git(&source, &["rev-parse", "HEAD"]);
+        quorate_support::git(&source, &["commit", "--quiet", "--message", "pin"]);
+        let commit = quorate_support::git(&source, &["rev-parse", "HEAD"]);
         let name = format!("quorate 0.1.0 (git+https://git.example/acme/quorate#{commit})");
         fs::write(
             folder.path().join(".crates2.json"),
@@ -876,7 +876,7 @@ fn copies_download_the_program_that_wrote_them() {
         )
         .unwrap();
         let checkout = Checkout::of("https://gitlab.com/acme/app");
-        let shop = Shop::open();
+        let env = TestEnv::open();
         let mut init = Command::new(&program);
         init.args([
             "init",
@@ -885,7 +885,7 @@ fn copies_download_the_program_that_wrote_them() {
             "--job-image",
             "a.example/b:1",
             "--image",
-            &shop.repository(),
+            &env.repository(),
         ]);
         init.current_dir(checkout.top()).env_clear().env("HOME", folder.path());
         Run::of(init.env("PATH", std::env::var_os("PATH").unwrap())).exits(0);

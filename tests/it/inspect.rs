@@ -1,17 +1,17 @@
 //! `inspect` and `resolve`: the content of an image, and which votes on it are verified.
 
-use crate::shop::{AMD64, COMMIT, Shop};
 use quorate_bed::{Fault, RegistryOptions, client, image};
+use quorate_support::{AMD64, COMMIT, TestEnv};
 use serde_json::{Value, json};
 
 /// Attaches another artifact to an image, as other tools do.
-fn attach_foreign(shop: &Shop, subject: &[u8]) -> String {
+fn attach_foreign(env: &TestEnv, subject: &[u8]) -> String {
     let empty = b"{}";
-    let begun = client::send(&shop.host(), "POST", "/v2/acme/app/blobs/uploads/", &[], &[]).unwrap();
+    let begun = client::send(&env.host(), "POST", "/v2/acme/app/blobs/uploads/", &[], &[]).unwrap();
     let location = begun.header("location").unwrap().to_owned();
     let between = if location.contains('?') { '&' } else { '?' };
     let path = format!("{location}{between}digest={}", image::digest(empty));
-    assert_eq!(client::send(&shop.host(), "PUT", &path, &[], empty).unwrap().status, 201);
+    assert_eq!(client::send(&env.host(), "PUT", &path, &[], empty).unwrap().status, 201);
     let config = json!({
         "mediaType": "application/vnd.oci.empty.v1+json", "digest": image::digest(empty), "size": 2,
     });
@@ -27,7 +27,7 @@ fn attach_foreign(shop: &Shop, subject: &[u8]) -> String {
     });
     let bytes = manifest.to_string().into_bytes();
     let digest = image::digest(&bytes);
-    let put = client::put_manifest(&shop.host(), "acme/app", &digest, image::MANIFEST, &bytes);
+    let put = client::put_manifest(&env.host(), "acme/app", &digest, image::MANIFEST, &bytes);
     assert_eq!(put.unwrap(), 201);
     digest
 }
@@ -39,16 +39,16 @@ fn platform<'a>(document: &'a Value, name: &str) -> &'a Value {
 
 #[test]
 fn the_tree_shows_platforms_and_verified_votes() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github"]);
-    let sbom = attach_foreign(&shop, &release.images[0].manifest);
-    shop.bed.registry.clear_log();
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github"]);
+    let sbom = attach_foreign(&env, &release.images[0].manifest);
+    env.bed.registry.clear_log();
 
-    let run = shop.quorate(&["inspect", &release.reference]).exits(0);
+    let run = env.quorate(&["inspect", &release.reference]).exits(0);
     assert_eq!(run.stderr, "");
     let shown: Vec<&str> = run.stdout.lines().collect();
-    assert_eq!(shown[0], shop.repository());
+    assert_eq!(shown[0], env.repository());
     assert_eq!(shown[1], release.digest);
     let shown_platform = format!("├─ linux/amd64\n│  {}\n", release.images[0].manifest_digest);
     assert!(run.stdout.contains(&shown_platform), "{}", run.stdout);
@@ -56,9 +56,9 @@ fn the_tree_shows_platforms_and_verified_votes() {
     assert_eq!(run.stdout.matches(&vote).count(), 2, "{}", run.stdout);
     let shown_sbom = format!("│  └─ application/vnd.cyclonedx+json  {}…", &sbom[..19]);
     assert!(run.stdout.contains(&shown_sbom), "{}", run.stdout);
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
 
-    let document = shop.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json();
+    let document = env.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json();
     assert_eq!(document["mediaType"], "application/vnd.quorate.inspect.v1+json");
     assert_eq!(document["image"]["digest"], release.digest.as_str());
     let amd64 = platform(&document, "linux/amd64");
@@ -75,10 +75,10 @@ fn the_tree_shows_platforms_and_verified_votes() {
 
 #[test]
 fn statements_are_unverified_without_a_policy() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest(&release, "github", AMD64.1, &[]).exits(0);
-    let mut command = shop.command(&["inspect", &release.reference, "-o", "json"]);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest(&release, "github", AMD64.1, &[]).exits(0);
+    let mut command = env.command(&["inspect", &release.reference, "-o", "json"]);
     let output = command.env_remove("QUORATE_POLICY").env_remove("QUORATE_TRUSTED_ROOT").output().unwrap();
     assert_eq!(output.status.code(), Some(0));
     let said = String::from_utf8_lossy(&output.stderr);
@@ -91,9 +91,9 @@ fn statements_are_unverified_without_a_policy() {
 
 #[test]
 fn an_unknown_signer_is_shown_as_rejected() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.quorate(&["key", "generate", "stranger.key"]).exits(0);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.quorate(&["key", "generate", "stranger.key"]).exits(0);
     // The unknown signer claims to be a builder of the policy.
     let digest = &release.images[0].config_digest;
     let arguments = ["--builder", "github", "--key", "stranger.key", "--system", AMD64.1];
@@ -105,21 +105,21 @@ fn an_unknown_signer_is_shown_as_rejected() {
         "--sequence",
         "1",
         "--nar-hash",
-        crate::shop::NAR_HASH,
+        quorate_support::NAR_HASH,
     ];
     let all = [&["attest", &release.reference][..], &arguments, &build].concat();
-    shop.quorate(&all).exits(0);
-    let document = shop.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json();
+    env.quorate(&all).exits(0);
+    let document = env.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json();
     let seen = &platform(&document, "linux/amd64")["evidence"][0];
     assert_eq!((&seen["standing"], &seen["reason"]), (&json!("rejected"), &json!("signer-unknown")));
 }
 
 #[test]
 fn votes_under_tags_are_found_with_and_without_a_policy() {
-    let shop = Shop::new(RegistryOptions { referrers: false, ..RegistryOptions::default() });
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github", "garnix"]);
-    let document = shop.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json();
+    let env = TestEnv::new(RegistryOptions { referrers: false, ..RegistryOptions::default() });
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github", "garnix"]);
+    let document = env.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json();
     for name in ["linux/amd64", "linux/arm64"] {
         let evidence = platform(&document, name)["evidence"].as_array().unwrap();
         let mut builders: Vec<_> = evidence.iter().map(|seen| seen["builder"].as_str().unwrap()).collect();
@@ -131,10 +131,10 @@ fn votes_under_tags_are_found_with_and_without_a_policy() {
     let empty = json!({ "schemaVersion": 2, "mediaType": index, "manifests": [] }).to_string();
     for image in &release.images {
         let tag = image.manifest_digest.replace(':', "-");
-        let put = client::put_manifest(&shop.host(), "acme/app", &tag, index, empty.as_bytes());
+        let put = client::put_manifest(&env.host(), "acme/app", &tag, index, empty.as_bytes());
         assert_eq!(put.unwrap(), 201);
     }
-    let mut command = shop.command(&["inspect", &release.reference, "-o", "json"]);
+    let mut command = env.command(&["inspect", &release.reference, "-o", "json"]);
     let output = command.env_remove("QUORATE_POLICY").output().unwrap();
     assert_eq!(output.status.code(), Some(0));
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -145,9 +145,9 @@ fn votes_under_tags_are_found_with_and_without_a_policy() {
 
 #[test]
 fn a_single_image_has_no_children() {
-    let shop = Shop::open();
-    let image = shop.push("git-1-amd64", "amd64", "hello");
-    let document = shop.quorate(&["inspect", &shop.at("git-1-amd64"), "-o", "json"]).exits(0).json();
+    let env = TestEnv::open();
+    let image = env.push("git-1-amd64", "amd64", "hello");
+    let document = env.quorate(&["inspect", &env.at("git-1-amd64"), "-o", "json"]).exits(0).json();
     assert_eq!(document["root"]["digest"], image.manifest_digest.as_str());
     assert_eq!(document["root"]["image"]["platform"], "linux/amd64");
     assert_eq!(document["root"]["manifests"], json!([]));
@@ -155,37 +155,37 @@ fn a_single_image_has_no_children() {
 
 #[test]
 fn a_registry_error_does_not_look_like_an_image_without_votes() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.bed.registry.fault(Fault::status(500).method("GET").path("/referrers/"));
-    let run = shop.quorate(&["inspect", &release.reference, "-o", "json"]).exits(3);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.bed.registry.fault(Fault::status(500).method("GET").path("/referrers/"));
+    let run = env.quorate(&["inspect", &release.reference, "-o", "json"]).exits(3);
     let run = run.says("registry-server-error");
     assert_eq!(run.json()["root"], Value::Null);
-    shop.bed.registry.clear_faults();
-    shop.quorate(&["inspect", &release.reference]).exits(0);
+    env.bed.registry.clear_faults();
+    env.quorate(&["inspect", &release.reference]).exits(0);
 }
 
 #[test]
 fn resolve_prints_the_digest_that_was_computed() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    let run = shop.quorate(&["resolve", &release.reference]).exits(0);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    let run = env.quorate(&["resolve", &release.reference]).exits(0);
     assert_eq!(run.stdout, format!("{}\n", release.digest));
-    let document = shop.quorate(&["resolve", &release.reference, "-o", "json"]).exits(0).json();
+    let document = env.quorate(&["resolve", &release.reference, "-o", "json"]).exits(0).json();
     assert_eq!(document["image"]["digest"], release.digest.as_str());
     assert_eq!(document["descriptor"]["mediaType"], "application/vnd.oci.image.index.v1+json");
-    shop.quorate(&["resolve", &shop.at("absent")]).exits(2).says("there is no image");
+    env.quorate(&["resolve", &env.at("absent")]).exits(2).says("there is no image");
 }
 
 /// `docker buildx imagetools create` lists an SBOM of `oras attach` like this.
 #[test]
 fn an_index_may_list_an_sbom() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github", "garnix"]);
-    let sbom = attach_foreign(&shop, &release.images[0].manifest);
-    let sbom_size = client::manifest(&shop.host(), "acme/app", &sbom).unwrap().body.len();
-    let index = client::manifest(&shop.host(), "acme/app", "git-1").unwrap().body;
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github", "garnix"]);
+    let sbom = attach_foreign(&env, &release.images[0].manifest);
+    let sbom_size = client::manifest(&env.host(), "acme/app", &sbom).unwrap().body.len();
+    let index = client::manifest(&env.host(), "acme/app", "git-1").unwrap().body;
     let with = |platform: Value| {
         let mut index: Value = serde_json::from_slice(&index).unwrap();
         let mut entry = json!({"mediaType": image::MANIFEST, "digest": sbom, "size": sbom_size});
@@ -195,9 +195,9 @@ fn an_index_may_list_an_sbom() {
         index["manifests"].as_array_mut().unwrap().push(entry);
         let kind = "application/vnd.oci.image.index.v1+json";
         let bytes = index.to_string().into_bytes();
-        assert_eq!(client::put_manifest(&shop.host(), "acme/app", "mixed", kind, &bytes).unwrap(), 201);
+        assert_eq!(client::put_manifest(&env.host(), "acme/app", "mixed", kind, &bytes).unwrap(), 201);
     };
-    let mixed = shop.at("mixed");
+    let mixed = env.at("mixed");
     for platform in [
         json!({"os": "linux", "architecture": ""}),
         json!({"os": "", "architecture": ""}),
@@ -205,20 +205,20 @@ fn an_index_may_list_an_sbom() {
         Value::Null,
     ] {
         with(platform.clone());
-        let tree = shop.quorate(&["inspect", &mixed]).exits(0).stdout;
+        let tree = env.quorate(&["inspect", &mixed]).exits(0).stdout;
         assert!(tree.contains("─ linux/arm64\n") && tree.contains(&sbom[..19]), "{platform}: {tree}");
-        let whole = shop.quorate(&["assemble", &shop.at("whole"), &mixed, "-o", "json"]).exits(0).json();
+        let whole = env.quorate(&["assemble", &env.at("whole"), &mixed, "-o", "json"]).exits(0).json();
         assert_eq!(whole["image"]["digest"], release.digest.as_str(), "{platform}");
         assert_eq!(whole["leftOut"], json!([sbom]), "{platform}");
-        shop.quorate(&["compare", &mixed, &release.reference]).exits(0);
+        env.quorate(&["compare", &mixed, &release.reference]).exits(0);
         // Another tool could take the artifact for an image.
-        let refused = shop.quorate(&["verify", &mixed, "-o", "json"]).exits(1).json();
+        let refused = env.quorate(&["verify", &mixed, "-o", "json"]).exits(1).json();
         assert!(refused["refusals"].to_string().contains(&sbom), "{platform}: {refused}");
     }
-    shop.quorate(&["verify", &mixed]).exits(1).says("index-nested").says("quorate assemble NEW_TAG IMAGE");
+    env.quorate(&["verify", &mixed]).exits(1).says("index-nested").says("quorate assemble NEW_TAG IMAGE");
     // An entry with a platform is never left out.
     with(json!({"os": "linux", "architecture": "riscv64"}));
-    let refused = shop.quorate(&["assemble", &shop.at("whole"), &mixed, "-o", "json"]).exits(1).json();
+    let refused = env.quorate(&["assemble", &env.at("whole"), &mixed, "-o", "json"]).exits(1).json();
     assert_eq!(refused["reason"], "source-not-an-image");
     assert!(refused["detail"].as_str().unwrap().contains(&sbom), "{refused}");
 }

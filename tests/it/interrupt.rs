@@ -6,44 +6,44 @@ use std::fs;
 use std::io::Write as _;
 use std::process::{Child, Command, Stdio};
 
-use crate::shop::waiting::{wait_for_message, wait_until};
-use crate::shop::{Release, Run, Shop};
 use quorate_bed::{Fault, FaultAction, Gate};
+use quorate_support::waiting::{wait_for_message, wait_until};
+use quorate_support::{Release, Run, TestEnv};
 use serde_json::Value;
 
 const STOPPING: &str = "stopping safely; interrupt again to exit at once\n";
 
-/// A shop with two releases, and with the report of the first promotion.
-fn open() -> (Shop, Release, Release) {
-    let (shop, first, second) = Shop::with_forward_tags(&["--report", "report.html"]);
-    assert!(page(&shop).contains("✓ promoted"));
-    (shop, first, second)
+/// A test environment with two releases, and with the report of the first promotion.
+fn open() -> (TestEnv, Release, Release) {
+    let (env, first, second) = TestEnv::with_forward_tags(&["--report", "report.html"]);
+    assert!(page(&env).contains("✓ promoted"));
+    (env, first, second)
 }
 
-fn page(shop: &Shop) -> String {
-    fs::read_to_string(shop.path("report.html")).unwrap()
+fn page(env: &TestEnv) -> String {
+    fs::read_to_string(env.path("report.html")).unwrap()
 }
 
 /// Starts a promotion that moves three tags.
-fn start_promote(shop: &Shop, release: &Release) -> Child {
+fn start_promote(env: &TestEnv, release: &Release) -> Child {
     let arguments = ["--tag", "f1,f2,v2", "--journal", "journal.jsonl", "--report", "report.html"];
     let arguments = [&["promote", &release.reference, "-o", "json"], &arguments[..]].concat();
-    shop.bed.registry.clear_log();
-    start(shop, &arguments)
+    env.bed.registry.clear_log();
+    start(env, &arguments)
 }
 
 /// Waits until the registry has received this request so many times.
 #[track_caller]
-fn wait_for_request(shop: &Shop, method: &str, path: &str, times: usize) {
+fn wait_for_request(env: &TestEnv, method: &str, path: &str, times: usize) {
     let matching = |r: &&quorate_bed::Request| r.method == method && r.path.contains(path);
     wait_until(&format!("no {method} {path}"), || {
-        shop.bed.registry.log().iter().filter(matching).count() >= times
+        env.bed.registry.log().iter().filter(matching).count() >= times
     });
 }
 
 #[track_caller]
-fn wait_for_tag(shop: &Shop, tag: &str, release: &Release) {
-    wait_until(tag, || shop.named(tag).as_ref() == Some(&release.digest));
+fn wait_for_tag(env: &TestEnv, tag: &str, release: &Release) {
+    wait_until(tag, || env.named(tag).as_ref() == Some(&release.digest));
 }
 
 /// A shell that sends a signal when it gets a line. It is started early, because that takes time.
@@ -67,8 +67,8 @@ fn action(report: &Value, tag: &str) -> String {
     tags.iter().find(|t| t["tag"] == tag).unwrap()["action"].as_str().unwrap().to_owned()
 }
 
-fn steps(shop: &Shop) -> Vec<Value> {
-    let text = fs::read_to_string(shop.path("journal.jsonl")).unwrap();
+fn steps(env: &TestEnv) -> Vec<Value> {
+    let text = fs::read_to_string(env.path("journal.jsonl")).unwrap();
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
@@ -90,25 +90,25 @@ fn interrupt_at(gate: &Gate, child: &mut Child) {
 }
 
 /// Asserts that the next promotion succeeds.
-fn assert_promotes(shop: &Shop, release: &Release) {
-    shop.bed.registry.clear_faults();
-    let run = Run::finished(start_promote(shop, release)).exits(0);
+fn assert_promotes(env: &TestEnv, release: &Release) {
+    env.bed.registry.clear_faults();
+    let run = Run::finished(start_promote(env, release)).exits(0);
     assert_eq!(run.json()["outcome"], "moved");
     for tag in ["f1", "f2", "v2"] {
-        assert_eq!(shop.named(tag).as_ref(), Some(&release.digest), "{tag}");
+        assert_eq!(env.named(tag).as_ref(), Some(&release.digest), "{tag}");
     }
-    assert!(page(shop).contains("✓ promoted"));
+    assert!(page(env).contains("✓ promoted"));
 }
 
 #[test]
 fn an_interrupted_promotion_restores_tags() {
     for signal in ["INT", "TERM"] {
-        let (shop, first, second) = open();
-        shop.bed.registry.fault(hang());
-        let mut child = start_promote(&shop, &second);
+        let (env, first, second) = open();
+        env.bed.registry.fault(hang());
+        let mut child = start_promote(&env, &second);
         let ready = Signal::ready(&child, signal);
-        wait_for_request(&shop, "PUT", "manifests/f2", 1);
-        wait_for_tag(&shop, "f1", &second);
+        wait_for_request(&env, "PUT", "manifests/f2", 1);
+        wait_for_tag(&env, "f1", &second);
         ready.send();
         wait_for_message(&mut child, STOPPING);
         let run = Run::finished(child).exits(130).says("interrupted while tags were written");
@@ -117,15 +117,15 @@ fn an_interrupted_promotion_restores_tags() {
         let actions = ["f1", "f2", "v2"].map(|tag| action(&report, tag));
         assert_eq!(actions, ["restored", "skipped", "created"], "{signal}");
         for tag in ["f1", "f2"] {
-            assert_eq!(shop.named(tag).as_ref(), Some(&first.digest), "{tag}");
+            assert_eq!(env.named(tag).as_ref(), Some(&first.digest), "{tag}");
         }
-        assert_eq!(shop.named("v2").as_ref(), Some(&second.digest));
-        assert!(page(&shop).contains("interrupted while tags were written"));
-        let noted = steps(&shop);
+        assert_eq!(env.named("v2").as_ref(), Some(&second.digest));
+        assert!(page(&env).contains("interrupted while tags were written"));
+        let noted = steps(&env);
         assert_eq!((step(&noted[5]), &noted[5]["right"]), ("written", &false.into()));
         assert_eq!((step(&noted[6]), &noted[6]["outcome"]), ("end", &"undecided".into()));
         assert_eq!(noted[5]["tags"], report["tags"]);
-        assert_promotes(&shop, &second);
+        assert_promotes(&env, &second);
     }
 }
 
@@ -133,76 +133,75 @@ fn an_interrupted_promotion_restores_tags() {
 fn tags_in_progress_are_restored_too() {
     // A write, and a read-back.
     for (method, skip) in [("PUT", 0), ("GET", 2)] {
-        let (shop, first, second) = open();
+        let (env, first, second) = open();
         let gate = Gate::default();
-        shop.bed.registry.fault(gate.fault().method(method).path("manifests/f2").skip(skip).times(1));
-        let mut child = start_promote(&shop, &second);
-        wait_for_tag(&shop, "f1", &second);
+        env.bed.registry.fault(gate.fault().method(method).path("manifests/f2").skip(skip).times(1));
+        let mut child = start_promote(&env, &second);
+        wait_for_tag(&env, "f1", &second);
         interrupt_at(&gate, &mut child);
         let report = Run::finished(child).exits(130).json();
         for tag in ["f1", "f2"] {
             assert_eq!(action(&report, tag), "restored", "{method}");
-            assert_eq!(shop.named(tag).as_ref(), Some(&first.digest), "{tag}");
+            assert_eq!(env.named(tag).as_ref(), Some(&first.digest), "{tag}");
         }
-        assert_promotes(&shop, &second);
+        assert_promotes(&env, &second);
     }
 }
 
 #[test]
 fn no_write_begins_after_an_interrupt() {
-    let (shop, first, second) = open();
+    let (env, first, second) = open();
     let gate = Gate::default();
-    shop.bed.registry.fault(gate.fault().method("PUT").path("manifests/v2"));
-    let mut child = start_promote(&shop, &second);
+    env.bed.registry.fault(gate.fault().method("PUT").path("manifests/v2"));
+    let mut child = start_promote(&env, &second);
     interrupt_at(&gate, &mut child);
     let report = Run::finished(child).exits(130).json();
     let actions = ["f1", "f2", "v2"].map(|tag| action(&report, tag));
     assert_eq!(actions, ["skipped", "skipped", "created"]);
-    let mut written: Vec<_> = shop.bed.registry.writes().into_iter().map(|r| r.path).collect();
+    let mut written: Vec<_> = env.bed.registry.writes().into_iter().map(|r| r.path).collect();
     written.retain(|path| !path.contains("/manifests/sha256:"));
     assert_eq!(written, ["/v2/acme/app/manifests/v2"]);
-    assert_eq!(shop.named("f1").as_ref(), Some(&first.digest));
-    assert_promotes(&shop, &second);
+    assert_eq!(env.named("f1").as_ref(), Some(&first.digest));
+    assert_promotes(&env, &second);
 }
 
 #[test]
 fn a_version_is_not_written_after_an_interrupt() {
-    let (shop, _, second) = open();
-    shop.quorate(&["key", "generate", "gate.key"]).exits(0);
+    let (env, _, second) = open();
+    env.quorate(&["key", "generate", "gate.key"]).exits(0);
     let record = ["promote", &second.reference, "--tag", "v2", "--record", "--key", "gate.key", "-o", "json"];
     for interrupted in [true, false] {
-        shop.bed.registry.clear_log();
+        env.bed.registry.clear_log();
         // The tag is read before the record is attached, and again right before the write.
         let gate = Gate::default();
-        shop.bed.registry.fault(gate.fault().method("GET").path("manifests/v2").skip(1).times(1));
-        let mut child = start(&shop, &record);
+        env.bed.registry.fault(gate.fault().method("GET").path("manifests/v2").skip(1).times(1));
+        let mut child = start(&env, &record);
         if interrupted {
             interrupt_at(&gate, &mut child);
             let run = Run::finished(child).exits(130).says("interrupted while tags were written");
             assert_eq!(action(&run.json(), "v2"), "skipped");
-            assert!(shop.bed.registry.writes().iter().all(|r| !r.path.ends_with("manifests/v2")));
-            assert_eq!(shop.named("v2"), None);
+            assert!(env.bed.registry.writes().iter().all(|r| !r.path.ends_with("manifests/v2")));
+            assert_eq!(env.named("v2"), None);
         } else {
             gate.open();
             assert_eq!(action(&Run::finished(child).exits(0).json(), "v2"), "created");
-            assert_eq!(shop.named("v2").as_ref(), Some(&second.digest));
+            assert_eq!(env.named("v2").as_ref(), Some(&second.digest));
         }
     }
 }
 
 #[test]
 fn a_failed_write_is_not_repeated_after_an_interrupt() {
-    let (shop, first, second) = open();
+    let (env, first, second) = open();
     for interrupted in [true, false] {
-        shop.bed.registry.fault(Fault::status(503).method("PUT").path("manifests/f2").times(1));
+        env.bed.registry.fault(Fault::status(503).method("PUT").path("manifests/f2").times(1));
         // The tag is read when it is planned, right before the write, and after the write failed.
         let gate = Gate::default();
-        shop.bed.registry.fault(gate.fault().method("GET").path("manifests/f2").skip(2).times(1));
-        let mut child = start_promote(&shop, &second);
-        let writes =
-            || shop.bed.registry.writes().iter().filter(|r| r.path.ends_with("manifests/f2")).count();
+        env.bed.registry.fault(gate.fault().method("GET").path("manifests/f2").skip(2).times(1));
+        let mut child = start_promote(&env, &second);
+        let writes = || env.bed.registry.writes().iter().filter(|r| r.path.ends_with("manifests/f2")).count();
         if interrupted {
-            wait_for_tag(&shop, "f1", &second);
+            wait_for_tag(&env, "f1", &second);
             interrupt_at(&gate, &mut child);
             let run = Run::finished(child).exits(130).says("interrupted while tags were written");
             let report = run.json();
@@ -211,62 +210,62 @@ fn a_failed_write_is_not_repeated_after_an_interrupt() {
                 ["restored", "skipped", "created"]
             );
             assert_eq!(writes(), 1);
-            assert_eq!(shop.named("f2").as_ref(), Some(&first.digest));
+            assert_eq!(env.named("f2").as_ref(), Some(&first.digest));
         } else {
             gate.open();
             Run::finished(child).exits(0);
             assert_eq!(writes(), 2);
-            assert_eq!(shop.named("f2").as_ref(), Some(&second.digest));
+            assert_eq!(env.named("f2").as_ref(), Some(&second.digest));
         }
     }
 }
 
 #[test]
 fn a_second_interrupt_ends_the_run_at_once() {
-    let (shop, first, second) = open();
-    shop.bed.registry.fault(hang());
-    let mut child = start_promote(&shop, &second);
+    let (env, first, second) = open();
+    env.bed.registry.fault(hang());
+    let mut child = start_promote(&env, &second);
     let [first_signal, second_signal] = ["INT", "TERM"].map(|signal| Signal::ready(&child, signal));
-    wait_for_request(&shop, "PUT", "manifests/f2", 1);
-    wait_for_tag(&shop, "f1", &second);
+    wait_for_request(&env, "PUT", "manifests/f2", 1);
+    wait_for_tag(&env, "f1", &second);
     first_signal.send();
     // Signals that arrive together may be handled as one.
     wait_for_message(&mut child, STOPPING);
     second_signal.send();
     let run = Run::finished(child).exits(130).says("a tag may have moved");
     assert_eq!(run.json()["verdict"], Value::Null);
-    assert_eq!(shop.named("f1").as_ref(), Some(&second.digest), "nothing is restored");
-    assert!(page(&shop).contains("✗ undecided") && !page(&shop).contains("✓"));
+    assert_eq!(env.named("f1").as_ref(), Some(&second.digest), "nothing is restored");
+    assert!(page(&env).contains("✗ undecided") && !page(&env).contains("✓"));
     // The journal shows the progress, and the tags to restore by hand.
-    assert_eq!(step(steps(&shop).last().unwrap()), "writing");
-    shop.bed.registry.clear_faults();
-    let next = Run::finished(start_promote(&shop, &second)).exits(0);
+    assert_eq!(step(steps(&env).last().unwrap()), "writing");
+    env.bed.registry.clear_faults();
+    let next = Run::finished(start_promote(&env, &second)).exits(0);
     assert!(next.stderr.contains(&format!("`f1` named {}", first.digest)), "{}", next.stderr);
 }
 
 #[test]
 fn an_interrupt_before_the_first_write_ends_the_run_at_once() {
     for signal in ["INT", "TERM"] {
-        let (shop, first, second) = open();
-        shop.bed.registry.fault(Fault::new(FaultAction::Hang).path("/blobs/"));
-        let child = start_promote(&shop, &second);
+        let (env, first, second) = open();
+        env.bed.registry.fault(Fault::new(FaultAction::Hang).path("/blobs/"));
+        let child = start_promote(&env, &second);
         let ready = Signal::ready(&child, signal);
-        wait_for_request(&shop, "GET", "/blobs/", 1);
+        wait_for_request(&env, "GET", "/blobs/", 1);
         // The report of the first run is replaced at once.
-        assert!(page(&shop).contains("has not finished") && !page(&shop).contains("✓"));
+        assert!(page(&env).contains("has not finished") && !page(&env).contains("✓"));
         ready.send();
         let run = Run::finished(child).exits(130).says("error: interrupted\n");
         assert_eq!(run.json()["outcome"], "undecided");
-        assert!(shop.bed.registry.writes().is_empty());
-        assert_eq!(shop.named("f1").as_ref(), Some(&first.digest));
-        assert!(page(&shop).contains("interrupted") && !page(&shop).contains("✓"));
-        assert_promotes(&shop, &second);
+        assert!(env.bed.registry.writes().is_empty());
+        assert_eq!(env.named("f1").as_ref(), Some(&first.digest));
+        assert!(page(&env).contains("interrupted") && !page(&env).contains("✓"));
+        assert_promotes(&env, &second);
     }
 }
 
 /// Starts a command and does not wait for it.
-fn start(shop: &Shop, arguments: &[&str]) -> Child {
-    let mut command = shop.command(arguments);
+fn start(env: &TestEnv, arguments: &[&str]) -> Child {
+    let mut command = env.command(arguments);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
@@ -281,77 +280,77 @@ fn assert_ends(child: Child, signal: &str) {
 
 #[test]
 fn an_interrupt_ends_a_command_that_waits_for_a_file() {
-    let shop = Shop::open();
-    let policy = shop.policy(2);
-    assert!(Command::new("mkfifo").arg(shop.path("pipe.toml")).status().unwrap().success());
+    let env = TestEnv::open();
+    let policy = env.policy(2);
+    assert!(Command::new("mkfifo").arg(env.path("pipe.toml")).status().unwrap().success());
     for signal in ["INT", "TERM"] {
-        let child = start(&shop, &["policy", "check", "pipe.toml"]);
+        let child = start(&env, &["policy", "check", "pipe.toml"]);
         // The command opens the pipe, as this line does, and waits for data.
-        let pipe = fs::File::options().write(true).open(shop.path("pipe.toml")).unwrap();
+        let pipe = fs::File::options().write(true).open(env.path("pipe.toml")).unwrap();
         assert_ends(child, signal);
         drop(pipe);
     }
-    let child = start(&shop, &["policy", "check", "pipe.toml"]);
-    fs::write(shop.path("pipe.toml"), policy).unwrap();
+    let child = start(&env, &["policy", "check", "pipe.toml"]);
+    fs::write(env.path("pipe.toml"), policy).unwrap();
     Run::finished(child).exits(0);
 }
 
 #[test]
 #[cfg(target_os = "linux")]
 fn an_interrupt_ends_a_busy_command() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     // A sparse file that takes hours to read.
-    fs::File::create(shop.path("large")).unwrap().set_len(8 << 40).unwrap();
+    fs::File::create(env.path("large")).unwrap().set_len(8 << 40).unwrap();
     for signal in ["INT", "TERM"] {
-        let child = start(&shop, &["nar-hash", "large"]);
+        let child = start(&env, &["nar-hash", "large"]);
         wait_until("the file is open", || {
             let open = fs::read_dir(format!("/proc/{}/fd", child.id())).unwrap().flatten();
             open.filter_map(|file| file.path().read_link().ok()).any(|path| path.ends_with("large"))
         });
         assert_ends(child, signal);
     }
-    shop.write("small", "content");
-    shop.quorate(&["nar-hash", "small"]).exits(0);
+    env.write("small", "content");
+    env.quorate(&["nar-hash", "small"]).exits(0);
 }
 
 #[test]
 fn a_program_that_prints_an_image_ends_with_the_run() {
-    let shop = Shop::open();
-    shop.write("image.tar", crate::shop::build("amd64", "hello").docker_archive());
-    assert!(Command::new("mkfifo").arg(shop.path("alive")).status().unwrap().success());
+    let env = TestEnv::open();
+    env.write("image.tar", quorate_support::build("amd64", "hello").docker_archive());
+    assert!(Command::new("mkfifo").arg(env.path("alive")).status().unwrap().success());
     // The program prints nothing, or prints everything and keeps running.
     for (name, source) in [("silent", ""), ("lasting", "cat image.tar; exec >&-")] {
         let program =
             format!("#!/bin/sh\nexec 2>/dev/null 3>alive\n{source}\n: > {name}-began\nexec sleep 600\n");
-        shop.write(name, program);
-        executable(&shop, name);
-        let child = start(&shop, &["push", name, &shop.at("x"), "--run"]);
-        let mut alive = fs::File::open(shop.path("alive")).unwrap();
-        wait_until("it runs", || shop.path(&format!("{name}-began")).exists());
+        env.write(name, program);
+        executable(&env, name);
+        let child = start(&env, &["push", name, &env.at("x"), "--run"]);
+        let mut alive = fs::File::open(env.path("alive")).unwrap();
+        wait_until("it runs", || env.path(&format!("{name}-began")).exists());
         assert_ends(child, "TERM");
         // The pipe ends when the program has ended.
         let ended = std::thread::spawn(move || std::io::copy(&mut alive, &mut std::io::sink()));
         wait_until("the program lives on", || ended.is_finished());
-        assert!(shop.bed.registry.writes().is_empty());
+        assert!(env.bed.registry.writes().is_empty());
     }
-    shop.write("brief", "#!/bin/sh\ncat image.tar\n: > survived\n");
-    executable(&shop, "brief");
-    Run::finished(start(&shop, &["push", "brief", &shop.at("x"), "--run"])).exits(0);
-    assert!(shop.path("survived").exists());
+    env.write("brief", "#!/bin/sh\ncat image.tar\n: > survived\n");
+    executable(&env, "brief");
+    Run::finished(start(&env, &["push", "brief", &env.at("x"), "--run"])).exits(0);
+    assert!(env.path("survived").exists());
 }
 
-fn executable(shop: &Shop, name: &str) {
+fn executable(env: &TestEnv, name: &str) {
     use std::os::unix::fs::PermissionsExt as _;
-    fs::set_permissions(shop.path(name), fs::Permissions::from_mode(0o755)).unwrap();
+    fs::set_permissions(env.path(name), fs::Permissions::from_mode(0o755)).unwrap();
 }
 
 #[test]
 fn a_run_that_is_killed_leaves_no_report_of_an_earlier_one() {
-    let (shop, _, second) = open();
-    shop.bed.registry.fault(hang());
-    let mut child = start_promote(&shop, &second);
-    wait_for_request(&shop, "PUT", "manifests/f2", 1);
+    let (env, _, second) = open();
+    env.bed.registry.fault(hang());
+    let mut child = start_promote(&env, &second);
+    wait_for_request(&env, "PUT", "manifests/f2", 1);
     child.kill().unwrap();
     child.wait().unwrap();
-    assert!(page(&shop).contains("✗ undecided") && page(&shop).contains("was killed"));
+    assert!(page(&env).contains("✗ undecided") && page(&env).contains("was killed"));
 }

@@ -3,36 +3,36 @@
 use std::fs;
 use std::process::Stdio;
 
-use crate::shop::waiting::wait_until;
-use crate::shop::{AMD64, Release, Run, Shop};
 use quorate_bed::{Fault, FaultAction};
+use quorate_support::waiting::wait_until;
+use quorate_support::{AMD64, Release, Run, TestEnv};
 use serde_json::Value;
 
 const TAGS: [&str; 4] = ["--tag", "f1,f2,v2", "--journal", "journal.jsonl"];
 
-fn promote(shop: &Shop, release: &Release, more: &[&str]) -> Run {
-    shop.bed.registry.clear_log();
-    shop.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
+fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> Run {
+    env.bed.registry.clear_log();
+    env.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
 }
 
 /// Promotes, and kills the process when `f1` is written and the write of `f2` hangs.
-fn cut_short(shop: &Shop, release: &Release, more: &[&str]) {
-    shop.bed.registry.clear_log();
-    shop.bed.registry.fault(Fault::new(FaultAction::Hang).method("PUT").path("manifests/f2"));
+fn cut_short(env: &TestEnv, release: &Release, more: &[&str]) {
+    env.bed.registry.clear_log();
+    env.bed.registry.fault(Fault::new(FaultAction::Hang).method("PUT").path("manifests/f2"));
     let arguments = [&["promote", &release.reference], more].concat();
-    let mut child = shop.command(&arguments).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-    let arrived = |tag: &str| shop.bed.registry.writes().iter().any(|r| r.path.ends_with(tag));
+    let mut child = env.command(&arguments).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    let arrived = |tag: &str| env.bed.registry.writes().iter().any(|r| r.path.ends_with(tag));
     wait_until("the write of `f2`", || {
         assert!(child.try_wait().unwrap().is_none());
-        shop.named("f1").as_ref() == Some(&release.digest) && arrived("manifests/f2")
+        env.named("f1").as_ref() == Some(&release.digest) && arrived("manifests/f2")
     });
     child.kill().unwrap();
     child.wait().unwrap();
-    shop.bed.registry.clear_faults();
+    env.bed.registry.clear_faults();
 }
 
-fn steps(shop: &Shop) -> Vec<Value> {
-    let text = fs::read_to_string(shop.path("journal.jsonl")).unwrap();
+fn steps(env: &TestEnv) -> Vec<Value> {
+    let text = fs::read_to_string(env.path("journal.jsonl")).unwrap();
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
@@ -47,9 +47,9 @@ fn tag(report: &Value, name: &str) -> [Option<String>; 3] {
 
 #[test]
 fn each_step_is_recorded() {
-    let (shop, first, second) = Shop::with_forward_tags(&[]);
-    promote(&shop, &second, &TAGS).exits(0);
-    let noted = steps(&shop);
+    let (env, first, second) = TestEnv::with_forward_tags(&[]);
+    promote(&env, &second, &TAGS).exits(0);
+    let noted = steps(&env);
     let all = ["begin", "judged", "planned", "writing", "writing", "written", "end"];
     assert_eq!(names(&noted), all);
     assert_eq!(noted[0]["image"]["digest"], second.digest.as_str());
@@ -57,21 +57,21 @@ fn each_step_is_recorded() {
     assert_eq!(noted[4]["tags"][0], serde_json::json!({ "tag": "f1", "before": first.digest }));
     assert_eq!(noted[6]["outcome"], "moved");
     // A repeated run has nothing to write, and reports no interrupted run.
-    let again = promote(&shop, &second, &TAGS).exits(0);
+    let again = promote(&env, &second, &TAGS).exits(0);
     assert!(!again.stderr.contains("cut short"), "{}", again.stderr);
     assert_eq!(again.json()["outcome"], "unchanged");
-    assert_eq!(names(&steps(&shop)[7..]), ["begin", "judged", "planned", "written", "end"]);
+    assert_eq!(names(&steps(&env)[7..]), ["begin", "judged", "planned", "written", "end"]);
     // A dry run writes no journal.
-    promote(&shop, &second, &["--tag", "f1", "--journal", "dry", "--dry-run"]).exits(0);
-    assert!(!shop.path("dry").exists());
+    promote(&env, &second, &["--tag", "f1", "--journal", "dry", "--dry-run"]).exits(0);
+    assert!(!env.path("dry").exists());
 }
 
 #[test]
 fn the_next_run_reports_the_old_tags_and_continues() {
-    let (shop, first, second) = Shop::with_forward_tags(&[]);
-    cut_short(&shop, &second, &TAGS);
-    assert_eq!(names(&steps(&shop)).last(), Some(&"writing"));
-    let run = promote(&shop, &second, &TAGS).exits(0);
+    let (env, first, second) = TestEnv::with_forward_tags(&[]);
+    cut_short(&env, &second, &TAGS);
+    assert_eq!(names(&steps(&env)).last(), Some(&"writing"));
+    let run = promote(&env, &second, &TAGS).exits(0);
     assert!(run.stderr.contains("cut short"), "{}", run.stderr);
     assert!(run.stderr.contains(&format!("`f1` named {}", first.digest)), "{}", run.stderr);
     let report = run.json();
@@ -80,74 +80,74 @@ fn the_next_run_reports_the_old_tags_and_continues() {
     assert_eq!(tag(&report, "f1"), [Some("unchanged".to_owned()), now.clone(), now.clone()]);
     assert_eq!(tag(&report, "f2"), [Some("moved".to_owned()), Some(first.digest.clone()), now.clone()]);
     assert_eq!(tag(&report, "v2"), [Some("unchanged".to_owned()), now.clone(), now]);
-    let mut written: Vec<_> = shop.bed.registry.writes().into_iter().map(|r| r.path).collect();
+    let mut written: Vec<_> = env.bed.registry.writes().into_iter().map(|r| r.path).collect();
     written.retain(|path| !path.contains("/manifests/sha256:"));
     assert_eq!(written, ["/v2/acme/app/manifests/f2"], "correct tags are not written again");
 }
 
 #[test]
 fn tags_are_put_back_to_what_the_run_itself_read() {
-    let (shop, first, second) = Shop::with_forward_tags(&[]);
-    shop.quorate(&["promote", &first.reference, "--tag", "f3"]).exits(0);
-    let older = shop.agreed("git-0", "0");
+    let (env, first, second) = TestEnv::with_forward_tags(&[]);
+    env.quorate(&["promote", &first.reference, "--tag", "f3"]).exits(0);
+    let older = env.agreed("git-0", "0");
     let tags = ["--tag", "f1,f2,f3", "--journal", "journal.jsonl"];
-    shop.bed.registry.fault(Fault::new(FaultAction::Hang).method("PUT").path("manifests/f3"));
-    cut_short(&shop, &second, &tags);
-    let honest = fs::read_to_string(shop.path("journal.jsonl")).unwrap();
+    env.bed.registry.fault(Fault::new(FaultAction::Hang).method("PUT").path("manifests/f3"));
+    cut_short(&env, &second, &tags);
+    let honest = fs::read_to_string(env.path("journal.jsonl")).unwrap();
     // An attacker writes an older release that the policy approves into the journal.
     for journal in [honest.replace(&first.digest, &older.digest), honest] {
-        shop.write("journal.jsonl", journal);
-        shop.bed.registry.fault(Fault::status(403).method("PUT").path("manifests/f3"));
-        let run = promote(&shop, &second, &tags).exits(3);
+        env.write("journal.jsonl", journal);
+        env.bed.registry.fault(Fault::status(403).method("PUT").path("manifests/f3"));
+        let run = promote(&env, &second, &tags).exits(3);
         assert!(run.stderr.contains("registry-denied"), "{}", run.stderr);
         let report = run.json();
         let actions = ["f1", "f2", "f3"].map(|name| tag(&report, name)[0].clone().unwrap());
         assert_eq!(actions, ["unchanged", "restored", "skipped"]);
-        let named = ["f1", "f2", "f3"].map(|name| shop.named(name).unwrap());
+        let named = ["f1", "f2", "f3"].map(|name| env.named(name).unwrap());
         assert_eq!(named, [&second.digest, &first.digest, &first.digest].map(String::as_str));
-        shop.bed.registry.clear_faults();
+        env.bed.registry.clear_faults();
     }
-    promote(&shop, &second, &tags).exits(0);
-    assert_eq!(shop.named("f3"), Some(second.digest));
+    promote(&env, &second, &tags).exits(0);
+    assert_eq!(env.named("f3"), Some(second.digest));
 }
 
 #[test]
 fn a_refused_release_is_not_written_whatever_is_in_the_journal() {
-    let (shop, first, second) = Shop::with_forward_tags(&[]);
-    cut_short(&shop, &second, &TAGS);
-    let other = crate::shop::build("amd64", "something else");
-    shop.attest_as(
+    let (env, first, second) = TestEnv::with_forward_tags(&[]);
+    cut_short(&env, &second, &TAGS);
+    let other = quorate_support::build("amd64", "something else");
+    env.attest_as(
         &second.reference,
         "basement",
         AMD64.1,
         &other.config_digest,
-        &["--record-dissent", "--sequence", "2", "--commit", crate::shop::OTHER_COMMIT],
+        &["--record-dissent", "--sequence", "2", "--commit", quorate_support::OTHER_COMMIT],
     )
     .exits(0);
-    let report = promote(&shop, &second, &TAGS).exits(1).json();
+    let report = promote(&env, &second, &TAGS).exits(1).json();
     assert_eq!(report["verdict"], "dissent");
-    assert_eq!(shop.bed.registry.writes().len(), 0);
+    assert_eq!(env.bed.registry.writes().len(), 0);
     // Tags keep what the interrupted run wrote.
-    assert_eq!(shop.named("f1").as_ref(), Some(&second.digest));
-    assert_eq!(shop.named("f2").as_ref(), Some(&first.digest));
-    let run = promote(&shop, &second, &TAGS).exits(1);
+    assert_eq!(env.named("f1").as_ref(), Some(&second.digest));
+    assert_eq!(env.named("f2").as_ref(), Some(&first.digest));
+    let run = promote(&env, &second, &TAGS).exits(1);
     assert!(run.stderr.contains("cut short"), "{}", run.stderr);
 }
 
 #[test]
 fn a_journal_is_for_one_release_and_one_policy() {
-    let (shop, first, second) = Shop::with_forward_tags(&[]);
-    promote(&shop, &second, &TAGS).exits(0);
-    let before = fs::read(shop.path("journal.jsonl")).unwrap();
-    promote(&shop, &first, &TAGS).exits(2).says("journal-other");
-    shop.write("quorate.toml", fs::read_to_string(shop.path("quorate.toml")).unwrap() + "\n# another\n");
-    promote(&shop, &second, &TAGS).exits(2).says("journal-other");
+    let (env, first, second) = TestEnv::with_forward_tags(&[]);
+    promote(&env, &second, &TAGS).exits(0);
+    let before = fs::read(env.path("journal.jsonl")).unwrap();
+    promote(&env, &first, &TAGS).exits(2).says("journal-other");
+    env.write("quorate.toml", fs::read_to_string(env.path("quorate.toml")).unwrap() + "\n# another\n");
+    promote(&env, &second, &TAGS).exits(2).says("journal-other");
     for file in ["root.json", "github.key"] {
-        let text = fs::read(shop.path(file)).unwrap();
-        promote(&shop, &second, &["--tag", "f1", "--journal", file]).exits(2).says("journal-malformed");
-        assert_eq!(fs::read(shop.path(file)).unwrap(), text, "it is left alone");
+        let text = fs::read(env.path(file)).unwrap();
+        promote(&env, &second, &["--tag", "f1", "--journal", file]).exits(2).says("journal-malformed");
+        assert_eq!(fs::read(env.path(file)).unwrap(), text, "it is left alone");
     }
-    promote(&shop, &second, &["--tag", "f1", "--journal", "no/such/folder"]).exits(2).says("journal");
-    assert_eq!(shop.bed.registry.writes().len(), 0);
-    assert_eq!(fs::read(shop.path("journal.jsonl")).unwrap(), before);
+    promote(&env, &second, &["--tag", "f1", "--journal", "no/such/folder"]).exits(2).says("journal");
+    assert_eq!(env.bed.registry.writes().len(), 0);
+    assert_eq!(fs::read(env.path("journal.jsonl")).unwrap(), before);
 }

@@ -5,19 +5,19 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 use std::time::{Duration, SystemTime};
 
-use crate::shop::waiting::{wait_until, with_rising_timeout};
-use crate::shop::{
-    AMD64, ARM64, COMMIT, GITHUB, GITLAB, MAIN, NAR_HASH, OTHER_COMMIT, Release, Run, SOURCE, Shop, cell,
-};
 use quorate_bed::issuer::{github_job, gitlab_job};
 use quorate_bed::{
     Answer, Fault, FaultAction, Fulcio, Issuer, Misissue, RegistryOptions, RekorV1, client, keyless_root,
 };
+use quorate_support::waiting::{wait_until, with_rising_timeout};
+use quorate_support::{
+    AMD64, ARM64, COMMIT, GITHUB, GITLAB, MAIN, NAR_HASH, OTHER_COMMIT, Release, Run, SOURCE, TestEnv, cell,
+};
 use serde_json::{Value, json};
 
-/// A shop with the services for keyless signing.
+/// A test environment with the services for keyless signing.
 struct Works {
-    shop: Shop,
+    env: TestEnv,
     github: Issuer,
     gitlab: Issuer,
     fulcio: Fulcio,
@@ -35,13 +35,13 @@ enum Log {
 
 impl Works {
     fn new(options: RegistryOptions) -> Self {
-        let shop = Shop::new(options);
+        let env = TestEnv::new(options);
         let (github, gitlab) = (Issuer::start(GITHUB), Issuer::start(GITLAB));
         let fulcio = Fulcio::start(&[&github, &gitlab]);
         let rekor = RekorV1::start();
-        let root = keyless_root(&[&shop.bed.log], &[&rekor], &[&shop.bed.tsa], &[&fulcio]);
-        shop.write("root.json", root.to_string());
-        let works = Self { shop, github, gitlab, fulcio, rekor };
+        let root = keyless_root(&[&env.bed.log], &[&rekor], &[&env.bed.tsa], &[&fulcio]);
+        env.write("root.json", root.to_string());
+        let works = Self { env, github, gitlab, fulcio, rekor };
         works.policy(3);
         works
     }
@@ -57,12 +57,12 @@ impl Works {
         };
         let rebuilder = "claims = \"workflow\"\n";
         let pipeline = format!("https://gitlab.com/acme/app//.gitlab-ci.yml@{MAIN}");
-        self.shop.write(
+        self.env.write(
             "quorate.toml",
             format!(
                 "version = 1\n\n[[image]]\nrepository = \"{}\"\nplatforms = [\"linux/amd64\", \"linux/arm64\"]\n\
                  quorum = {quorum}\nsources = [\"{SOURCE}\"]\n{}{}{}",
-                self.shop.repository(),
+                self.env.repository(),
                 builder("own", "Acme", GITHUB, &workflow("acme/app"), ""),
                 builder("gitlab", "GitLab", GITLAB, &pipeline, rebuilder),
                 builder("rebuild", "Rebuilders", GITHUB, &workflow("rebuilders/acme"), rebuilder),
@@ -81,7 +81,7 @@ impl Works {
 
     /// Runs the program with these services, and with further variables.
     fn run(&self, log: Log, arguments: &[&str], more: &[(&str, &str)]) -> Run {
-        let mut command = self.shop.command(arguments);
+        let mut command = self.env.command(arguments);
         command.envs(self.environment(log)).envs(more.iter().copied()).stdin(Stdio::null());
         if log == Log::V1 {
             command.env_remove("QUORATE_TSA_URL");
@@ -143,7 +143,7 @@ fn first_line(run: &Run) -> &str {
 fn three_jobs_release_without_a_key() {
     for (log, referrers) in [(Log::V1, true), (Log::V2, false)] {
         let works = Works::new(RegistryOptions { referrers, ..Default::default() });
-        let release = works.shop.release("git-1", "hello");
+        let release = works.env.release("git-1", "hello");
 
         // The job of the project requests its token from the runner.
         works.github.set_job(own_job());
@@ -180,17 +180,17 @@ fn three_jobs_release_without_a_key() {
         let run = works.run(log, &arguments, &[("GITLAB_CI", "true"), ("SIGSTORE_ID_TOKEN", &token)]);
         assert_hidden(&run, &token);
         run.exits(0);
-        let pack = format!("{}@{}", works.shop.repository(), release.digest);
-        works.shop.quorate(&["verify", &pack]).exits(1);
+        let pack = format!("{}@{}", works.env.repository(), release.digest);
+        works.env.quorate(&["verify", &pack]).exits(1);
         let token = works.github.token(&github_job("rebuilders/acme", "build.yml", MAIN, OTHER_COMMIT));
-        works.shop.write("token", format!("{token}\n"));
+        works.env.write("token", format!("{token}\n"));
         let arguments = [both(&release, "rebuild"), vec!["--identity-token".into(), "token".into()]].concat();
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let run = works.run(log, &arguments, &[]);
         assert_hidden(&run, &token);
         run.exits(0);
 
-        let verdict = works.shop.quorate(&["verify", &pack, "-o", "json"]).exits(0).json();
+        let verdict = works.env.quorate(&["verify", &pack, "-o", "json"]).exits(0).json();
         for platform in ["linux/amd64", "linux/arm64"] {
             for builder in ["own", "gitlab", "rebuild"] {
                 assert_eq!(cell(&verdict, platform, builder), "counted", "{platform} {builder}");
@@ -201,16 +201,16 @@ fn three_jobs_release_without_a_key() {
         let run = works.run(log, &promote, &[("JOB_TOKEN", &works.own())]);
         assert_hidden(&run, &works.own());
         run.exits(2).says("the record would be signed as the builder `own`");
-        assert_eq!(works.shop.named("v1"), None);
+        assert_eq!(works.env.named("v1"), None);
         // A separate job can sign the record.
         let gate = works.github.token(&github_job("acme/gate", "promote.yml", MAIN, OTHER_COMMIT));
         let run = works.run(log, &[&promote[..], &["-o", "json"]].concat(), &[("JOB_TOKEN", &gate)]);
         assert_hidden(&run, &gate);
         assert_eq!(run.exits(0).json()["record"]["action"], "attached");
-        assert_eq!(works.shop.named("v1").as_deref(), Some(release.digest.as_str()));
-        let size = if log == Log::V1 { works.rekor.size() } else { works.shop.bed.log.size() };
+        assert_eq!(works.env.named("v1").as_deref(), Some(release.digest.as_str()));
+        let size = if log == Log::V1 { works.rekor.size() } else { works.env.bed.log.size() };
         assert_eq!(size, 7);
-        assert_eq!(works.shop.bed.tsa.request_count(), if log == Log::V1 { 0 } else { 7 });
+        assert_eq!(works.env.bed.tsa.request_count(), if log == Log::V1 { 0 } else { 7 });
     }
 }
 
@@ -218,7 +218,7 @@ fn three_jobs_release_without_a_key() {
 #[test]
 fn the_user_chooses_the_audience_of_the_token() {
     let works = Works::new(RegistryOptions::default());
-    let release = works.shop.release("git-1", "hello");
+    let release = works.env.release("git-1", "hello");
     let again = "could use it to sign as this job";
     let run = works.attest(Log::V2, &release, "own", &works.own(), &[]).exits(0);
     assert_eq!(run.stderr.matches(again).count(), 1, "{}", run.stderr);
@@ -256,40 +256,40 @@ fn the_user_chooses_the_audience_of_the_token() {
 #[test]
 fn a_key_can_vote_through_rekor_v1() {
     let works = Works::new(RegistryOptions::default());
-    works.shop.write("quorate.toml", works.shop.policy(1));
-    let release = works.shop.release("git-1", "hello");
+    works.env.write("quorate.toml", works.env.policy(1));
+    let release = works.env.release("git-1", "hello");
     let arguments = [both(&release, "garnix"), vec!["--key".into(), "garnix.key".into()]].concat();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     works.run(Log::V1, &arguments, &[]).exits(0);
     assert_eq!((works.rekor.size(), works.fulcio.request_count()), (2, 0));
-    works.shop.quorate(&["verify", &release.reference]).exits(0);
+    works.env.quorate(&["verify", &release.reference]).exits(0);
 }
 
 #[test]
 fn an_ed25519_key_can_only_vote_through_rekor_v1() {
     let works = Works::new(RegistryOptions::default());
-    let shop = &works.shop;
+    let env = &works.env;
     for name in ["ed25519.key", "ed25519-encrypted.key", "ed25519.pub"] {
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/keys").join(name);
-        shop.write(name, fs::read(file).unwrap());
+        env.write(name, fs::read(file).unwrap());
     }
-    shop.write("quorate.toml", shop.policy(1).replace("garnix.key.pub", "ed25519.pub"));
-    let release = shop.release("git-1", "hello");
+    env.write("quorate.toml", env.policy(1).replace("garnix.key.pub", "ed25519.pub"));
+    let release = env.release("git-1", "hello");
     let attest = |log: Log, key: &str| {
         let arguments = [both(&release, "garnix"), vec!["--key".into(), key.into()]].concat();
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         works.run(log, &arguments, &[("QUORATE_KEY_PASSPHRASE", "correct horse")])
     };
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     for key in ["ed25519.key", "ed25519-encrypted.key"] {
         let refused = attest(Log::V2, key).exits(2).says("is an Ed25519 key, but the log");
         assert!(refused.stderr.contains("--rekor-version 1"), "{}", refused.stderr);
     }
-    assert!(shop.bed.registry.log().is_empty(), "no request is sent");
-    assert_eq!((shop.bed.log.request_count(), shop.bed.tsa.request_count()), (0, 0));
+    assert!(env.bed.registry.log().is_empty(), "no request is sent");
+    assert_eq!((env.bed.log.request_count(), env.bed.tsa.request_count()), (0, 0));
     attest(Log::V1, "ed25519-encrypted.key").exits(0);
     assert_eq!(works.rekor.size(), 2);
-    let verified = shop.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
+    let verified = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
     assert_eq!(cell(&verified, "linux/amd64", "garnix"), "counted");
     // The same key from another file is the same builder, so its vote exists already.
     let again = attest(Log::V1, "ed25519.key").exits(0);
@@ -297,11 +297,11 @@ fn an_ed25519_key_can_only_vote_through_rekor_v1() {
     assert_eq!(works.rekor.size(), 2);
 
     // `policy check` warns that this key cannot vote through Rekor v2.
-    let checked = shop.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
+    let checked = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
     let weak = checked["images"][0]["weak"].as_array().unwrap();
     assert!(weak.iter().any(|spot| spot["code"] == "rekor-v1-only"), "{weak:?}");
-    shop.write("p256.toml", shop.policy(1));
-    let checked = shop.quorate(&["policy", "check", "p256.toml", "-o", "json"]).exits(0).json();
+    env.write("p256.toml", env.policy(1));
+    let checked = env.quorate(&["policy", "check", "p256.toml", "-o", "json"]).exits(0).json();
     let weak = checked["images"][0]["weak"].as_array().unwrap();
     assert!(!weak.iter().any(|spot| spot["code"] == "rekor-v1-only"), "{weak:?}");
 }
@@ -310,8 +310,8 @@ fn an_ed25519_key_can_only_vote_through_rekor_v1() {
 fn the_certificate_must_be_what_the_token_says() {
     let works = Works::new(RegistryOptions::default());
     works.policy(1);
-    let release = works.shop.release("git-1", "hello");
-    works.shop.bed.registry.clear_log();
+    let release = works.env.release("git-1", "hello");
+    works.env.bed.registry.clear_log();
     for (misissue, says) in [
         (Misissue::OtherKey, "it is for another key"),
         (Misissue::OtherIdentity, "not the bearer of the token"),
@@ -325,19 +325,19 @@ fn the_certificate_must_be_what_the_token_says() {
     ] {
         works.fulcio.misissue(Some(misissue));
         let run = works.attest(Log::V2, &release, "own", &works.own(), &[]).exits(3).says(says);
-        assert_eq!(works.shop.bed.log.size(), 0, "{misissue:?}: {}", first_line(&run));
+        assert_eq!(works.env.bed.log.size(), 0, "{misissue:?}: {}", first_line(&run));
     }
-    assert!(works.shop.bed.registry.writes().is_empty());
+    assert!(works.env.bed.registry.writes().is_empty());
     works.fulcio.misissue(None);
     works.attest(Log::V2, &release, "own", &works.own(), &[]).exits(0);
-    works.shop.quorate(&["verify", &release.reference]).exits(0);
+    works.env.quorate(&["verify", &release.reference]).exits(0);
 }
 
 #[test]
 fn an_untrusted_or_faulty_log_is_refused() {
     let works = Works::new(RegistryOptions::default());
-    let release = works.shop.release("git-1", "hello");
-    works.shop.bed.registry.clear_log();
+    let release = works.env.release("git-1", "hello");
+    works.env.bed.registry.clear_log();
     let stranger = RekorV1::start();
     let url = stranger.url();
     let elsewhere = ["--rekor-url", url.as_str(), "--rekor-version", "1"];
@@ -361,7 +361,7 @@ fn an_untrusted_or_faulty_log_is_refused() {
         (FaultAction::Html, "continue.</p> (service-malformed)"),
     ] {
         // Otherwise, the next run would complete this signature.
-        let _ = fs::remove_dir_all(works.shop.path(".local"));
+        let _ = fs::remove_dir_all(works.env.path(".local"));
         works.rekor.fault(Fault::new(fault));
         works.attest(Log::V1, &release, "own", &works.own(), &[]).exits(3).says(says);
         works.rekor.clear_faults();
@@ -370,9 +370,9 @@ fn an_untrusted_or_faulty_log_is_refused() {
     works.rekor.set_time(Some(SystemTime::now() + Duration::from_secs(120)));
     let run = works.attest(Log::V1, &release, "own", &works.own(), &[]).exits(3).says("(time-in-future)");
     assert!(run.stderr.contains("hint: set the clock of this machine"), "{}", run.stderr);
-    assert!(works.shop.bed.registry.writes().is_empty());
+    assert!(works.env.bed.registry.writes().is_empty());
     // With a difference of some seconds, `attest` waits and succeeds.
-    let _ = fs::remove_dir_all(works.shop.path(".local"));
+    let _ = fs::remove_dir_all(works.env.path(".local"));
     works.rekor.set_time(Some(SystemTime::now() + Duration::from_secs(5)));
     works.attest(Log::V1, &release, "own", &works.own(), &[]).exits(0);
 }
@@ -382,24 +382,24 @@ fn an_untrusted_or_faulty_log_is_refused() {
 fn a_fulcio_without_a_log_works_with_a_trusted_root_without_one() {
     let works = Works::new(RegistryOptions::default());
     works.policy(1);
-    let release = works.shop.release("git-1", "hello");
+    let release = works.env.release("git-1", "hello");
     works.fulcio.misissue(Some(Misissue::NoLog));
-    let root = fs::read(works.shop.path("root.json")).unwrap();
+    let root = fs::read(works.env.path("root.json")).unwrap();
     let mut root: Value = serde_json::from_slice(&root).unwrap();
     root["ctlogs"] = json!([]);
-    works.shop.write("root.json", root.to_string());
+    works.env.write("root.json", root.to_string());
     works.attest(Log::V2, &release, "own", &works.own(), &[]).exits(0);
-    let refused = works.shop.quorate(&["verify", &release.reference, "-o", "json"]).exits(1);
+    let refused = works.env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1);
     assert!(refused.stdout.contains("certificate-sct"), "{}", refused.stdout);
-    let policy = fs::read_to_string(works.shop.path("quorate.toml")).unwrap();
-    works.shop.write("quorate.toml", policy + "\n[trust.default]\ntransparency = \"timestamp\"\n");
-    works.shop.quorate(&["verify", &release.reference]).exits(0);
+    let policy = fs::read_to_string(works.env.path("quorate.toml")).unwrap();
+    works.env.write("quorate.toml", policy + "\n[trust.default]\ntransparency = \"timestamp\"\n");
+    works.env.quorate(&["verify", &release.reference]).exits(0);
 }
 
 #[test]
 fn a_token_that_cannot_be_used_is_refused_before_it_is_sent() {
     let works = Works::new(RegistryOptions::default());
-    let release = works.shop.release("git-1", "hello");
+    let release = works.env.release("git-1", "hello");
     let with = |name: &str, value: Value| {
         let mut job = own_job();
         job[name] = value;
@@ -444,7 +444,7 @@ fn a_token_that_cannot_be_used_is_refused_before_it_is_sent() {
 #[test]
 fn a_job_without_a_token_gets_instructions() {
     let works = Works::new(RegistryOptions::default());
-    let release = works.shop.release("git-1", "hello");
+    let release = works.env.release("git-1", "hello");
     let arguments = both(&release, "own");
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     for (environment, says) in [
@@ -473,18 +473,18 @@ fn a_job_without_a_token_gets_instructions() {
 fn tokens_are_requested_from_agents_of_other_ci_systems() {
     use std::os::unix::fs::PermissionsExt;
     let works = Works::new(RegistryOptions::default());
-    let release = works.shop.release("git-1", "hello");
+    let release = works.env.release("git-1", "hello");
     let token = works.own();
-    works.shop.write("token", &token);
+    works.env.write("token", &token);
     for (program, arguments) in [
         ("buildkite-agent", "oidc request-token --audience sigstore"),
         ("circleci", r#"run oidc get --claims {"aud":"sigstore"}"#),
     ] {
         let script = format!("#!/bin/sh\n[ \"$*\" = '{arguments}' ] && cat \"$HOME/token\"\n");
-        works.shop.write(program, script);
-        std::fs::set_permissions(works.shop.path(program), PermissionsExt::from_mode(0o755)).unwrap();
+        works.env.write(program, script);
+        std::fs::set_permissions(works.env.path(program), PermissionsExt::from_mode(0o755)).unwrap();
     }
-    let path = format!("{}:/usr/bin:/bin", works.shop.folder().display());
+    let path = format!("{}:/usr/bin:/bin", works.env.folder().display());
     let arguments = [both(&release, "own"), vec!["--again".to_owned()]].concat();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let mut for_others = own_job();
@@ -498,7 +498,7 @@ fn tokens_are_requested_from_agents_of_other_ci_systems() {
         let run = works.run(Log::V2, &arguments, environment).exits(0);
         assert_hidden(&run, &token);
     }
-    assert_eq!(works.shop.bed.log.size(), 6);
+    assert_eq!(works.env.bed.log.size(), 6);
     let run = works.run(Log::V2, &arguments, &[("PATH", "/nowhere"), ("BUILDKITE", "true")]);
     run.exits(3).says("this job got no identity token");
 }
@@ -507,12 +507,12 @@ fn tokens_are_requested_from_agents_of_other_ci_systems() {
 fn requests_to_services_are_retried_a_few_times() {
     let works = Works::new(RegistryOptions::default());
     works.policy(1);
-    let release = works.shop.release("git-1", "hello");
-    works.shop.bed.registry.clear_log();
+    let release = works.env.release("git-1", "hello");
+    works.env.bed.registry.clear_log();
     works.fulcio.fault(Fault::status(500));
     works.attest(Log::V1, &release, "own", &works.own(), &[]).exits(3).says("answered 500");
     assert_eq!(works.fulcio.request_count(), 3);
-    assert!(works.shop.bed.registry.writes().is_empty());
+    assert!(works.env.bed.registry.writes().is_empty());
     works.fulcio.clear_faults();
 
     // Two requests are answered with 503. Two others arrive, but their answers are lost.
@@ -522,16 +522,16 @@ fn requests_to_services_are_retried_a_few_times() {
     works.attest(Log::V1, &release, "own", &works.own(), &[]).exits(0);
     // Rekor v1 returns the existing entry, so each statement has one.
     assert_eq!(works.rekor.size(), 2);
-    works.shop.bed.log.fault(lost());
+    works.env.bed.log.fault(lost());
     works.attest(Log::V2, &release, "own", &works.own(), &["--again"]).exits(0);
-    works.shop.quorate(&["verify", &release.reference]).exits(0);
+    works.env.quorate(&["verify", &release.reference]).exits(0);
 }
 
 #[test]
 fn a_certificate_that_expires_during_the_run_is_replaced() {
     let works = Works::new(RegistryOptions::default());
     works.policy(1);
-    let release = works.shop.release("git-1", "hello");
+    let release = works.env.release("git-1", "hello");
     works.fulcio.set_lifetime(Duration::from_secs(3));
     let gate = quorate_bed::Gate::default();
     works.rekor.fault(gate.fault().times(1));
@@ -544,9 +544,9 @@ fn a_certificate_that_expires_during_the_run_is_replaced() {
         gate.open();
     });
     assert!(works.rekor.size() > 2, "a vote was signed twice");
-    works.shop.quorate(&["verify", &release.reference]).exits(0);
+    works.env.quorate(&["verify", &release.reference]).exits(0);
     // A certificate that expires every time is an error.
-    let other = works.shop.release("git-2", "other");
+    let other = works.env.release("git-2", "other");
     works.fulcio.set_lifetime(Duration::from_secs(3));
     works.rekor.fault(Fault::new(FaultAction::Delay(Duration::from_secs(5))));
     works.attest(Log::V1, &other, "own", &works.own(), &[]).exits(3).says("(certificate-time)");
@@ -555,60 +555,60 @@ fn a_certificate_that_expires_during_the_run_is_replaced() {
 #[test]
 fn an_equal_statement_is_signed_again_only_with_the_option() {
     let works = Works::new(RegistryOptions::default());
-    let release = works.shop.release("git-1", "hello");
+    let release = works.env.release("git-1", "hello");
     let outcome = |more: &[&str]| {
         let more = [more, &["-o", "json"]].concat();
         let run = works.attest(Log::V2, &release, "own", &works.own(), &more).exits(0);
         run.json()["outcome"].as_str().unwrap().to_owned()
     };
     assert_eq!(outcome(&[]), "attested");
-    works.shop.bed.registry.clear_log();
+    works.env.bed.registry.clear_log();
     assert_eq!(outcome(&[]), "already");
-    assert!(works.shop.bed.registry.writes().is_empty());
-    assert_eq!(works.shop.bed.log.size(), 2);
+    assert!(works.env.bed.registry.writes().is_empty());
+    assert_eq!(works.env.bed.log.size(), 2);
     assert_eq!(outcome(&["--again"]), "attested");
-    assert_eq!(works.shop.bed.log.size(), 4);
-    assert!(!works.shop.bed.registry.writes().is_empty());
+    assert_eq!(works.env.bed.log.size(), 4);
+    assert!(!works.env.bed.registry.writes().is_empty());
 }
 
 #[test]
 fn no_build_is_signed_if_one_differs() {
     let works = Works::new(RegistryOptions::default());
-    let mut release = works.shop.release("git-1", "hello");
+    let mut release = works.env.release("git-1", "hello");
     let [right, wrong] = [1, 0].map(|n: usize| release.images[n].config_digest.clone());
     release.images[1].config_digest = wrong;
-    works.shop.bed.registry.clear_log();
+    works.env.bed.registry.clear_log();
     works.attest(Log::V2, &release, "own", &works.own(), &[]).exits(1).says("(config-differs)");
-    assert_eq!(works.shop.bed.log.size(), 0);
-    assert!(works.shop.bed.registry.writes().is_empty());
+    assert_eq!(works.env.bed.log.size(), 0);
+    assert!(works.env.bed.registry.writes().is_empty());
     for more in [&["--record-dissent"][..], &["--bundle-out", "bundle.json"]] {
         works.attest(Log::V2, &release, "own", &works.own(), more).exits(2).says("of a single system");
     }
     release.images[1].config_digest = right;
     works.attest(Log::V2, &release, "own", &works.own(), &[]).exits(0);
-    assert_eq!(works.shop.bed.log.size(), 2);
+    assert_eq!(works.env.bed.log.size(), 2);
 }
 
 #[test]
 fn all_services_come_from_one_source() {
     let works = Works::new(RegistryOptions::default());
     works.policy(1);
-    let release = works.shop.release("git-1", "hello");
+    let release = works.env.release("git-1", "hello");
     let service = |url: String, version: u32| json!([{"url": url, "majorApiVersion": version, "validFor": {"start": "2020-01-01T00:00:00Z"}, "operator": "bed"}]);
     let config = json!({
         "mediaType": "application/vnd.dev.sigstore.signingconfig.v0.2+json",
         "caUrls": service(works.fulcio.url(), 1),
         "oidcUrls": [],
         "rekorTlogUrls": service(works.rekor.url(), 1),
-        "tsaUrls": service(works.shop.bed.tsa.url(), 1),
+        "tsaUrls": service(works.env.bed.tsa.url(), 1),
         "rekorTlogConfig": {"selector": "ANY"},
         "tsaConfig": {"selector": "EXACT", "count": 1},
     });
-    works.shop.write("signing.json", config.to_string());
+    works.env.write("signing.json", config.to_string());
     let token = works.own();
     let attest = |more: &[&str], forget: &[&str]| {
         let arguments = both(&release, "own");
-        let mut command = works.shop.command(&[]);
+        let mut command = works.env.command(&[]);
         command
             .args(&arguments)
             .args(["--identity-token", "env:JOB_TOKEN"])
@@ -634,18 +634,18 @@ fn all_services_come_from_one_source() {
     attest(&["--fulcio-url", "http://fulcio.example"], &[]).exits(2).says("is not https");
     // The file also lists the timestamp authority of the remaining variable.
     attest(&["--signing-config", "signing.json"], &urls[..1]).exits(0);
-    assert_eq!((works.rekor.size(), works.shop.bed.tsa.request_count()), (2, 2));
-    works.shop.quorate(&["verify", &release.reference]).exits(0);
+    assert_eq!((works.rekor.size(), works.env.bed.tsa.request_count()), (2, 2));
+    works.env.quorate(&["verify", &release.reference]).exits(0);
     // With two log operators, each log gets an entry.
     let mut several = config;
     several["rekorTlogConfig"] = json!({"selector": "EXACT", "count": 2});
-    let mut other = service(works.shop.bed.log.url(), 2)[0].clone();
+    let mut other = service(works.env.bed.log.url(), 2)[0].clone();
     other["operator"] = json!("another");
     several["rekorTlogUrls"].as_array_mut().unwrap().push(other);
-    works.shop.write("several.json", several.to_string());
+    works.env.write("several.json", several.to_string());
     attest(&["--signing-config", "several.json", "--again"], &urls).exits(0);
-    assert_eq!((works.rekor.size(), works.shop.bed.log.size()), (4, 2));
-    works.shop.quorate(&["verify", &release.reference]).exits(0);
+    assert_eq!((works.rekor.size(), works.env.bed.log.size()), (4, 2));
+    works.env.quorate(&["verify", &release.reference]).exits(0);
 }
 
 /// The servers that a run uses.
@@ -662,31 +662,31 @@ impl Server {
 
     fn fault(self, works: &Works, log: Log, fault: Fault) {
         match (self, log) {
-            (Self::Registry, _) => works.shop.bed.registry.fault(fault),
+            (Self::Registry, _) => works.env.bed.registry.fault(fault),
             (Self::Fulcio, _) => works.fulcio.fault(fault),
             (Self::Log, Log::V1) => works.rekor.fault(fault),
-            (Self::Log, Log::V2) => works.shop.bed.log.fault(fault),
-            (Self::Tsa, _) => works.shop.bed.tsa.fault(fault),
+            (Self::Log, Log::V2) => works.env.bed.log.fault(fault),
+            (Self::Tsa, _) => works.env.bed.tsa.fault(fault),
         }
     }
 
     fn behave(self, works: &Works, log: Log) {
         match (self, log) {
-            (Self::Registry, _) => works.shop.bed.registry.clear_faults(),
+            (Self::Registry, _) => works.env.bed.registry.clear_faults(),
             (Self::Fulcio, _) => works.fulcio.clear_faults(),
             (Self::Log, Log::V1) => works.rekor.clear_faults(),
-            (Self::Log, Log::V2) => works.shop.bed.log.clear_faults(),
-            (Self::Tsa, _) => works.shop.bed.tsa.clear_faults(),
+            (Self::Log, Log::V2) => works.env.bed.log.clear_faults(),
+            (Self::Tsa, _) => works.env.bed.tsa.clear_faults(),
         }
     }
 
     fn requests(self, works: &Works, log: Log) -> usize {
         match (self, log) {
-            (Self::Registry, _) => works.shop.bed.registry.log().len(),
+            (Self::Registry, _) => works.env.bed.registry.log().len(),
             (Self::Fulcio, _) => works.fulcio.request_count(),
             (Self::Log, Log::V1) => works.rekor.request_count(),
-            (Self::Log, Log::V2) => works.shop.bed.log.request_count(),
-            (Self::Tsa, _) => works.shop.bed.tsa.request_count(),
+            (Self::Log, Log::V2) => works.env.bed.log.request_count(),
+            (Self::Tsa, _) => works.env.bed.tsa.request_count(),
         }
     }
 }
@@ -699,12 +699,12 @@ impl Works {
             "version = 1\n\n[[image]]\nrepository = \"{}\"\nplatforms = [\"linux/amd64\"]\nquorum = 1\n\n\
              [[builder]]\nname = \"own\"\noperator = \"Acme\"\nissuer = \"{GITHUB}\"\n\
              san = \"https://github.com/acme/app/.github/workflows/build.yml@{MAIN}\"\n",
-            self.shop.repository()
+            self.env.repository()
         );
-        self.shop.write("quorate.toml", policy);
-        let (reference, pushed) = (self.shop.at(name), format!("{name}-amd64"));
-        let image = self.shop.push(&pushed, AMD64.0, name);
-        self.shop.quorate(&["assemble", &reference, &self.shop.at(&pushed)]).exits(0);
+        self.env.write("quorate.toml", policy);
+        let (reference, pushed) = (self.env.at(name), format!("{name}-amd64"));
+        let image = self.env.push(&pushed, AMD64.0, name);
+        self.env.quorate(&["assemble", &reference, &self.env.at(&pushed)]).exits(0);
         let config = image.config_digest.as_str();
         let arguments = ["attest", &reference, "--builder", "own", "--system", AMD64.1];
         let said = ["--config-digest", config, "--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1"];
@@ -721,19 +721,19 @@ impl Works {
     /// The number of bundles that are attached to the image, read without the tested program.
     fn attached(&self, reference: &str, referrers: bool) -> usize {
         let (_, tag) = reference.rsplit_once(':').unwrap();
-        let digest = self.shop.named(&format!("{tag}-amd64")).unwrap();
+        let digest = self.env.named(&format!("{tag}-amd64")).unwrap();
         if !referrers {
             let tag = |k: usize| format!("{}.q-own.{k}", digest.replace(':', "-"));
-            return (0..9).filter(|k| self.shop.named(&tag(*k)).is_some()).count();
+            return (0..9).filter(|k| self.env.named(&tag(*k)).is_some()).count();
         }
         let path = format!("/v2/acme/app/referrers/{digest}");
         let listed: Value =
-            serde_json::from_slice(&client::get(&self.shop.host(), &path, None).unwrap().body).unwrap();
+            serde_json::from_slice(&client::get(&self.env.host(), &path, None).unwrap().body).unwrap();
         listed["manifests"].as_array().unwrap().len()
     }
 
     fn spawn(&self, log: Log, arguments: &[String]) -> Child {
-        let mut command = self.shop.command(&[]);
+        let mut command = self.env.command(&[]);
         command.args(arguments).env("JOB_TOKEN", self.own()).envs(self.environment(log));
         if log == Log::V1 {
             command.env_remove("QUORATE_TSA_URL");
@@ -767,7 +767,7 @@ impl Works {
         let again = self.single_attest(log, arguments, &[]).exits(0).json();
         assert_eq!(again["outcome"], "already", "{what}");
         assert_eq!(self.attached(reference, referrers), 1, "{what}");
-        let verdict = self.shop.quorate(&["verify", reference, "-o", "json"]).exits(0).json();
+        let verdict = self.env.quorate(&["verify", reference, "-o", "json"]).exits(0).json();
         assert_eq!(verdict["platforms"][0]["have"], 1, "{what}");
         assert_eq!(verdict["ignored"], json!([]), "{what}");
     }
@@ -802,7 +802,7 @@ fn the_next_run_completes_a_run_that_was_killed_after_its_log_entry() {
     for (log, referrers, _) in RUNS {
         let works = Works::new(RegistryOptions { referrers, ..Default::default() });
         let (reference, arguments) = works.single("git-1");
-        let size = || if log == Log::V1 { works.rekor.size() } else { works.shop.bed.log.size() };
+        let size = || if log == Log::V1 { works.rekor.size() } else { works.env.bed.log.size() };
         // The log has the entry, but never answers.
         let server = Server::Log;
         server.fault(&works, log, Fault::new(FaultAction::AfterWriteHang));
@@ -839,11 +839,11 @@ fn slow_an_outage_of_any_server_is_reported() {
                 let hangs = matches!(action, FaultAction::Hang);
                 server.fault(&works, log, Fault::new(action));
                 with_rising_timeout(|seconds| {
-                    works.shop.bed.registry.clear_log();
+                    works.env.bed.registry.clear_log();
                     let before = server.requests(&works, log);
                     let seconds = if hangs { seconds } else { 60 }.to_string();
                     let run = works.single_attest(log, &arguments, &["--timeout", &seconds]);
-                    let written = works.shop.bed.registry.writes();
+                    let written = works.env.bed.registry.writes();
                     assert!(run.code == 3, "{what}: exit code {}\n{}", run.code, run.stderr);
                     assert!(written.is_empty(), "{what}: {written:?}");
                     let is_reached = server.requests(&works, log) > before;
@@ -870,17 +870,17 @@ fn slow_an_outage_of_any_server_is_reported() {
 fn a_misused_workflow_is_found_in_both_kinds_of_logs() {
     for log in [Log::V1, Log::V2] {
         let works = Works::new(RegistryOptions::default());
-        let (new, old) = (&works.shop.bed.log, &works.rekor);
+        let (new, old) = (&works.env.bed.log, &works.rekor);
         let logs = format!("{}={}/api/v2,{}={}", new.origin(), new.url(), old.name(), old.url());
         let monitor = |more: &[&str]| {
             let usual =
                 ["monitor", "--state", "state.json", "--settle", "1s", "--log-url", &logs, "-o", "json"];
-            works.shop.quorate(&[&usual[..], more].concat())
+            works.env.quorate(&[&usual[..], more].concat())
         };
         let first = monitor(&["--first"]).exits(0).json();
         assert_eq!(first["logs"].as_array().unwrap().len(), 2);
 
-        let release = works.shop.release("git-1", "hello");
+        let release = works.env.release("git-1", "hello");
         works.attest(log, &release, "own", &works.own(), &[]).exits(0);
         if log == Log::V1 {
             // The log starts a new tree during the release. The old tree is read first.
@@ -899,10 +899,9 @@ fn a_misused_workflow_is_found_in_both_kinds_of_logs() {
         let forged = forged.concat();
         let forged: Vec<&str> = forged.iter().map(String::as_str).collect();
         let url = stranger.url();
-        let root =
-            keyless_root(&[&works.shop.bed.log], &[&works.rekor], &[&works.shop.bed.tsa], &[&stranger]);
-        works.shop.write("forged.json", root.to_string());
-        let attach_to = format!("{}/forger/app", works.shop.host());
+        let root = keyless_root(&[&works.env.bed.log], &[&works.rekor], &[&works.env.bed.tsa], &[&stranger]);
+        works.env.write("forged.json", root.to_string());
+        let attach_to = format!("{}/forger/app", works.env.host());
         let environment = [
             ("T", token.as_str()),
             ("QUORATE_FULCIO_URL", &url),
@@ -913,8 +912,8 @@ fn a_misused_workflow_is_found_in_both_kinds_of_logs() {
         let ignored = monitor(&[]).exits(0).json();
         assert!(ignored["totals"]["entries"].as_u64().unwrap() > 0, "{ignored}");
 
-        let elsewhere = format!("{}/thief/app", works.shop.host());
-        let next = works.shop.release("git-2", "hello again");
+        let elsewhere = format!("{}/thief/app", works.env.host());
+        let next = works.env.release("git-2", "hello again");
         works.attest(log, &next, "own", &works.own(), &["--attach-to", &elsewhere]).exits(0);
         let found = monitor(&[]).exits(1).json();
         let findings = found["findings"].as_array().unwrap();
@@ -933,19 +932,19 @@ fn a_misused_workflow_is_found_in_both_kinds_of_logs() {
 fn ci_jobs_are_found_in_the_index_of_a_rekor_v1() {
     let works = Works::new(RegistryOptions::default());
     works.policy(1);
-    let release = works.shop.release("git-1", "hello");
+    let release = works.env.release("git-1", "hello");
     let log = format!("{}={}", works.rekor.name(), works.rekor.url());
-    let other = format!("{0}={1}", works.shop.bed.log.origin(), works.shop.bed.log.url());
+    let other = format!("{0}={1}", works.env.bed.log.origin(), works.env.bed.log.url());
     let monitor = |more: &[&str]| {
         let usual = ["monitor", "--state", "state.json", "--settle", "1s", "-o", "json", "--log-url"];
-        works.shop.quorate(&[&usual[..], &[&log, "--log-url", &other], more].concat())
+        works.env.quorate(&[&usual[..], &[&log, "--log-url", &other], more].concat())
     };
     // `monitor` searches for the URI of this entry, to test whether the index has URIs.
-    let older = works.shop.release("git-0", "older");
+    let older = works.env.release("git-0", "older");
     works.attest(Log::V1, &older, "own", &works.own(), &[]).exits(0);
     monitor(&["--first"]).exits(0);
     works.rekor.add_others(20_001);
-    let state = fs::read(works.shop.path("state.json")).unwrap();
+    let state = fs::read(works.env.path("state.json")).unwrap();
     works.attest(Log::V1, &release, "own", &works.own(), &[]).exits(0);
     let found = monitor(&["--agree-within", "1ms"]).exits(1).json();
     let logs = found["logs"].as_array().unwrap();
@@ -953,7 +952,7 @@ fn ci_jobs_are_found_in_the_index_of_a_rekor_v1() {
     let found: Vec<&Value> = found["findings"].as_array().unwrap().iter().map(|one| &one["what"]).collect();
     assert_eq!(found, ["alone", "alone"]);
     // An index without URIs returns an empty list, which proves nothing.
-    works.shop.write("state.json", state);
+    works.env.write("state.json", state);
     works.rekor.find_no_uris();
     let run = monitor(&[]).exits(3);
     assert!(run.stdout.contains("does not find the names of CI jobs"), "{}", run.stdout);

@@ -1,44 +1,43 @@
 //! Which release `latest` names after a promotion: never an older one than the newest valid release.
 
 use quorate_bed::{Fault, RegistryOptions, client, image};
+use quorate_support::{AMD64, Release, Run, TestEnv};
 use serde_json::Value;
-
-use crate::shop::{AMD64, Release, Run, Shop};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 
 /// A policy for one platform with more lines in its `[[image]]`. One vote is enough.
-fn policy(shop: &Shop, lines: &str) {
-    let policy = shop.policy(1).replace(", \"linux/arm64\"", "");
-    shop.write("quorate.toml", policy.replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
+fn policy(env: &TestEnv, lines: &str) {
+    let policy = env.policy(1).replace(", \"linux/arm64\"", "");
+    env.write("quorate.toml", policy.replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
 }
 
-pub(crate) fn shop(lines: &str) -> Shop {
-    let shop = Shop::open();
-    policy(&shop, lines);
-    shop
+pub(crate) fn start_env(lines: &str) -> TestEnv {
+    let env = TestEnv::open();
+    policy(&env, lines);
+    env
 }
 
 /// A build of the commit for this sequence, with a vote of `github`. An empty `git_ref` is not stated.
-pub(crate) fn built(shop: &Shop, git_ref: &str, sequence: &str) -> Release {
+pub(crate) fn built(env: &TestEnv, git_ref: &str, sequence: &str) -> Release {
     let (name, single) = (format!("git-{sequence}"), format!("git-{sequence}-amd64"));
-    let image = shop.push(&single, "amd64", &name);
-    let run = shop.quorate(&["assemble", &shop.at(&name), &shop.at(&single), "-o", "json"]).exits(0);
+    let image = env.push(&single, "amd64", &name);
+    let run = env.quorate(&["assemble", &env.at(&name), &env.at(&single), "-o", "json"]).exits(0);
     let digest = run.json()["image"]["digest"].as_str().unwrap().to_owned();
-    let release = Release { reference: shop.at(&name), digest, images: [image.clone(), image] };
-    vote(shop, &release, "github", git_ref, sequence);
+    let release = Release { reference: env.at(&name), digest, images: [image.clone(), image] };
+    vote(env, &release, "github", git_ref, sequence);
     release
 }
 
-pub(crate) fn vote(shop: &Shop, release: &Release, builder: &str, git_ref: &str, sequence: &str) {
+pub(crate) fn vote(env: &TestEnv, release: &Release, builder: &str, git_ref: &str, sequence: &str) {
     let commit = image::digest(sequence.as_bytes())[7..47].to_owned();
     let stated = if git_ref.is_empty() { vec![] } else { vec!["--ref", git_ref] };
     let more = [&["--sequence", sequence, "--commit", &commit][..], &stated].concat();
-    shop.attest(release, builder, AMD64.1, &more).exits(0);
+    env.attest(release, builder, AMD64.1, &more).exits(0);
 }
 
-pub(crate) fn promote(shop: &Shop, release: &Release, more: &[&str]) -> Run {
-    shop.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
+pub(crate) fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> Run {
+    env.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
 }
 
 /// The lines that withdraw these releases.
@@ -52,14 +51,14 @@ fn withdrawn(releases: &[&Release]) -> String {
 
 /// Makes `tag` name the index of another tag or digest. A `note` that is not empty becomes an annotation,
 /// which makes it another index of the same images.
-pub(crate) fn by_hand(shop: &Shop, other: &str, tag: &str, note: &str) {
-    let mut bytes = client::manifest(&shop.host(), "acme/app", other).unwrap().body;
+pub(crate) fn by_hand(env: &TestEnv, other: &str, tag: &str, note: &str) {
+    let mut bytes = client::manifest(&env.host(), "acme/app", other).unwrap().body;
     if !note.is_empty() {
         let mut index: Value = serde_json::from_slice(&bytes).unwrap();
         index["annotations"]["org.acme.note"] = note.into();
         bytes = index.to_string().into_bytes();
     }
-    assert_eq!(client::put_manifest(&shop.host(), "acme/app", tag, INDEX, &bytes).unwrap(), 201);
+    assert_eq!(client::put_manifest(&env.host(), "acme/app", tag, INDEX, &bytes).unwrap(), 201);
 }
 
 pub(crate) fn tag<'a>(report: &'a Value, name: &str) -> &'a Value {
@@ -68,28 +67,28 @@ pub(crate) fn tag<'a>(report: &'a Value, name: &str) -> &'a Value {
 
 #[test]
 fn latest_moves_from_a_withdrawn_release_to_the_newest_valid_one() {
-    let shop = shop("");
+    let env = start_env("");
     let [old, good, bad] =
         [("refs/tags/v1.4.3", "10"), ("refs/tags/v1.5.0", "20"), ("refs/tags/v1.6.0", "30")]
-            .map(|(git_ref, sequence)| built(&shop, git_ref, sequence));
+            .map(|(git_ref, sequence)| built(&env, git_ref, sequence));
     for release in [&old, &good, &bad] {
-        promote(&shop, release, &[]).exits(0);
+        promote(&env, release, &[]).exits(0);
     }
     for patch in 1..=40 {
-        by_hand(&shop, "1.6.0", &format!("1.6.{patch}"), &patch.to_string());
+        by_hand(&env, "1.6.0", &format!("1.6.{patch}"), &patch.to_string());
     }
-    policy(&shop, &withdrawn(&[&bad]));
-    let planned = promote(&shop, &old, &["--tag", "latest", "--dry-run"]).exits(0).json();
+    policy(&env, &withdrawn(&[&bad]));
+    let planned = promote(&env, &old, &["--tag", "latest", "--dry-run"]).exits(0).json();
     assert_eq!(tag(&planned, "latest")["after"], bad.digest.as_str(), "a dry run moves nothing");
     // None of the tags names this release, and `latest` left a withdrawn one.
-    let report = promote(&shop, &old, &["--tag", "latest"]).exits(0).json();
+    let report = promote(&env, &old, &["--tag", "latest"]).exits(0).json();
     let latest = tag(&report, "latest");
     assert_eq!((&latest["action"], &latest["reason"]), (&"skipped".into(), &"tag-not-newest".into()));
     assert_eq!(
         (&latest["before"], &latest["after"]),
         (&bad.digest.clone().into(), &good.digest.clone().into())
     );
-    assert_eq!(shop.named("latest"), Some(good.digest));
+    assert_eq!(env.named("latest"), Some(good.digest));
 }
 
 #[test]
@@ -105,103 +104,100 @@ fn releases_are_found_by_any_tag_that_the_policy_allows() {
         (forward, false, ["1.4.0", "1.5.0", "1.6.0"]),
         (String::new(), false, ["1.4.0", "1.5.0", "1.6.0"]),
     ] {
-        let shop = shop(&rules);
+        let env = start_env(&rules);
         let releases = [("4", "10"), ("5", "20"), ("6", "30")].map(|(minor, sequence)| {
             let git_ref = if stated { format!("refs/tags/v1.{minor}.0") } else { String::new() };
-            built(&shop, &git_ref, sequence)
+            built(&env, &git_ref, sequence)
         });
         for (release, tag) in releases.iter().zip(tags) {
-            promote(&shop, release, &["--tag", &format!("{tag},latest")]).exits(0);
+            promote(&env, release, &["--tag", &format!("{tag},latest")]).exits(0);
         }
         let [old, good, bad] = &releases;
-        policy(&shop, &format!("{rules}{}", withdrawn(&[bad])));
-        promote(&shop, old, &["--tag", &format!("{},latest", tags[0])]).exits(0);
-        assert_eq!(shop.named("latest").as_ref(), Some(&good.digest), "{rules}");
+        policy(&env, &format!("{rules}{}", withdrawn(&[bad])));
+        promote(&env, old, &["--tag", &format!("{},latest", tags[0])]).exits(0);
+        assert_eq!(env.named("latest").as_ref(), Some(&good.digest), "{rules}");
         // A release that is newer than the withdrawn one gets the tag itself.
-        by_hand(&shop, &bad.digest, "latest", "");
-        let next = built(&shop, if stated { "refs/tags/v1.7.0" } else { "" }, "40");
-        promote(&shop, &next, &["--tag", "latest"]).exits(0);
-        assert_eq!(shop.named("latest").as_ref(), Some(&next.digest), "{rules}");
+        by_hand(&env, &bad.digest, "latest", "");
+        let next = built(&env, if stated { "refs/tags/v1.7.0" } else { "" }, "40");
+        promote(&env, &next, &["--tag", "latest"]).exits(0);
+        assert_eq!(env.named("latest").as_ref(), Some(&next.digest), "{rules}");
     }
 }
 
 #[test]
 fn a_build_without_a_version_does_not_take_latest_from_a_release() {
-    let shop = shop("");
+    let env = start_env("");
     let [release, main] = [("refs/tags/v1.5.0", "10"), ("refs/heads/main", "20")]
-        .map(|(at, sequence)| built(&shop, at, sequence));
-    promote(&shop, &release, &["--tag", "1.5.0"]).exits(0);
-    let stays = promote(&shop, &main, &[]).exits(0).json();
+        .map(|(at, sequence)| built(&env, at, sequence));
+    promote(&env, &release, &["--tag", "1.5.0"]).exits(0);
+    let stays = promote(&env, &main, &[]).exits(0).json();
     assert_eq!(tag(&stays, "latest")["reason"], "tag-not-newest");
-    assert_eq!(shop.named("latest"), Some(release.digest));
+    assert_eq!(env.named("latest"), Some(release.digest));
 }
 
 #[test]
 fn too_many_unknown_tags_block_latest_but_no_version() {
-    let shop = shop("");
+    let env = start_env("");
     let [old, fix, good, bad] = [("1.4.2", "10"), ("1.4.3", "40"), ("1.5.0", "20"), ("1.6.0", "30")]
-        .map(|(version, sequence)| built(&shop, &format!("refs/tags/v{version}"), sequence));
-    promote(&shop, &good, &["--tag", "1.5.0"]).exits(0);
-    shop.push("junk-amd64", "amd64", "no builder voted for this");
-    shop.quorate(&["assemble", &shop.at("junk"), &shop.at("junk-amd64")]).exits(0);
+        .map(|(version, sequence)| built(&env, &format!("refs/tags/v{version}"), sequence));
+    promote(&env, &good, &["--tag", "1.5.0"]).exits(0);
+    env.push("junk-amd64", "amd64", "no builder voted for this");
+    env.quorate(&["assemble", &env.at("junk"), &env.at("junk-amd64")]).exits(0);
     // The search copes with a few unknown images.
     for major in 90..95 {
-        by_hand(&shop, "junk", &format!("{major}.0.0"), &major.to_string());
+        by_hand(&env, "junk", &format!("{major}.0.0"), &major.to_string());
     }
-    let found = promote(&shop, &old, &["--tag", "1.4.2,latest"]).exits(0).json();
+    let found = promote(&env, &old, &["--tag", "1.4.2,latest"]).exits(0).json();
     assert!(tag(&found, "latest")["detail"].as_str().unwrap().starts_with("`1.5.0` is"), "{found}");
-    assert_eq!(shop.named("latest").as_ref(), Some(&good.digest));
+    assert_eq!(env.named("latest").as_ref(), Some(&good.digest));
 
     for major in 95..130 {
-        by_hand(&shop, "junk", &format!("{major}.0.0"), "");
+        by_hand(&env, "junk", &format!("{major}.0.0"), "");
     }
     // `latest` names an older release, and one that is withdrawn.
     for (version, before) in [("v1.4.3", &old), ("1.4.3-2", &bad)] {
-        by_hand(&shop, &before.digest, "latest", "");
-        policy(&shop, &withdrawn(&[&bad]));
-        let run = promote(&shop, &fix, &["--tag", &format!("{version},latest")]).exits(3);
+        by_hand(&env, &before.digest, "latest", "");
+        policy(&env, &withdrawn(&[&bad]));
+        let run = promote(&env, &fix, &["--tag", &format!("{version},latest")]).exits(3);
         assert!(run.stderr.contains("129.0.0") && run.stderr.contains("90.0.0"), "{}", run.stderr);
         let (report, digest) = (run.json(), Some(before.digest.clone()));
-        assert_eq!(
-            (&report["outcome"], shop.named(version)),
-            (&"undecided".into(), Some(fix.digest.clone()))
-        );
+        assert_eq!((&report["outcome"], env.named(version)), (&"undecided".into(), Some(fix.digest.clone())));
         let latest = tag(&report, "latest");
         assert_eq!((&latest["action"], &latest["reason"]), (&"skipped".into(), &"tag-unsettled".into()));
-        assert_eq!((latest["after"].as_str(), shop.named("latest")), (digest.as_deref(), digest.clone()));
+        assert_eq!((latest["after"].as_str(), env.named("latest")), (digest.as_deref(), digest.clone()));
     }
     // `--allow-rollback` moves the tag without the search.
-    promote(&shop, &good, &["--tag", "latest", "--allow-rollback"]).exits(0);
-    assert_eq!(shop.named("latest"), Some(good.digest));
+    promote(&env, &good, &["--tag", "latest", "--allow-rollback"]).exits(0);
+    assert_eq!(env.named("latest"), Some(good.digest));
 }
 
 #[test]
 fn registry_errors_block_latest_but_no_version() {
-    let shop = shop("");
+    let env = start_env("");
     let [fix, good] = [("1.4.3", "20"), ("1.5.0", "10")]
-        .map(|(version, at)| built(&shop, &format!("refs/tags/v{version}"), at));
-    promote(&shop, &good, &["--tag", "1.5.0"]).exits(0);
-    shop.bed.registry.fault(Fault::status(503).path("/manifests/1.5.0"));
-    promote(&shop, &fix, &[]).exits(3).says("registry-server-error");
-    assert_eq!((shop.named("1.4.3"), shop.named("latest")), (Some(fix.digest.clone()), None));
-    shop.bed.registry.clear_faults();
+        .map(|(version, at)| built(&env, &format!("refs/tags/v{version}"), at));
+    promote(&env, &good, &["--tag", "1.5.0"]).exits(0);
+    env.bed.registry.fault(Fault::status(503).path("/manifests/1.5.0"));
+    promote(&env, &fix, &[]).exits(3).says("registry-server-error");
+    assert_eq!((env.named("1.4.3"), env.named("latest")), (Some(fix.digest.clone()), None));
+    env.bed.registry.clear_faults();
     // A withdrawn release is not left for an older one if the list of tags does not show what there is.
-    by_hand(&shop, &good.digest, "latest", "");
-    policy(&shop, &withdrawn(&[&good]));
-    shop.bed.registry.fault(Fault::status(403).path("/tags/list"));
-    promote(&shop, &fix, &[]).exits(3).says("cannot be listed");
-    assert_eq!(shop.named("latest"), Some(good.digest));
-    shop.bed.registry.clear_faults();
-    promote(&shop, &fix, &[]).exits(0);
-    assert_eq!(shop.named("latest"), Some(fix.digest));
+    by_hand(&env, &good.digest, "latest", "");
+    policy(&env, &withdrawn(&[&good]));
+    env.bed.registry.fault(Fault::status(403).path("/tags/list"));
+    promote(&env, &fix, &[]).exits(3).says("cannot be listed");
+    assert_eq!(env.named("latest"), Some(good.digest));
+    env.bed.registry.clear_faults();
+    promote(&env, &fix, &[]).exits(0);
+    assert_eq!(env.named("latest"), Some(fix.digest));
 }
 
 #[test]
 fn a_higher_quorum_applies_to_every_tag_that_moves() {
     for (lines, option) in [("", "--quorum=2"), ("environments", "--environment=production")] {
-        let shop = Shop::open();
+        let env = TestEnv::open();
         let rules = |more: &str| {
-            policy(&shop, more);
+            policy(&env, more);
             if lines.is_empty() {
                 return;
             }
@@ -210,66 +206,66 @@ fn a_higher_quorum_applies_to_every_tag_that_moves() {
             let rule = |name: &str, rule: &str| {
                 format!("[[image.tag]]\nname = \"{name}\"\nrule = \"{rule}\"\nenvironment = \"staging\"\n")
             };
-            let written = std::fs::read_to_string(shop.path("quorate.toml")).unwrap();
+            let written = std::fs::read_to_string(env.path("quorate.toml")).unwrap();
             let tags = rule("{version}", "immutable") + &rule("latest", "newest");
             let written = written.replace("quorum = 1\n", &format!("{environments}{tags}"));
-            shop.write("quorate.toml", written);
+            env.write("quorate.toml", written);
         };
         rules("");
         let [old, good, bad] = [("1.4.3", "10"), ("1.5.0", "20"), ("1.6.0", "30")]
-            .map(|(version, sequence)| built(&shop, &format!("refs/tags/v{version}"), sequence));
-        vote(&shop, &old, "garnix", "refs/tags/v1.4.3", "10");
+            .map(|(version, sequence)| built(&env, &format!("refs/tags/v{version}"), sequence));
+        vote(&env, &old, "garnix", "refs/tags/v1.4.3", "10");
         for release in [&good, &bad] {
-            promote(&shop, release, &[]).exits(0);
+            promote(&env, release, &[]).exits(0);
         }
         rules(&withdrawn(&[&bad]));
-        promote(&shop, &good, &["--tag", "latest", option]).exits(1);
+        promote(&env, &good, &["--tag", "latest", option]).exits(1);
         // 1.5.0 has one vote: neither it nor an older release gets the tag.
-        promote(&shop, &old, &["--tag", "latest", option]).exits(3).says("1 vote is missing");
-        assert_eq!(shop.named("latest"), Some(bad.digest), "{option}");
-        vote(&shop, &good, "garnix", "refs/tags/v1.5.0", "20");
-        promote(&shop, &old, &["--tag", "latest", option]).exits(0);
-        assert_eq!(shop.named("latest"), Some(good.digest), "{option}");
+        promote(&env, &old, &["--tag", "latest", option]).exits(3).says("1 vote is missing");
+        assert_eq!(env.named("latest"), Some(bad.digest), "{option}");
+        vote(&env, &good, "garnix", "refs/tags/v1.5.0", "20");
+        promote(&env, &old, &["--tag", "latest", option]).exits(0);
+        assert_eq!(env.named("latest"), Some(good.digest), "{option}");
     }
 }
 
 #[test]
 fn latest_moves_on_to_a_newer_release_that_only_has_its_version_tag() {
     for start in ["nothing", "an older release", "an image without votes"] {
-        let shop = shop("");
+        let env = start_env("");
         let [old, newer, fix] = [("1.4.2", "10"), ("1.5.0", "20"), ("1.4.3", "30")]
-            .map(|(version, sequence)| built(&shop, &format!("refs/tags/v{version}"), sequence));
-        let unvoted = shop.push("unvoted", "amd64", "from before the policy").manifest_digest;
+            .map(|(version, sequence)| built(&env, &format!("refs/tags/v{version}"), sequence));
+        let unvoted = env.push("unvoted", "amd64", "from before the policy").manifest_digest;
         match start {
-            "an older release" => drop(promote(&shop, &old, &[]).exits(0)),
-            "an image without votes" => drop(shop.push("latest", "amd64", "from before the policy")),
+            "an older release" => drop(promote(&env, &old, &[]).exits(0)),
+            "an image without votes" => drop(env.push("latest", "amd64", "from before the policy")),
             _ => {}
         }
-        let before = shop.named("latest");
-        promote(&shop, &newer, &["--tag", "1.5.0"]).exits(0);
+        let before = env.named("latest");
+        promote(&env, &newer, &["--tag", "1.5.0"]).exits(0);
         // The fix gets none of these tags, so nothing is written.
-        promote(&shop, &fix, &["--tag", "latest", "--adopt", &unvoted]).exits(1).says("tag-not-newest");
-        assert_eq!(shop.named("latest"), before, "{start}");
-        let report = promote(&shop, &fix, &["--tag", "1.4.3,latest", "--adopt", &unvoted]).exits(0).json();
+        promote(&env, &fix, &["--tag", "latest", "--adopt", &unvoted]).exits(1).says("tag-not-newest");
+        assert_eq!(env.named("latest"), before, "{start}");
+        let report = promote(&env, &fix, &["--tag", "1.4.3,latest", "--adopt", &unvoted]).exits(0).json();
         assert_eq!(tag(&report, "latest")["after"], newer.digest.as_str(), "{start}");
-        assert_eq!(shop.named("latest"), Some(newer.digest), "{start}");
+        assert_eq!(env.named("latest"), Some(newer.digest), "{start}");
     }
 }
 
 #[test]
 fn a_list_of_tags_that_fails_is_not_an_empty_list() {
     for (status, code) in [(503, 3), (403, 3), (404, 0), (405, 0), (501, 0)] {
-        let shop = shop("");
-        let release = built(&shop, "refs/tags/v1.4.3", "10");
-        shop.bed.registry.fault(Fault::status(status).path("/tags/list"));
-        let report = promote(&shop, &release, &[]).exits(code).json();
+        let env = start_env("");
+        let release = built(&env, "refs/tags/v1.4.3", "10");
+        env.bed.registry.fault(Fault::status(status).path("/tags/list"));
+        let report = promote(&env, &release, &[]).exits(code).json();
         assert_eq!(
             tag(&report, "latest")["reason"].as_str(),
             (code == 3).then_some("tag-unsettled"),
             "{status}"
         );
         assert_eq!(
-            (shop.named("1.4.3").is_some(), shop.named("latest").is_some()),
+            (env.named("1.4.3").is_some(), env.named("latest").is_some()),
             (true, code == 0),
             "{status}"
         );
@@ -280,21 +276,21 @@ fn a_list_of_tags_that_fails_is_not_an_empty_list() {
 fn a_release_outlives_its_candidate_tags() {
     // With only `latest`, the index must outlive its tags, too.
     for tags in ["1.0.0,latest", "latest"] {
-        let shop = Shop::new(RegistryOptions::gitea());
+        let env = TestEnv::new(RegistryOptions::gitea());
         // Other tools push only by tag, as earlier versions did.
-        let elsewhere = Shop::open();
-        let release = Release { reference: shop.at("git-1"), ..elsewhere.release("git-1", "hello") };
+        let elsewhere = TestEnv::open();
+        let release = Release { reference: env.at("git-1"), ..elsewhere.release("git-1", "hello") };
         for architecture in ["amd64", "arm64"] {
-            shop.push(&format!("git-1-{architecture}"), architecture, "hello");
+            env.push(&format!("git-1-{architecture}"), architecture, "hello");
         }
         let index = client::manifest(&elsewhere.host(), "acme/app", "git-1").unwrap().body;
-        client::put_manifest(&shop.host(), "acme/app", "git-1", INDEX, &index).unwrap();
-        shop.attest_all(&release, &["github", "garnix"]);
-        promote(&shop, &release, &["--tag", tags]).exits(0);
+        client::put_manifest(&env.host(), "acme/app", "git-1", INDEX, &index).unwrap();
+        env.attest_all(&release, &["github", "garnix"]);
+        promote(&env, &release, &["--tag", tags]).exits(0);
         for tag in ["git-1", "git-1-amd64", "git-1-arm64", "latest"] {
             let path = format!("/v2/acme/app/manifests/{tag}");
-            assert_eq!(client::send(&shop.host(), "DELETE", &path, &[], &[]).unwrap().status, 202, "{tag}");
+            assert_eq!(client::send(&env.host(), "DELETE", &path, &[], &[]).unwrap().status, 202, "{tag}");
         }
-        shop.quorate(&["verify", &format!("{}@{}", shop.repository(), release.digest)]).exits(0);
+        env.quorate(&["verify", &format!("{}@{}", env.repository(), release.digest)]).exits(0);
     }
 }

@@ -1,118 +1,120 @@
 //! A builder that did not push an image compares every layer with its own configuration before it signs.
 
-use crate::shop::{AMD64, Shop};
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Fault, FaultAction, client};
+use quorate_support::{AMD64, TestEnv};
 use serde_json::Value;
 
 /// Pushes an image with a changed manifest, and the layer that this manifest names.
-fn push_changed(shop: &Shop, image: &Image, layer: &[u8], change: impl Fn(&mut Value)) -> String {
+fn push_changed(env: &TestEnv, image: &Image, layer: &[u8], change: impl Fn(&mut Value)) -> String {
     let mut manifest: Value = serde_json::from_slice(&image.manifest).unwrap();
     manifest["layers"][0]["digest"] = image::digest(layer).into();
     manifest["layers"][0]["size"] = layer.len().into();
     change(&mut manifest);
     for blob in [layer, &image.config] {
-        let begun = client::send(&shop.host(), "POST", "/v2/acme/app/blobs/uploads/", &[], &[]).unwrap();
+        let begun = client::send(&env.host(), "POST", "/v2/acme/app/blobs/uploads/", &[], &[]).unwrap();
         let location = begun.header("location").unwrap().to_owned();
         let between = if location.contains('?') { '&' } else { '?' };
         let path = format!("{location}{between}digest={}", image::digest(blob));
-        assert_eq!(client::send(&shop.host(), "PUT", &path, &[], blob).unwrap().status, 201);
+        assert_eq!(client::send(&env.host(), "PUT", &path, &[], blob).unwrap().status, 201);
     }
     let bytes = serde_json::to_vec(&manifest).unwrap();
-    let put = client::put_manifest(&shop.host(), "acme/app", "changed", image::MANIFEST, &bytes);
+    let put = client::put_manifest(&env.host(), "acme/app", "changed", image::MANIFEST, &bytes);
     assert_eq!(put.unwrap(), 201);
-    shop.at("changed")
+    env.at("changed")
 }
 
-fn attest(shop: &Shop, reference: &str, image: &Image) -> crate::shop::Run {
-    shop.bed.registry.clear_log();
-    shop.attest_as(reference, "github", AMD64.1, &image.config_digest, &["-o", "json"])
+fn attest(env: &TestEnv, reference: &str, image: &Image) -> quorate_support::Run {
+    env.bed.registry.clear_log();
+    env.attest_as(reference, "github", AMD64.1, &image.config_digest, &["-o", "json"])
 }
 
 #[track_caller]
-fn refused(shop: &Shop, reference: &str, image: &Image, reason: &str) {
-    let logged = shop.bed.log.size();
+fn refused(env: &TestEnv, reference: &str, image: &Image, reason: &str) {
+    let logged = env.bed.log.size();
     let hint = if reason.contains("differ") { "do not release this image" } else { "push the image again" };
     let refused =
-        attest(shop, reference, image).exits(1).says("differs from the pushed image").says(hint).json();
+        attest(env, reference, image).exits(1).says("differs from the pushed image").says(hint).json();
     assert_eq!(refused["reason"], reason, "{refused}");
-    assert!(shop.bed.registry.writes().is_empty());
-    assert_eq!(shop.bed.log.size(), logged);
+    assert!(env.bed.registry.writes().is_empty());
+    assert_eq!(env.bed.log.size(), logged);
 }
 
 #[test]
 fn plain_and_compressed_layers_are_accepted() {
-    let shop = Shop::open();
-    let plain = crate::shop::build("amd64", "hello");
-    plain.push(&shop.host(), "acme/app", "plain").unwrap();
-    attest(&shop, &shop.at("plain"), &plain).exits(0);
+    let env = TestEnv::open();
+    let plain = quorate_support::build("amd64", "hello");
+    plain.push(&env.host(), "acme/app", "plain").unwrap();
+    attest(&env, &env.at("plain"), &plain).exits(0);
     for level in [1, 9] {
         let gzip = plain.gzip(level);
         assert_eq!(gzip.config_digest, plain.config_digest);
-        gzip.push(&shop.host(), "acme/app", "gzip").unwrap();
-        attest(&shop, &shop.at("gzip"), &plain).exits(0);
+        gzip.push(&env.host(), "acme/app", "gzip").unwrap();
+        attest(&env, &env.at("gzip"), &plain).exits(0);
     }
-    let zstd = crate::shop::zstd(&plain);
+    let zstd = quorate_support::zstd(&plain);
     assert_ne!(zstd.layer, plain.layer);
     assert_eq!(zstd.config_digest, plain.config_digest);
-    zstd.push(&shop.host(), "acme/app", "zstd").unwrap();
-    attest(&shop, &shop.at("zstd"), &plain).exits(0);
+    zstd.push(&env.host(), "acme/app", "zstd").unwrap();
+    attest(&env, &env.at("zstd"), &plain).exits(0);
 }
 
 /// skopeo labels a plain layer as gzip if the registry had the layer already.
 #[test]
 fn a_layer_may_have_the_media_type_of_another_compression() {
-    let shop = Shop::open();
-    let image = crate::shop::build("amd64", "hello");
-    let other = crate::shop::build("amd64", "something else");
+    let env = TestEnv::open();
+    let image = quorate_support::build("amd64", "hello");
+    let other = quorate_support::build("amd64", "something else");
     for label in [
         "application/vnd.oci.image.layer.v1.tar+gzip",
         "application/vnd.oci.image.layer.v1.tar+zstd",
         "application/vnd.docker.image.rootfs.diff.tar.gzip",
     ] {
         let labelled = |m: &mut Value| m["layers"][0]["mediaType"] = label.into();
-        let reference = push_changed(&shop, &image, &image.layer, labelled);
-        attest(&shop, &reference, &image).exits(0);
+        let reference = push_changed(&env, &image, &image.layer, labelled);
+        attest(&env, &reference, &image).exits(0);
         let read = ["--platforms", "linux/amd64", "--check-content"];
-        shop.quorate(&[&["assemble", &shop.at("read"), &reference], &read[..]].concat()).exits(0);
-        let reference = push_changed(&shop, &image, &other.layer, labelled);
-        refused(&shop, &reference, &image, "layer-malformed");
+        env.quorate(&[&["assemble", &env.at("read"), &reference], &read[..]].concat()).exits(0);
+        let reference = push_changed(&env, &image, &other.layer, labelled);
+        refused(&env, &reference, &image, "layer-malformed");
     }
-    let reference = push_changed(&shop, &image, &image.layer, |m| {
+    let reference = push_changed(&env, &image, &image.layer, |m| {
         m["layers"][0]["mediaType"] = "application/vnd.oci.image.layer.v1.tar+encrypted".into();
     });
-    refused(&shop, &reference, &image, "layer-type");
+    refused(&env, &reference, &image, "layer-type");
 }
 
 #[test]
 fn other_layers_under_the_same_configuration_are_refused() {
-    let shop = Shop::open();
-    let image = crate::shop::build("amd64", "hello");
-    let other = crate::shop::build("amd64", "something else");
-    let reference = push_changed(&shop, &image, &other.layer, |_| {});
-    refused(&shop, &reference, &image, "layer-differs");
+    let env = TestEnv::open();
+    let image = quorate_support::build("amd64", "hello");
+    let other = quorate_support::build("amd64", "something else");
+    let reference = push_changed(&env, &image, &other.layer, |_| {});
+    refused(&env, &reference, &image, "layer-differs");
 
     let (gzip, other) = (image.gzip(6), other.gzip(6));
-    let reference = push_changed(&shop, &gzip, &other.layer, |_| {});
-    refused(&shop, &reference, &image, "layer-differs");
-    let reference = push_changed(&shop, &gzip, &[&gzip.layer[..], &other.layer[..]].concat(), |_| {});
-    refused(&shop, &reference, &image, "layer-differs");
+    let reference = push_changed(&env, &gzip, &other.layer, |_| {});
+    refused(&env, &reference, &image, "layer-differs");
+    let reference = push_changed(&env, &gzip, &[&gzip.layer[..], &other.layer[..]].concat(), |_| {});
+    refused(&env, &reference, &image, "layer-differs");
     // Decoders differ on bytes that belong to no member.
-    let reference = push_changed(&shop, &gzip, &[&gzip.layer[..], &[0; 20]].concat(), |_| {});
-    refused(&shop, &reference, &image, "layer-malformed");
-    let reference = push_changed(&shop, &gzip, &gzip.layer[..gzip.layer.len() - 4], |_| {});
-    refused(&shop, &reference, &image, "layer-malformed");
+    let reference = push_changed(&env, &gzip, &[&gzip.layer[..], &[0; 20]].concat(), |_| {});
+    refused(&env, &reference, &image, "layer-malformed");
+    let reference = push_changed(&env, &gzip, &gzip.layer[..gzip.layer.len() - 4], |_| {});
+    refused(&env, &reference, &image, "layer-malformed");
 
-    let reference = push_changed(&shop, &gzip, &gzip.layer, |_| {});
-    attest(&shop, &reference, &image).exits(0);
+    let reference = push_changed(&env, &gzip, &gzip.layer, |_| {});
+    attest(&env, &reference, &image).exits(0);
 }
 
 #[test]
 fn invalid_zstd_layers_are_refused() {
-    let shop = Shop::open();
-    let image = crate::shop::build("amd64", "hello");
-    let (zstd, other) =
-        (crate::shop::zstd(&image), crate::shop::zstd(&crate::shop::build("amd64", "something else")));
+    let env = TestEnv::open();
+    let image = quorate_support::build("amd64", "hello");
+    let (zstd, other) = (
+        quorate_support::zstd(&image),
+        quorate_support::zstd(&quorate_support::build("amd64", "something else")),
+    );
     let skippable = [&0x184d_2a50_u32.to_le_bytes()[..], &[0; 4]].concat();
     for (what, layer, reason) in [
         ("other content", other.layer.clone(), "layer-differs"),
@@ -123,46 +125,45 @@ fn invalid_zstd_layers_are_refused() {
         ("another form", image.gzip(6).layer, "layer-malformed"),
     ] {
         println!("{what}");
-        let reference = push_changed(&shop, &zstd, &layer, |_| {});
-        refused(&shop, &reference, &image, reason);
+        let reference = push_changed(&env, &zstd, &layer, |_| {});
+        refused(&env, &reference, &image, reason);
     }
     // Docker has no media type for zstd.
     let docker = "application/vnd.docker.image.rootfs.diff.tar.zstd";
-    let reference = push_changed(&shop, &zstd, &zstd.layer, |m| m["layers"][0]["mediaType"] = docker.into());
-    let refused = attest(&shop, &reference, &image).exits(1).says("oci-mediatypes=true").json();
+    let reference = push_changed(&env, &zstd, &zstd.layer, |m| m["layers"][0]["mediaType"] = docker.into());
+    let refused = attest(&env, &reference, &image).exits(1).says("oci-mediatypes=true").json();
     assert_eq!(refused["reason"], "layer-type");
 
-    let reference = push_changed(&shop, &zstd, &zstd.layer, |_| {});
-    attest(&shop, &reference, &image).exits(0);
+    let reference = push_changed(&env, &zstd, &zstd.layer, |_| {});
+    attest(&env, &reference, &image).exits(0);
 }
 
 /// As `mgzip`, `bgzip`, `pigz` and `pzstd` write them, and Chainguard's base images have them.
 #[test]
 fn a_layer_may_have_several_members_or_frames() {
-    let shop = Shop::open();
-    let image = crate::shop::build("amd64", "hello");
+    let env = TestEnv::open();
+    let image = quorate_support::build("amd64", "hello");
     let (one, other) = image.layer.split_at(700);
     let part = |bytes: &[u8]| image.with_layer(bytes.to_vec(), image.layer_media_type);
     let gzip = |bytes: &[u8]| part(bytes).gzip(6).layer;
-    let zstd = |bytes: &[u8]| crate::shop::zstd(&part(bytes)).layer;
+    let zstd = |bytes: &[u8]| quorate_support::zstd(&part(bytes)).layer;
     let skippable = [&0x184d_2a50_u32.to_le_bytes()[..], &4_u32.to_le_bytes(), b"size"].concat();
     for (whole, layer) in [
         (image.gzip(6), [gzip(one), gzip(other), gzip(b"")].concat()),
-        (crate::shop::zstd(&image), [zstd(one), zstd(other)].concat()),
-        (crate::shop::zstd(&image), [&skippable[..], &zstd(one), &skippable, &zstd(other)].concat()),
+        (quorate_support::zstd(&image), [zstd(one), zstd(other)].concat()),
+        (quorate_support::zstd(&image), [&skippable[..], &zstd(one), &skippable, &zstd(other)].concat()),
     ] {
-        let reference = push_changed(&shop, &whole, &layer, |_| {});
-        attest(&shop, &reference, &image).exits(0);
-        let read =
-            ["assemble", &shop.at("read"), &reference, "--platforms", "linux/amd64", "--check-content"];
-        shop.quorate(&read).exits(0);
+        let reference = push_changed(&env, &whole, &layer, |_| {});
+        attest(&env, &reference, &image).exits(0);
+        let read = ["assemble", &env.at("read"), &reference, "--platforms", "linux/amd64", "--check-content"];
+        env.quorate(&read).exits(0);
     }
 }
 
 #[test]
 fn layer_metadata_for_lazy_pulling_is_refused() {
-    let shop = Shop::open();
-    let image = crate::shop::build("amd64", "hello");
+    let env = TestEnv::open();
+    let image = quorate_support::build("amd64", "hello");
     let gzip = image.gzip(6);
     let digest = image::digest(b"a table");
     for (change, reason) in [
@@ -193,31 +194,31 @@ fn layer_metadata_for_lazy_pulling_is_refused() {
             "layers-differ",
         ),
     ] {
-        let reference = push_changed(&shop, &gzip, &gzip.layer, change);
-        refused(&shop, &reference, &image, reason);
+        let reference = push_changed(&env, &gzip, &gzip.layer, change);
+        refused(&env, &reference, &image, reason);
     }
 }
 
 #[test]
 fn a_layer_that_cannot_be_read_decides_nothing() {
-    let shop = Shop::open();
-    let image = crate::shop::build("amd64", "hello");
+    let env = TestEnv::open();
+    let image = quorate_support::build("amd64", "hello");
     let gzip = image.gzip(6);
-    gzip.push(&shop.host(), "acme/app", "gzip").unwrap();
-    shop.bed.registry.clear_log();
+    gzip.push(&env.host(), "acme/app", "gzip").unwrap();
+    env.bed.registry.clear_log();
     let blob = format!("/blobs/{}", gzip.layer_digest);
     for action in [
         FaultAction::Status(quorate_bed::Answer::status(403)),
         FaultAction::HalfBody,
         FaultAction::Replace(b"other bytes".to_vec()),
     ] {
-        shop.bed.registry.fault(Fault::new(action).method("GET").path(&blob));
-        let run = shop.attest_as(&shop.at("gzip"), "github", AMD64.1, &image.config_digest, &["-o", "json"]);
+        env.bed.registry.fault(Fault::new(action).method("GET").path(&blob));
+        let run = env.attest_as(&env.at("gzip"), "github", AMD64.1, &image.config_digest, &["-o", "json"]);
         assert_eq!(run.code, 3, "{}", run.stderr);
-        assert!(shop.bed.registry.writes().is_empty());
-        shop.bed.registry.clear_faults();
+        assert!(env.bed.registry.writes().is_empty());
+        env.bed.registry.clear_faults();
     }
     // A download that breaks off is repeated.
-    shop.bed.registry.fault(Fault::new(FaultAction::HalfBody).method("GET").path(&blob).times(1));
-    attest(&shop, &shop.at("gzip"), &image).exits(0);
+    env.bed.registry.fault(Fault::new(FaultAction::HalfBody).method("GET").path(&blob).times(1));
+    attest(&env, &env.at("gzip"), &image).exits(0);
 }

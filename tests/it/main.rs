@@ -4,21 +4,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test ends where it fails")]
 
-#[cfg(unix)]
-#[path = "../shop/hook.rs"]
-mod hook;
-#[path = "../plane/mod.rs"]
-mod plane;
-#[path = "../range/mod.rs"]
-mod range;
-#[path = "../shop/mod.rs"]
-mod shop;
-#[path = "../shop/upstream.rs"]
-mod upstream;
-
-mod anchor;
-mod anchored;
 mod assemble;
+mod assemble_sources;
 mod attachments;
 mod attest;
 mod audit;
@@ -29,11 +16,11 @@ mod cmd;
 mod compare;
 mod credentials;
 mod docs;
-mod elsewhere;
 mod evidence;
+mod example_policies;
 mod examples;
+mod explain_split;
 mod fence;
-mod fire;
 mod fuzz;
 mod histories;
 mod html_report;
@@ -43,6 +30,7 @@ mod interrupt;
 mod journal;
 mod keyless;
 mod latest;
+mod layer_reuse;
 mod layers;
 mod manual;
 mod memory;
@@ -53,32 +41,33 @@ mod node;
 mod packs;
 mod page;
 mod peer_client;
-mod policies;
-mod policy;
+mod policy_rules;
 mod promote;
+mod promote_faults;
 mod promote_to;
 mod push;
 mod rebuild;
 mod record;
-mod registries;
+mod registry_client;
 mod registry_faults;
-mod registry_plane;
+mod registry_quirks;
+mod registry_support;
 mod registry_tags;
 mod release;
+mod release_log;
+mod release_log_proofs;
 mod released;
-mod reuse;
 mod round_trips;
 mod same_image;
 mod schemas;
 mod signed_vectors;
-mod split;
-mod stores;
 mod tags;
 mod tls;
 mod trust;
 mod unread_votes;
 mod upgrading;
 mod verify;
+mod vote_repositories;
 mod vote_tags;
 mod wait;
 mod webhook;

@@ -8,9 +8,9 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::shop::{AMD64, Run, Shop};
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Registry, RegistryOptions};
+use quorate_support::{AMD64, Run, TestEnv};
 use serde_json::json;
 
 /// The limit in kB: 100 MB less the largest size of a published program (`.ci/dist`). The file of this
@@ -22,8 +22,8 @@ const MIB: usize = 1024 * 1024;
 type Answer = Box<dyn Fn(&mut dyn Write) -> std::io::Result<()> + Send + Sync>;
 
 /// Runs the program. Returns the run, and its peak memory without its own file, in kB.
-fn measure(shop: &Shop, arguments: &[&str]) -> (Run, u64) {
-    let child = shop
+fn measure(env: &TestEnv, arguments: &[&str]) -> (Run, u64) {
+    let child = env
         .command(arguments)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -54,10 +54,10 @@ fn measure(shop: &Shop, arguments: &[&str]) -> (Run, u64) {
 
 /// Asserts the exit code, the reason and the memory limit.
 #[track_caller]
-fn assert_bounded(shop: &Shop, name: &str, arguments: &[&str], code: i32, reason: &str) {
+fn assert_bounded(env: &TestEnv, name: &str, arguments: &[&str], code: i32, reason: &str) {
     // On a busy machine, a short run can end before its memory is read, so it is repeated.
     let (run, peak) = (0..50)
-        .map(|_| measure(shop, arguments))
+        .map(|_| measure(env, arguments))
         .find(|(_, peak)| *peak > 1_000)
         .unwrap_or_else(|| panic!("{name}: nothing was measured"));
     assert!(peak < LIMIT, "{name}: {peak} kB");
@@ -70,9 +70,9 @@ fn assert_bounded(shop: &Shop, name: &str, arguments: &[&str], code: i32, reason
     );
 }
 
-/// A policy for another host than the shop's.
-fn policy_for(shop: &Shop, host: &str) {
-    shop.write("quorate.toml", shop.policy(2).replace(&shop.host(), host));
+/// A policy for another host than the test environment's.
+fn policy_for(env: &TestEnv, host: &str) {
+    env.write("quorate.toml", env.policy(2).replace(&env.host(), host));
 }
 
 fn reply(out: &mut dyn Write, media_type: &str, more: &str, body: &[u8]) -> std::io::Result<()> {
@@ -95,7 +95,7 @@ fn endless(out: &mut dyn Write, head: &str) -> std::io::Result<()> {
 
 #[test]
 fn bodies_without_measure() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let ok = format!("HTTP/1.1 200 OK\r\nContent-Type: {INDEX}");
     let announced = format!("{ok}\r\nContent-Length: 629145600\r\n\r\n");
     let gzip = format!("{ok}\r\nContent-Encoding: gzip");
@@ -118,25 +118,25 @@ fn bodies_without_measure() {
         ),
     ];
     for (name, reason, answer) in cases {
-        let (host, _) = crate::plane::raw(answer);
-        policy_for(&shop, &host);
+        let (host, _) = crate::registry_support::raw(answer);
+        policy_for(&env, &host);
         let image = format!("{host}/acme/app:v1");
         let seconds = if reason == "registry-timeout" { "3" } else { "300" };
-        assert_bounded(&shop, name, &["verify", &image, "--timeout", seconds], 3, reason);
+        assert_bounded(&env, name, &["verify", &image, "--timeout", seconds], 3, reason);
     }
 }
 
 #[test]
 fn an_approved_release() {
-    let shop = Shop::open();
-    let release = shop.release("candidate", "hello");
-    shop.attest_all(&release, &["github", "garnix"]);
-    assert_bounded(&shop, "an approved release", &["verify", &release.reference], 0, "approved");
+    let env = TestEnv::open();
+    let release = env.release("candidate", "hello");
+    env.attest_all(&release, &["github", "garnix"]);
+    assert_bounded(&env, "an approved release", &["verify", &release.reference], 0, "approved");
 }
 
 #[test]
 fn json_that_grows_when_it_is_read() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let fill = |piece: &str| vec![piece; 4 * MIB / (piece.len() + 1) - 200].join(",");
     for (name, reason, filling) in [
         ("empty lists", "more than 250000 values", format!(r#""x":[{}]"#, fill("[]"))),
@@ -154,15 +154,15 @@ fn json_that_grows_when_it_is_read() {
     ] {
         let body = format!(r#"{{"schemaVersion":2,"mediaType":"{INDEX}",{filling}}}"#).into_bytes();
         assert!(body.len() <= 4 * MIB, "{name}");
-        let (host, _) = crate::plane::raw(move |out| reply(out, INDEX, "", &body));
-        policy_for(&shop, &host);
-        assert_bounded(&shop, name, &["verify", &format!("{host}/acme/app:v1")], 1, reason);
+        let (host, _) = crate::registry_support::raw(move |out| reply(out, INDEX, "", &body));
+        policy_for(&env, &host);
+        assert_bounded(&env, name, &["verify", &format!("{host}/acme/app:v1")], 1, reason);
     }
 }
 
 #[test]
 fn many_large_children() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     // 32 images whose manifests and configurations have the maximum size.
     let digest = |bytes: &[u8]| quorate::oci::Digest::of(bytes).to_string();
     let padding = "a".repeat(4 * MIB - 20_000);
@@ -188,7 +188,7 @@ fn many_large_children() {
         })
         .collect();
     let index = list(&entries);
-    let (host, _) = crate::plane::raw_for(move |target, out| {
+    let (host, _) = crate::registry_support::raw_for(move |target, out| {
         if target.contains("/referrers/") {
             return reply(out, INDEX, "", &list(&[]));
         }
@@ -198,9 +198,9 @@ fn many_large_children() {
             None => reply(out, INDEX, "", &index),
         }
     });
-    policy_for(&shop, &host);
+    policy_for(&env, &host);
     assert_bounded(
-        &shop,
+        &env,
         "many large children",
         &["verify", &format!("{host}/acme/app:v1")],
         3,
@@ -213,7 +213,7 @@ fn serve_release(
     referrers: impl Fn(&str, &mut dyn Write) -> std::io::Result<()> + Send + Sync + 'static,
 ) -> String {
     let images =
-        ["amd64", "arm64"].map(|architecture| (architecture, crate::shop::build(architecture, "hello")));
+        ["amd64", "arm64"].map(|architecture| (architecture, quorate_support::build(architecture, "hello")));
     let entries: Vec<_> = images
         .iter()
         .map(|(architecture, image)| {
@@ -222,7 +222,7 @@ fn serve_release(
         })
         .collect();
     let index = json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": entries}).to_string();
-    crate::plane::raw_for(move |target, out| {
+    crate::registry_support::raw_for(move |target, out| {
         if target.contains("/referrers/") {
             return referrers(target, out);
         }
@@ -245,7 +245,7 @@ fn list(entries: &[serde_json::Value]) -> Vec<u8> {
 
 #[test]
 fn pages_without_end() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     // Few entries of the maximum size: pages must not add up in memory.
     let entry = json!({"mediaType": image::MANIFEST, "digest": image::digest(b"x"), "size": 1,
                        "annotations": {"a": "a".repeat(80_000)}});
@@ -255,9 +255,9 @@ fn pages_without_end() {
         let n = asked.fetch_add(1, Ordering::Relaxed);
         reply(out, INDEX, &format!("Link: <?n={n}>; rel=\"next\"\r\n"), &page)
     });
-    policy_for(&shop, &host);
+    policy_for(&env, &host);
     assert_bounded(
-        &shop,
+        &env,
         "pages without end",
         &["verify", &format!("{host}/acme/app:v1")],
         3,
@@ -267,73 +267,73 @@ fn pages_without_end() {
 
 #[test]
 fn a_flood_of_evidence() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     // Different bundles of the maximum size.
-    let release = shop.release("candidate", "hello");
+    let release = env.release("candidate", "hello");
     let subject = &release.images[0];
-    let repository: quorate::oci::Repository = shop.repository().parse().unwrap();
+    let repository: quorate::oci::Repository = env.repository().parse().unwrap();
     let descriptor = quorate::oci::Descriptor::of(image::MANIFEST, &subject.manifest);
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
         for n in 0..30 {
             let bundle = [n.to_string().as_bytes(), &vec![b'0'; 1_000_000]].concat();
-            let slot = crate::plane::slot("a");
+            let slot = crate::registry_support::slot("a");
             // Each upload has a time limit of its own, because machines may be slow.
-            crate::plane::anonymous()
+            crate::registry_support::anonymous()
                 .attach(
                     true,
                     &repository,
                     &descriptor,
                     &slot,
                     &bundle,
-                    crate::plane::annotations(crate::plane::TYPE),
+                    crate::registry_support::annotations(crate::registry_support::TYPE),
                 )
                 .await
                 .unwrap();
         }
     });
-    assert_bounded(&shop, "thirty bundles of 1 MB", &["verify", &release.reference], 3, "registry-too-many");
+    assert_bounded(&env, "thirty bundles of 1 MB", &["verify", &release.reference], 3, "registry-too-many");
     let many = [&["verify"][..], &[release.reference.as_str(); 8]].concat();
-    assert_bounded(&shop, "… eight times at once", &many, 3, "registry-too-many");
+    assert_bounded(&env, "… eight times at once", &many, 3, "registry-too-many");
 }
 
 #[test]
 fn folders_of_bundles() {
-    let shop = Shop::open();
-    let release = shop.release("candidate", "hello");
-    fs::create_dir(shop.path("bundles")).unwrap();
+    let env = TestEnv::open();
+    let release = env.release("candidate", "hello");
+    fs::create_dir(env.path("bundles")).unwrap();
     // All bundles are different.
     let bundle = |n: usize, bytes: usize| format!("{{\"messageSignature\":[{n},\"{}\"]}}", "0".repeat(bytes));
     for n in 0..16 {
-        shop.write(&format!("bundles/{n}.json"), bundle(n, 1_000_000));
+        env.write(&format!("bundles/{n}.json"), bundle(n, 1_000_000));
         // Larger than a bundle may be.
-        shop.write(&format!("bundles/large-{n}.json"), bundle(n, 3 * MIB));
+        env.write(&format!("bundles/large-{n}.json"), bundle(n, 3 * MIB));
     }
     let mut arguments = vec!["verify", "--bundle", "bundles"];
     arguments.extend([release.reference.as_str(); 8]);
-    assert_bounded(&shop, "32 files for eight images", &arguments, 1, "bundle-too-large");
+    assert_bounded(&env, "32 files for eight images", &arguments, 1, "bundle-too-large");
     let verify = ["verify", "--bundle", "bundles", &release.reference];
-    let judged = shop.quorate(&[&verify[..], &["-o", "json"]].concat()).exits(1).json();
+    let judged = env.quorate(&[&verify[..], &["-o", "json"]].concat()).exits(1).json();
     let ignored = |reason: &str| {
         judged["ignored"].as_array().unwrap().iter().filter(|one| one["reason"] == reason).count()
     };
     assert_eq!((ignored("bundle-too-large"), ignored("bundle-version")), (16, 16));
 
-    shop.write("bundles/one-more.json", bundle(16, 1_000_000));
-    assert_bounded(&shop, "17 MB of bundles", &verify, 2, "more than 16 MiB");
-    fs::create_dir(shop.path("many")).unwrap();
+    env.write("bundles/one-more.json", bundle(16, 1_000_000));
+    assert_bounded(&env, "17 MB of bundles", &verify, 2, "more than 16 MiB");
+    fs::create_dir(env.path("many")).unwrap();
     for n in 0..200 {
-        shop.write(&format!("many/{n}.json"), bundle(n, 2));
+        env.write(&format!("many/{n}.json"), bundle(n, 2));
     }
     let many = ["verify", "--bundle", "many", &release.reference];
-    assert_bounded(&shop, "200 bundles", &many, 1, "bundle-version");
-    shop.write("many/one-more.json", "{}");
-    assert_bounded(&shop, "201 bundles", &many, 2, "more than 200 bundles");
+    assert_bounded(&env, "200 bundles", &many, 1, "bundle-version");
+    env.write("many/one-more.json", "{}");
+    assert_bounded(&env, "201 bundles", &many, 2, "more than 200 bundles");
 }
 
 #[test]
 fn copied_layers() {
-    let (shop, other) = (Shop::open(), Registry::start(RegistryOptions::default()));
+    let (env, other) = (TestEnv::open(), Registry::start(RegistryOptions::default()));
     let large = vec![7; 64 * MIB];
     for (tag, architecture) in [("amd64", "amd64"), ("arm64", "arm64")] {
         let files: [(&str, &[u8], u32); 2] = [("data", &large, 0o644), ("name", tag.as_bytes(), 0o644)];
@@ -341,12 +341,12 @@ fn copied_layers() {
         image.push(&other.host(), "builds/app", tag).unwrap();
     }
     let [amd64, arm64] = ["amd64", "arm64"].map(|tag| format!("{}/builds/app:{tag}", other.host()));
-    let target = shop.at("git-1");
-    assert_bounded(&shop, "to a registry", &["assemble", &target, &amd64, &arm64], 0, "git-1");
-    assert!(shop.named("git-1").is_some());
-    let layout = format!("oci:{}:git-1", shop.path("disk").display());
+    let target = env.at("git-1");
+    assert_bounded(&env, "to a registry", &["assemble", &target, &amd64, &arm64], 0, "git-1");
+    assert!(env.named("git-1").is_some());
+    let layout = format!("oci:{}:git-1", env.path("disk").display());
     assert_bounded(
-        &shop,
+        &env,
         "to a layout",
         &["assemble", &layout, &amd64, &arm64, "--check-content"],
         0,
@@ -364,22 +364,22 @@ fn repeated(byte: u8, blocks: usize) -> Vec<u8> {
 #[test]
 fn a_layer_that_is_a_bomb() {
     use std::io::Read as _;
-    let shop = Shop::open();
-    let image = crate::shop::build("amd64", "hello");
+    let env = TestEnv::open();
+    let image = quorate_support::build("amd64", "hello");
     let mut gzip = Vec::new();
     let zeros = std::io::repeat(0).take(600 * MIB as u64);
     flate2::read::GzEncoder::new(zeros, flate2::Compression::best()).read_to_end(&mut gzip).unwrap();
     let gzip = image.with_layer(gzip, "application/vnd.oci.image.layer.v1.tar+gzip");
     // 600 MiB, and 1 MiB that decompresses to 32 GiB.
-    let zstd = |blocks| image.with_layer(repeated(0, blocks), crate::shop::LAYER_ZSTD);
+    let zstd = |blocks| image.with_layer(repeated(0, blocks), quorate_support::LAYER_ZSTD);
     for (tag, image, code, reason) in [
         ("gzip", gzip, 1, "layer-differs"),
         ("zstd", zstd(600 * 8), 1, "layer-differs"),
         ("zstd-without-measure", zstd(1 << 18), 1, "layer-malformed"),
         ("plain", image.clone(), 0, ""),
     ] {
-        image.push(&shop.host(), "acme/app", tag).unwrap();
-        assert_bounded(&shop, tag, &attesting(&shop.at(tag), &image.config_digest, &[]), code, reason);
+        image.push(&env.host(), "acme/app", tag).unwrap();
+        assert_bounded(&env, tag, &attesting(&env.at(tag), &image.config_digest, &[]), code, reason);
     }
 }
 
@@ -391,17 +391,17 @@ fn attesting<'a>(reference: &'a str, config_digest: &'a str, more: &[&'a str]) -
         "--config-digest",
         config_digest,
         "--commit",
-        crate::shop::COMMIT,
+        quorate_support::COMMIT,
     ]);
-    arguments.extend(["--sequence", "1763700000", "--nar-hash", crate::shop::NAR_HASH]);
+    arguments.extend(["--sequence", "1763700000", "--nar-hash", quorate_support::NAR_HASH]);
     arguments.extend(more);
     arguments
 }
 
 #[test]
 fn many_layers_that_look_back_far() {
-    let shop = Shop::open();
-    let image = crate::shop::build("amd64", "hello");
+    let env = TestEnv::open();
+    let image = quorate_support::build("amd64", "hello");
     // 16 MiB each. The registry sends the last bytes of each layer late, so that many are open at once.
     let layers: Vec<Vec<u8>> = (0..24).map(|byte| repeated(byte, 128)).collect();
     let mut diff_ids: Vec<_> = (0..24).map(|byte| image::digest(&vec![byte; 16 * MIB])).collect();
@@ -413,12 +413,12 @@ fn many_layers_that_look_back_far() {
         let image = image.with_config(config);
         let mut manifest: serde_json::Value = serde_json::from_slice(&image.manifest).unwrap();
         let named = layers.iter().map(
-            |layer| json!({"mediaType": crate::shop::LAYER_ZSTD, "digest": image::digest(layer), "size": layer.len()}),
+            |layer| json!({"mediaType": quorate_support::LAYER_ZSTD, "digest": image::digest(layer), "size": layer.len()}),
         );
         manifest["layers"] = named.collect();
         let (manifest, config, layers) = (manifest.to_string(), image.config.clone(), layers.clone());
         let config_digest = image.config_digest.clone();
-        let (host, _) = crate::plane::raw_for(move |target, out| {
+        let (host, _) = crate::registry_support::raw_for(move |target, out| {
             if target == "/v2/" {
                 return reply(out, "application/json", "", b"{}");
             }
@@ -440,30 +440,30 @@ fn many_layers_that_look_back_far() {
         });
         let reference = format!("{host}/acme/app:v1");
         let arguments = attesting(&reference, &config_digest, &["--timeout", "30"]);
-        assert_bounded(&shop, reason, &arguments, code, reason);
+        assert_bounded(&env, reason, &arguments, code, reason);
         diff_ids[23] = image::digest(b"another");
     }
 }
 
 #[test]
 fn pushed_images_are_not_held_in_memory() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let large = vec![b'x'; 200 * MIB];
     let image = Image::build("linux", "amd64", None, &[("bin/app", &large, 0o755)]);
-    shop.write("image.tar", image.docker_archive());
+    env.write("image.tar", image.docker_archive());
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder.write_all(&image.docker_archive()).unwrap();
-    shop.write("image.tar.gz", encoder.finish().unwrap());
+    env.write("image.tar.gz", encoder.finish().unwrap());
     for source in ["image.tar", "image.tar.gz"] {
-        let target = format!("{}/{}", shop.host(), source.replace('.', "-"));
-        assert_bounded(&shop, source, &["push", source, &target], 0, "configuration");
+        let target = format!("{}/{}", env.host(), source.replace('.', "-"));
+        assert_bounded(&env, source, &["push", source, &target], 0, "configuration");
     }
-    let compressed = ["push", "image.tar", &shop.at("compressed-amd64"), "--compress", "gzip"];
-    assert_bounded(&shop, "compressed", &compressed, 0, "configuration");
+    let compressed = ["push", "image.tar", &env.at("compressed-amd64"), "--compress", "gzip"];
+    assert_bounded(&env, "compressed", &compressed, 0, "configuration");
 
     // These store paths are read completely before the digest of their layer is known.
-    fs::create_dir_all(shop.path("root/nix/store/x")).unwrap();
-    shop.write("root/nix/store/x/large", &large);
+    fs::create_dir_all(env.path("root/nix/store/x")).unwrap();
+    env.write("root/nix/store/x/large", &large);
     let absent = image::digest(b"a layer that the registry does not have");
     let image = json!({
         "version": 1, "image-config": {}, "arch": "amd64", "layers": [{
@@ -472,7 +472,7 @@ fn pushed_images_are_not_held_in_memory() {
             "mediatype": "application/vnd.oci.image.layer.v1.tar", "History": {},
         }],
     });
-    shop.write("result", image.to_string());
-    let paths = ["push", "result", &shop.at("paths-amd64"), "--store-root", "root"];
-    assert_bounded(&shop, "store paths", &paths, 1, "layer-differs");
+    env.write("result", image.to_string());
+    let paths = ["push", "result", &env.at("paths-amd64"), "--store-root", "root"];
+    assert_bounded(&env, "store paths", &paths, 1, "layer-differs");
 }

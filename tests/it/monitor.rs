@@ -7,7 +7,6 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use crate::shop::{AMD64, Run, Shop};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
@@ -15,24 +14,25 @@ use flate2::write::GzEncoder;
 use jiff::{SignedDuration, Timestamp};
 use quorate::oci::{Digest, media_type};
 use quorate_bed::{Answer, Fault, FaultAction, Log, RegistryOptions, RekorV1, client, image, keyless_root};
+use quorate_support::{AMD64, Run, TestEnv};
 use serde_json::{Value, json};
 
 const BOTH: [&str; 2] = ["github", "garnix"];
 
-/// Runs `quorate monitor` with the log of the shop. Signatures without an image are
+/// Runs `quorate monitor` with the log of the test environment. Signatures without an image are
 /// searched for twice, one second apart.
-fn monitor(shop: &Shop, more: &[&str]) -> Run {
-    let log = format!("{}={}/api/v2", shop.bed.log.origin(), shop.bed.log.url());
+fn monitor(env: &TestEnv, more: &[&str]) -> Run {
+    let log = format!("{}={}/api/v2", env.bed.log.origin(), env.bed.log.url());
     let usual = ["monitor", "--state", "state.json", "--settle", "1s", "--log-url", &log, "-o", "json"];
-    shop.quorate(&[&usual[..], more].concat())
+    env.quorate(&[&usual[..], more].concat())
 }
 
-/// A shop after its first run.
-fn watched() -> Shop {
-    let shop = Shop::open();
-    let first = monitor(&shop, &["--first"]).exits(0).json();
+/// A test environment after its first run.
+fn watched() -> TestEnv {
+    let env = TestEnv::open();
+    let first = monitor(&env, &["--first"]).exits(0).json();
     assert_eq!((&first["outcome"], &first["logs"][0]["state"]), (&"clear".into(), &"begun".into()));
-    shop
+    env
 }
 
 fn findings(document: &Value) -> Vec<(&str, &str)> {
@@ -42,79 +42,79 @@ fn findings(document: &Value) -> Vec<(&str, &str)> {
 
 #[test]
 fn releases_are_accounted_for_and_a_theft_is_found() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
-    shop.attest_all(&release, &BOTH);
-    let clear = monitor(&shop, &[]).exits(0).json();
+    let env = watched();
+    let release = env.release("git-1", "1");
+    env.attest_all(&release, &BOTH);
+    let clear = monitor(&env, &[]).exits(0).json();
     assert_eq!((&clear["outcome"], &clear["totals"]["accounted"]), (&"clear".into(), &4.into()));
     assert_eq!((&clear["logs"][0]["from"], &clear["logs"][0]["to"]), (&0.into(), &4.into()));
 
     // An attacker has the key of `garnix`, and signs a build that is not pushed yet.
     let stolen = ["--sequence", "1763700001", "--no-attach", "--bundle-out", "bundle.json", "-o", "json"];
-    let signed = shop.attest(&release, "garnix", AMD64.1, &stolen).exits(0).stdout;
-    let found = monitor(&shop, &[]).exits(1).says("1 found").json();
+    let signed = env.attest(&release, "garnix", AMD64.1, &stolen).exits(0).stdout;
+    let found = monitor(&env, &[]).exits(1).says("1 found").json();
     assert_eq!(findings(&found), [("unknown", "garnix")]);
     assert_eq!(
         (&found["findings"][0]["index"], &found["findings"][0]["operator"]),
         (&4.into(), &"Garnix".into())
     );
     // The attacker cannot hide the signature behind a tag without an image.
-    shop.push("zzz", AMD64.0, "junk");
-    shop.bed.registry.fault(Fault::status(200).method("GET").path("/v2/acme/app/manifests/zzz"));
+    env.push("zzz", AMD64.0, "junk");
+    env.bed.registry.fault(Fault::status(200).method("GET").path("/v2/acme/app/manifests/zzz"));
     // The signature stays a finding until it is recorded.
-    let state = fs::read_to_string(shop.path("state.json")).unwrap();
-    shop.write("state.json", state.replace("\"looked\": \"20", "\"looked\": \"19"));
-    assert_eq!(findings(&monitor(&shop, &[]).exits(1).json()), [("unknown", "garnix")]);
+    let state = fs::read_to_string(env.path("state.json")).unwrap();
+    env.write("state.json", state.replace("\"looked\": \"20", "\"looked\": \"19"));
+    assert_eq!(findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
     // A finding is reported once, and again only if the report failed.
-    shop.write("tell", "#!/bin/sh\ncat > told.$(ls told.* 2>/dev/null | wc -l)\ntest -e reached\n");
-    fs::set_permissions(shop.path("tell"), fs::Permissions::from_mode(0o755)).unwrap();
+    env.write("tell", "#!/bin/sh\ncat > told.$(ls told.* 2>/dev/null | wc -l)\ntest -e reached\n");
+    fs::set_permissions(env.path("tell"), fs::Permissions::from_mode(0o755)).unwrap();
     let telling = ["--notify-program", "./tell", "--metrics", "quorate.prom"];
-    monitor(&shop, &telling).exits(1).says("`./tell` failed");
-    shop.write("reached", "");
-    monitor(&shop, &telling).exits(1);
-    monitor(&shop, &telling).exits(1);
-    let told: Value = serde_json::from_slice(&fs::read(shop.path("told.1")).unwrap()).unwrap();
+    monitor(&env, &telling).exits(1).says("`./tell` failed");
+    env.write("reached", "");
+    monitor(&env, &telling).exits(1);
+    monitor(&env, &telling).exits(1);
+    let told: Value = serde_json::from_slice(&fs::read(env.path("told.1")).unwrap()).unwrap();
     assert_eq!(findings(&told), [("unknown", "garnix")]);
-    assert!(!shop.path("told.2").exists());
-    let metrics = fs::read_to_string(shop.path("quorate.prom")).unwrap();
+    assert!(!env.path("told.2").exists());
+    let metrics = fs::read_to_string(env.path("quorate.prom")).unwrap();
     assert!(metrics.contains("quorate_monitor_findings{what=\"unknown\"} 1\n"), "{metrics}");
     // The signature of a revoked key is no finding, because it cannot be a vote.
-    let policy = fs::read_to_string(shop.path("quorate.toml")).unwrap();
+    let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     let revoked = policy.replace("name = \"garnix\"\n", "name = \"garnix\"\nrevoked = \"compromised\"\n");
     assert_ne!(revoked, policy);
-    shop.write("revoked.toml", revoked);
-    let state = fs::read(shop.path("state.json")).unwrap();
-    monitor(&shop, &["--policy", "revoked.toml"]).exits(0);
-    shop.write("state.json", state);
-    shop.write("ours.json", signed);
-    assert_eq!(monitor(&shop, &["--record", "ours.json"]).exits(0).json()["totals"]["accounted"], 1);
-    monitor(&shop, &[]).exits(0);
+    env.write("revoked.toml", revoked);
+    let state = fs::read(env.path("state.json")).unwrap();
+    monitor(&env, &["--policy", "revoked.toml"]).exits(0);
+    env.write("state.json", state);
+    env.write("ours.json", signed);
+    assert_eq!(monitor(&env, &["--record", "ours.json"]).exits(0).json()["totals"]["accounted"], 1);
+    monitor(&env, &[]).exits(0);
 }
 
 /// Regular releases must not cause findings, or operators stop reading them.
 #[test]
 #[ignore = "slow: `cargo test --test it -- --ignored slow_`"]
 fn slow_a_hundred_releases_are_no_finding() {
-    let shop = watched();
+    let env = watched();
     let (mut accounted, mut entries) = (0, 0);
     for ten in 0..10 {
         let images: Vec<_> = (0..10)
             .map(|one| {
                 let tag = format!("{ten}.{one}");
-                (shop.at(&tag), shop.push(&tag, AMD64.0, &tag).config_digest)
+                (env.at(&tag), env.push(&tag, AMD64.0, &tag).config_digest)
             })
             .collect();
         thread::scope(|scope| {
             for builder in BOTH {
-                let (shop, images) = (&shop, &images);
+                let (env, images) = (&env, &images);
                 scope.spawn(move || {
                     for (image, config) in images {
-                        shop.attest_as(image, builder, AMD64.1, config, &[]).exits(0);
+                        env.attest_as(image, builder, AMD64.1, config, &[]).exits(0);
                     }
                 });
             }
         });
-        let run = monitor(&shop, &[]).exits(0).json();
+        let run = monitor(&env, &[]).exits(0).json();
         assert_eq!(run["totals"]["waiting"], 0, "{run}");
         accounted += run["totals"]["accounted"].as_u64().unwrap();
         entries += run["totals"]["entries"].as_u64().unwrap();
@@ -124,79 +124,79 @@ fn slow_a_hundred_releases_are_no_finding() {
 
 #[test]
 fn an_uncorroborated_vote_becomes_a_finding_after_a_while() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
-    shop.attest(&release, "garnix", AMD64.1, &[]).exits(0);
-    let waiting = monitor(&shop, &[]).exits(0).json();
+    let env = watched();
+    let release = env.release("git-1", "1");
+    env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
+    let waiting = monitor(&env, &[]).exits(0).json();
     assert_eq!(waiting["totals"]["waiting"], 1);
-    assert!(waiting["open"][0]["image"].as_str().unwrap().starts_with(&shop.repository()));
-    let alone = monitor(&shop, &["--agree-within", "1ms"]).exits(1).json();
+    assert!(waiting["open"][0]["image"].as_str().unwrap().starts_with(&env.repository()));
+    let alone = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
     assert_eq!(findings(&alone), [("alone", "garnix")]);
     // A vote on another commit does not corroborate it.
-    shop.attest(&release, "github", AMD64.1, &["--commit", crate::shop::OTHER_COMMIT]).exits(0);
-    assert_eq!(findings(&monitor(&shop, &["--agree-within", "1ms"]).exits(1).json()).len(), 2);
-    shop.attest(&release, "basement", AMD64.1, &[]).exits(0);
-    let left = monitor(&shop, &["--agree-within", "1ms"]).exits(1).json();
+    env.attest(&release, "github", AMD64.1, &["--commit", quorate_support::OTHER_COMMIT]).exits(0);
+    assert_eq!(findings(&monitor(&env, &["--agree-within", "1ms"]).exits(1).json()).len(), 2);
+    env.attest(&release, "basement", AMD64.1, &[]).exits(0);
+    let left = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
     assert_eq!(findings(&left), [("alone", "github")]);
     // A second vote on the other commit corroborates the last finding.
-    shop.attest(&release, "garnix", AMD64.1, &["--commit", crate::shop::OTHER_COMMIT]).exits(0);
-    monitor(&shop, &["--agree-within", "1ms"]).exits(0);
+    env.attest(&release, "garnix", AMD64.1, &["--commit", quorate_support::OTHER_COMMIT]).exits(0);
+    monitor(&env, &["--agree-within", "1ms"]).exits(0);
 }
 
 /// Only a vote on the same build corroborates another one.
 #[test]
 fn a_vote_for_another_build_of_the_same_commit_is_uncorroborated() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
-    shop.attest_all(&release, &BOTH);
-    shop.attest(&release, "garnix", AMD64.1, &["--sequence", "1999999999"]).exits(0);
-    let found = monitor(&shop, &["--agree-within", "1ms"]).exits(1).json();
+    let env = watched();
+    let release = env.release("git-1", "1");
+    env.attest_all(&release, &BOTH);
+    env.attest(&release, "garnix", AMD64.1, &["--sequence", "1999999999"]).exits(0);
+    let found = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
     assert_eq!((findings(&found), &found["totals"]["accounted"]), (vec![("alone", "garnix")], &4.into()));
 }
 
 /// A vote that the policy does not count corroborates no other.
 #[test]
 fn a_vote_of_a_revoked_key_corroborates_no_other() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
-    shop.attest_all(&release, &BOTH);
-    let policy = fs::read_to_string(shop.path("quorate.toml")).unwrap();
+    let env = watched();
+    let release = env.release("git-1", "1");
+    env.attest_all(&release, &BOTH);
+    let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     let revoked = policy.replace("name = \"github\"\n", "name = \"github\"\nrevoked = \"compromised\"\n");
     assert_ne!(revoked, policy);
-    shop.write("quorate.toml", revoked);
-    let found = monitor(&shop, &["--agree-within", "1ms"]).exits(1).json();
+    env.write("quorate.toml", revoked);
+    let found = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
     assert_eq!(findings(&found), [("alone", "garnix"); 2]);
 }
 
 #[test]
 fn builders_agree_on_what_the_policy_requires() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
-    shop.attest(&release, "github", AMD64.1, &[]).exits(0);
+    let env = watched();
+    let release = env.release("git-1", "1");
+    env.attest(&release, "github", AMD64.1, &[]).exits(0);
     let other = "sha256-5Kmxn6K2Of3Vf0mOI/23MKpcECZAhY2JlgKBj6vwylw=";
-    let policy = fs::read_to_string(shop.path("quorate.toml")).unwrap();
+    let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     let image = policy.replacen("quorum = 2\n", "quorum = 2\nagree = \"image\"\n", 1);
     assert_ne!(image, policy);
-    shop.write("image.toml", image);
+    env.write("image.toml", image);
     let by_image = ["--policy", "image.toml", "--nar-hash", other];
-    shop.attest(&release, "garnix", AMD64.1, &by_image).exits(0);
-    let state = fs::read(shop.path("state.json")).unwrap();
-    let found = monitor(&shop, &["--agree-within", "1ms"]).exits(1).json();
+    env.attest(&release, "garnix", AMD64.1, &by_image).exits(0);
+    let state = fs::read(env.path("state.json")).unwrap();
+    let found = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
     assert_eq!(findings(&found).len(), 2);
-    shop.write("state.json", state);
+    env.write("state.json", state);
     // Votes that are too old for `verify` still corroborate each other.
-    let image = fs::read_to_string(shop.path("image.toml")).unwrap();
-    shop.write("image.toml", image.replacen("quorum = 2\n", "quorum = 2\nverify_max_age = \"1s\"\n", 1));
+    let image = fs::read_to_string(env.path("image.toml")).unwrap();
+    env.write("image.toml", image.replacen("quorum = 2\n", "quorum = 2\nverify_max_age = \"1s\"\n", 1));
     thread::sleep(Duration::from_secs(2));
-    let agreed = monitor(&shop, &["--policy", "image.toml", "--agree-within", "1ms"]).exits(0).json();
+    let agreed = monitor(&env, &["--policy", "image.toml", "--agree-within", "1ms"]).exits(0).json();
     assert_eq!(agreed["totals"]["accounted"], 2);
 }
 
 /// An attacker signs more with a stolen key than one run can search for.
 #[test]
 fn no_signature_is_skipped_if_there_are_too_many() {
-    let shop = watched();
-    let key = fs::read_to_string(shop.path("garnix.key.pub")).unwrap();
+    let env = watched();
+    let key = fs::read_to_string(env.path("garnix.key.pub")).unwrap();
     let key: String = key.lines().filter(|line| !line.starts_with("-----")).collect();
     let digests: Vec<Digest> = (0..1001_u32).map(|number| Digest::of(&number.to_be_bytes())).collect();
     for digest in &digests {
@@ -205,95 +205,95 @@ fn no_signature_is_skipped_if_there_are_too_many() {
         let of = json!({ "data": { "algorithm": "SHA2_256", "digest": digest }, "signature": signature });
         let entry =
             json!({ "apiVersion": "0.0.2", "kind": "hashedrekord", "spec": { "hashedRekordV002": of } });
-        shop.bed.log.add(&entry.to_string());
+        env.bed.log.add(&entry.to_string());
     }
     // A first run with too many signatures stores no state.
-    fs::rename(shop.path("state.json"), shop.path("before.json")).unwrap();
-    monitor(&shop, &["--first", "--from", "0"]).exits(1);
-    assert!(!shop.path("state.json").exists());
-    fs::rename(shop.path("before.json"), shop.path("state.json")).unwrap();
+    fs::rename(env.path("state.json"), env.path("before.json")).unwrap();
+    monitor(&env, &["--first", "--from", "0"]).exits(1);
+    assert!(!env.path("state.json").exists());
+    fs::rename(env.path("before.json"), env.path("state.json")).unwrap();
     for _ in 0..2 {
-        let found = monitor(&shop, &[]).exits(1).json();
+        let found = monitor(&env, &[]).exits(1).json();
         assert_eq!((findings(&found).len(), &found["logs"][0]["from"]), (1000, &0.into()));
         assert_eq!(found["totals"]["unread"], 1);
     }
     let all: Vec<String> = digests.iter().map(Digest::to_string).collect();
-    shop.write("record", all.join("\n"));
-    assert_eq!(monitor(&shop, &["--record", "record"]).exits(0).json()["totals"]["accounted"], 1001);
-    assert_eq!(monitor(&shop, &[]).exits(0).json()["logs"][0]["from"], 1001);
+    env.write("record", all.join("\n"));
+    assert_eq!(monitor(&env, &["--record", "record"]).exits(0).json()["totals"]["accounted"], 1001);
+    assert_eq!(monitor(&env, &[]).exits(0).json()["logs"][0]["from"], 1001);
 }
 
 /// A registry that lists votes late, or that fails during the second search.
 #[test]
 fn incomplete_answers_of_a_registry_cause_no_findings() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
+    let env = watched();
+    let release = env.release("git-1", "1");
     let empty = json!({ "schemaVersion": 2, "mediaType": media_type::INDEX, "manifests": [] });
     let empty = Answer::status(200).body(media_type::INDEX, empty.to_string());
-    shop.bed.registry.fault(Fault::new(FaultAction::Status(empty)).path("/referrers/"));
-    shop.attest_all(&release, &BOTH);
-    assert_eq!(monitor(&shop, &[]).exits(0).json()["totals"]["accounted"], 4);
-    shop.bed.registry.clear_faults();
+    env.bed.registry.fault(Fault::new(FaultAction::Status(empty)).path("/referrers/"));
+    env.attest_all(&release, &BOTH);
+    assert_eq!(monitor(&env, &[]).exits(0).json()["totals"]["accounted"], 4);
+    env.bed.registry.clear_faults();
 
     let stolen = ["--sequence", "1763700001", "--no-attach", "--bundle-out", "bundle.json"];
-    shop.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
+    env.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
     // Each search lists the tags twice.
-    shop.bed.registry.fault(Fault::status(503).path("/v2/acme/app/tags/").skip(2));
-    assert_eq!(monitor(&shop, &[]).exits(3).json()["open"][0]["what"], "unread");
-    shop.bed.registry.clear_faults();
-    assert_eq!(findings(&monitor(&shop, &[]).exits(1).json()), [("unknown", "garnix")]);
+    env.bed.registry.fault(Fault::status(503).path("/v2/acme/app/tags/").skip(2));
+    assert_eq!(monitor(&env, &[]).exits(3).json()["open"][0]["what"], "unread");
+    env.bed.registry.clear_faults();
+    assert_eq!(findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
 }
 
 /// Other errors do not hide a finding.
 #[test]
 fn findings_are_reported_despite_other_errors() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
+    let env = watched();
+    let release = env.release("git-1", "1");
     let stolen = ["--no-attach", "--bundle-out", "bundle.json", "-o", "json"];
-    let signed = shop.attest(&release, "garnix", AMD64.1, &stolen).exits(0).json();
-    let run = monitor(&shop, &["--metrics", "no/folder/quorate.prom"]).exits(1).says("1 found");
+    let signed = env.attest(&release, "garnix", AMD64.1, &stolen).exits(0).json();
+    let run = monitor(&env, &["--metrics", "no/folder/quorate.prom"]).exits(1).says("1 found");
     assert_eq!(findings(&run.json()), [("unknown", "garnix")]);
     assert!(run.stderr.contains("cannot write `no/folder/quorate.prom`"), "{}", run.stderr);
     // A record as text editors and shells save it.
     let message = signed["message"].as_str().unwrap();
-    let state = fs::read(shop.path("state.json")).unwrap();
+    let state = fs::read(env.path("state.json")).unwrap();
     for record in [format!("\u{feff}{message}\r\n"), message.to_uppercase(), format!("\u{feff}{signed}")] {
-        shop.write("state.json", &state);
-        shop.write("record", record);
-        monitor(&shop, &["--record", "record"]).exits(0);
+        env.write("state.json", &state);
+        env.write("record", record);
+        monitor(&env, &["--record", "record"]).exits(0);
     }
 }
 
 #[test]
 fn wrong_options_and_damaged_states_are_refused() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
-    shop.attest_all(&release, &BOTH);
-    monitor(&shop, &[]).exits(0);
-    let checkpoint = shop.bed.log.checkpoint();
-    shop.write("other.txt", checkpoint.replacen("\n4\n", "\n3\n", 1));
-    monitor(&shop, &["--checkpoint", "other.txt"]).exits(2).says("no log of the policy signed it");
-    monitor(&shop, &["--log-url", "other.test=http://127.0.0.1:1"]).exits(2).says("has no log `other.test`");
-    monitor(&shop, &["--timeout", "1"]).exits(2).says("`--timeout` must be longer than `--settle`");
+    let env = watched();
+    let release = env.release("git-1", "1");
+    env.attest_all(&release, &BOTH);
+    monitor(&env, &[]).exits(0);
+    let checkpoint = env.bed.log.checkpoint();
+    env.write("other.txt", checkpoint.replacen("\n4\n", "\n3\n", 1));
+    monitor(&env, &["--checkpoint", "other.txt"]).exits(2).says("no log of the policy signed it");
+    monitor(&env, &["--log-url", "other.test=http://127.0.0.1:1"]).exits(2).says("has no log `other.test`");
+    monitor(&env, &["--timeout", "1"]).exits(2).says("`--timeout` must be longer than `--settle`");
     // A damaged state is not used as the history of the log.
-    let mut state: Value = serde_json::from_slice(&fs::read(shop.path("state.json")).unwrap()).unwrap();
+    let mut state: Value = serde_json::from_slice(&fs::read(env.path("state.json")).unwrap()).unwrap();
     state["trees"][0]["nodes"][0] = image::digest(b"other").into();
-    shop.write("state.json", state.to_string());
-    monitor(&shop, &[]).exits(2).says("does not match its checkpoint");
+    env.write("state.json", state.to_string());
+    monitor(&env, &[]).exits(2).says("does not match its checkpoint");
 }
 
 #[test]
 fn a_log_with_two_histories_is_found() {
-    let shop = watched();
-    let (one, two) = (shop.release("git-1", "1"), shop.release("git-2", "2"));
-    shop.attest_all(&one, &BOTH);
-    monitor(&shop, &[]).exits(0);
-    let state = fs::read(shop.path("state.json")).unwrap();
+    let env = watched();
+    let (one, two) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&one, &BOTH);
+    monitor(&env, &[]).exits(0);
+    let state = fs::read(env.path("state.json")).unwrap();
 
-    let kept = shop.bed.log.entry(1);
-    shop.bed.log.replace(1, &shop.bed.log.entry(2));
-    shop.attest_all(&two, &BOTH);
-    let split = monitor(&shop, &[]).exits(1).json();
+    let kept = env.bed.log.entry(1);
+    env.bed.log.replace(1, &env.bed.log.entry(2));
+    env.attest_all(&two, &BOTH);
+    let split = monitor(&env, &[]).exits(1).json();
     let log = &split["logs"][0];
     assert_eq!((&log["state"], &log["from"], &log["to"]), (&"split".into(), &4.into(), &8.into()));
     // Both checkpoints are signed, so they prove that the log has two histories.
@@ -302,95 +302,95 @@ fn a_log_with_two_histories_is_found() {
     assert_eq!(split["totals"]["accounted"], 0, "no entry of such a log is trusted");
 
     // With the checkpoints of this run, another run finds this, too, even without a state.
-    shop.write("theirs.json", split.to_string());
-    shop.bed.log.replace(1, &kept);
-    monitor(&shop, &[]).exits(0);
+    env.write("theirs.json", split.to_string());
+    env.bed.log.replace(1, &kept);
+    monitor(&env, &[]).exits(0);
     for known in [true, false] {
         if !known {
-            fs::remove_file(shop.path("state.json")).unwrap();
+            fs::remove_file(env.path("state.json")).unwrap();
         }
-        let told = monitor(&shop, &["--first", "--checkpoint", "theirs.json"]).exits(1).json();
+        let told = monitor(&env, &["--first", "--checkpoint", "theirs.json"]).exits(1).json();
         assert_eq!(told["logs"][0]["state"], "split");
     }
-    shop.write("ours.txt", shop.bed.log.checkpoint());
-    monitor(&shop, &["--first", "--checkpoint", "ours.txt"]).exits(0);
-    shop.bed.log.roll_back(5);
-    let shrunk = monitor(&shop, &[]).exits(1).json();
+    env.write("ours.txt", env.bed.log.checkpoint());
+    monitor(&env, &["--first", "--checkpoint", "ours.txt"]).exits(0);
+    env.bed.log.roll_back(5);
+    let shrunk = monitor(&env, &[]).exits(1).json();
     assert_eq!(shrunk["logs"][0]["state"], "shrunk");
     // Without a state, nothing shows that entries are missing. With the older
     // state, five entries are not fewer.
-    shop.write("state.json", state);
-    assert_eq!(monitor(&shop, &[]).json()["logs"][0]["state"], "read");
-    fs::remove_file(shop.path("state.json")).unwrap();
-    monitor(&shop, &[]).exits(3).says("no saved state");
+    env.write("state.json", state);
+    assert_eq!(monitor(&env, &[]).json()["logs"][0]["state"], "read");
+    fs::remove_file(env.path("state.json")).unwrap();
+    monitor(&env, &[]).exits(3).says("no saved state");
 }
 
 #[test]
 fn unread_entries_are_no_finding_and_are_read_later() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
-    shop.attest_all(&release, &BOTH);
+    let env = watched();
+    let release = env.release("git-1", "1");
+    env.attest_all(&release, &BOTH);
     for path in ["/api/v2/checkpoint", "/api/v2/tile/entries/"] {
-        shop.bed.log.fault(Fault::status(500).path(path));
-        let unread = monitor(&shop, &[]).exits(3).json();
+        env.bed.log.fault(Fault::status(500).path(path));
+        let unread = monitor(&env, &[]).exits(3).json();
         assert_eq!((&unread["outcome"], &unread["logs"][0]["state"]), (&"unread".into(), &"unread".into()));
-        shop.bed.log.clear_faults();
+        env.bed.log.clear_faults();
     }
     // A run that is killed stores no progress.
-    let state = fs::read(shop.path("state.json")).unwrap();
-    shop.bed.log.fault(Fault::new(FaultAction::Hang).path("/api/v2/tile/entries/"));
-    let log = format!("{}={}/api/v2", shop.bed.log.origin(), shop.bed.log.url());
-    let mut killed = shop.command(&["monitor", "--state", "state.json", "--log-url", &log]).spawn().unwrap();
-    while !shop.bed.log.requests().iter().any(|request| request.path.contains("/tile/entries/")) {
+    let state = fs::read(env.path("state.json")).unwrap();
+    env.bed.log.fault(Fault::new(FaultAction::Hang).path("/api/v2/tile/entries/"));
+    let log = format!("{}={}/api/v2", env.bed.log.origin(), env.bed.log.url());
+    let mut killed = env.command(&["monitor", "--state", "state.json", "--log-url", &log]).spawn().unwrap();
+    while !env.bed.log.requests().iter().any(|request| request.path.contains("/tile/entries/")) {
         thread::sleep(Duration::from_millis(10));
     }
     killed.kill().unwrap();
     killed.wait().unwrap();
-    shop.bed.log.clear_faults();
-    assert_eq!(fs::read(shop.path("state.json")).unwrap(), state);
+    env.bed.log.clear_faults();
+    assert_eq!(fs::read(env.path("state.json")).unwrap(), state);
 
-    shop.bed.registry.fault(Fault::status(503).path("/v2/acme/app/tags/"));
-    let unread = monitor(&shop, &[]).exits(3).json();
+    env.bed.registry.fault(Fault::status(503).path("/v2/acme/app/tags/"));
+    let unread = monitor(&env, &[]).exits(3).json();
     assert_eq!((&unread["outcome"], &unread["open"][0]["what"]), (&"unread".into(), &"unread".into()));
-    shop.bed.registry.clear_faults();
+    env.bed.registry.clear_faults();
     // One image that cannot be read does not block the others.
-    shop.push("junk", AMD64.0, "junk");
-    shop.bed.registry.fault(Fault::status(503).path("/v2/acme/app/manifests/junk"));
-    assert_eq!(monitor(&shop, &[]).exits(0).json()["totals"]["accounted"], 4);
+    env.push("junk", AMD64.0, "junk");
+    env.bed.registry.fault(Fault::status(503).path("/v2/acme/app/manifests/junk"));
+    assert_eq!(monitor(&env, &[]).exits(0).json()["totals"]["accounted"], 4);
 }
 
 #[test]
 fn a_log_whose_key_ended_while_it_was_down_is_read_once_more() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
-    shop.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
-    shop.bed.log.fault(Fault::status(500).path("/api/v2/checkpoint"));
-    monitor(&shop, &[]).exits(3);
-    shop.bed.log.clear_faults();
-    let read = |name: &str| -> Value { serde_json::from_slice(&fs::read(shop.path(name)).unwrap()).unwrap() };
+    let env = watched();
+    let release = env.release("git-1", "1");
+    env.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
+    env.bed.log.fault(Fault::status(500).path("/api/v2/checkpoint"));
+    monitor(&env, &[]).exits(3);
+    env.bed.log.clear_faults();
+    let read = |name: &str| -> Value { serde_json::from_slice(&fs::read(env.path(name)).unwrap()).unwrap() };
     let last: Timestamp = read("state.json")["time"].as_str().unwrap().parse().unwrap();
     let mut root = read("root.json");
     let end = last + SignedDuration::from_millis(1);
     root["tlogs"][0]["publicKey"]["validFor"]["end"] = end.to_string().into();
-    shop.write("root.json", root.to_string());
-    let found = monitor(&shop, &[]).exits(1).json();
+    env.write("root.json", root.to_string());
+    let found = monitor(&env, &[]).exits(1).json();
     assert_eq!((findings(&found), &found["logs"][0]["state"]), (vec![("unknown", "garnix")], &"read".into()));
     // Later signatures of the log are not trusted.
-    assert_eq!(monitor(&shop, &[]).exits(1).json()["logs"], json!([]));
+    assert_eq!(monitor(&env, &[]).exits(1).json()["logs"], json!([]));
 }
 
 /// The vote of a stolen key on one image is attached to another image that the builders approved.
 #[test]
 fn a_vote_counts_only_on_the_image_that_it_is_about() {
-    let shop = watched();
-    let (host, good) = (shop.host(), shop.push("good", AMD64.0, "good"));
-    let evil = shop.push("evil", AMD64.0, "evil").config_digest;
+    let env = watched();
+    let (host, good) = (env.host(), env.push("good", AMD64.0, "good"));
+    let evil = env.push("evil", AMD64.0, "evil").config_digest;
     for builder in BOTH {
-        shop.attest_as(&shop.at("good"), builder, AMD64.1, &good.config_digest, &[]).exits(0);
+        env.attest_as(&env.at("good"), builder, AMD64.1, &good.config_digest, &[]).exits(0);
     }
     let stolen = ["--no-attach", "--bundle-out", "stolen.json"];
-    shop.attest_as(&shop.at("evil"), "garnix", AMD64.1, &evil, &stolen).exits(0);
-    let bundle = fs::read(shop.path("stolen.json")).unwrap();
+    env.attest_as(&env.at("evil"), "garnix", AMD64.1, &evil, &stolen).exits(0);
+    let bundle = fs::read(env.path("stolen.json")).unwrap();
 
     let read = |path: &str| -> Value {
         let answer = client::get(&host, &format!("/v2/acme/app/{path}"), None).unwrap();
@@ -413,16 +413,16 @@ fn a_vote_counts_only_on_the_image_that_it_is_about() {
         carrier.as_bytes(),
     );
     assert_eq!(put.unwrap(), 201);
-    let found = monitor(&shop, &[]).exits(1).json();
+    let found = monitor(&env, &[]).exits(1).json();
     assert_eq!((findings(&found), &found["totals"]["accounted"]), (vec![("unknown", "garnix")], &2.into()));
 }
 
 #[test]
 fn it_runs_until_it_is_terminated() {
-    let shop = watched();
-    let log = format!("{}={}/api/v2", shop.bed.log.origin(), shop.bed.log.url());
+    let env = watched();
+    let log = format!("{}={}/api/v2", env.bed.log.origin(), env.bed.log.url());
     let every = ["monitor", "--state", "state.json", "--log-url", &log, "-o", "json", "--every", "1s"];
-    let mut command = shop.command(&[&every[..], &["--status", "127.0.0.1:0"]].concat());
+    let mut command = env.command(&[&every[..], &["--status", "127.0.0.1:0"]].concat());
     let mut running = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut said = String::new();
     BufReader::new(running.stderr.as_mut().unwrap()).read_line(&mut said).unwrap();
@@ -447,65 +447,65 @@ fn it_runs_until_it_is_terminated() {
 
 #[test]
 fn a_log_is_read_from_the_given_entry() {
-    let shop = Shop::new(RegistryOptions::default());
+    let env = TestEnv::new(RegistryOptions::default());
     // Entries of others, more than one tile.
     for number in 0..700 {
-        shop.bed.log.add(&format!("{{\"kind\":\"of another\",\"number\":{number}}}"));
+        env.bed.log.add(&format!("{{\"kind\":\"of another\",\"number\":{number}}}"));
     }
-    let release = shop.release("git-1", "1");
-    shop.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
+    let release = env.release("git-1", "1");
+    env.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
     for (from, found) in [("0", 1), ("300", 1), ("700", 1), ("701", 0), ("9999", 0)] {
-        let _ = fs::remove_file(shop.path("state.json"));
-        let run = monitor(&shop, &["--first", "--from", from]).exits(i32::from(found > 0)).json();
+        let _ = fs::remove_file(env.path("state.json"));
+        let run = monitor(&env, &["--first", "--from", from]).exits(i32::from(found > 0)).json();
         assert_eq!(findings(&run).len(), found, "{from}");
         assert_eq!(run["logs"][0]["from"], from.parse::<u64>().unwrap().min(701), "{from}");
     }
-    shop.write("state.json", "{}");
-    monitor(&shop, &[]).exits(2).says("state.json");
-    let policy = fs::read_to_string(shop.path("quorate.toml")).unwrap();
-    shop.write("quorate.toml", policy + "\n[trust.default]\ntransparency = \"timestamp\"\n");
-    monitor(&shop, &[]).exits(2).says("requires no log entries");
+    env.write("state.json", "{}");
+    monitor(&env, &[]).exits(2).says("state.json");
+    let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
+    env.write("quorate.toml", policy + "\n[trust.default]\ntransparency = \"timestamp\"\n");
+    monitor(&env, &[]).exits(2).says("requires no log entries");
 }
 
 /// `cosign trusted-root create` writes no URL if it has only a key.
 #[test]
 fn a_log_without_a_url_is_named_by_its_id() {
-    let shop = Shop::open();
-    let mut root = shop.bed.trusted_root();
+    let env = TestEnv::open();
+    let mut root = env.bed.trusted_root();
     root["tlogs"][0].as_object_mut().unwrap().remove("baseUrl");
-    shop.write("root.json", root.to_string());
-    let at = format!("{}={}", root["tlogs"][0]["logId"]["keyId"].as_str().unwrap(), shop.bed.log.url());
-    shop.quorate(&["monitor", "--state", "state.json", "--first", "--log-url", &at]).exits(0);
+    env.write("root.json", root.to_string());
+    let at = format!("{}={}", root["tlogs"][0]["logId"]["keyId"].as_str().unwrap(), env.bed.log.url());
+    env.quorate(&["monitor", "--state", "state.json", "--first", "--log-url", &at]).exits(0);
 }
 
-/// A shop whose trusted root has a Rekor v1, and these logs.
-fn with_v1(rekor: &RekorV1, logs: &[&Log]) -> Shop {
-    let shop = Shop::open();
-    shop.write("root.json", keyless_root(logs, &[rekor], &[&shop.bed.tsa], &[]).to_string());
-    shop
+/// A test environment whose trusted root has a Rekor v1, and these logs.
+fn with_v1(rekor: &RekorV1, logs: &[&Log]) -> TestEnv {
+    let env = TestEnv::open();
+    env.write("root.json", keyless_root(logs, &[rekor], &[&env.bed.tsa], &[]).to_string());
+    env
 }
 
 /// Runs `monitor` with the URL of a Rekor v1.
-fn monitor_v1(shop: &Shop, rekor: &RekorV1, more: &[&str]) -> Run {
+fn monitor_v1(env: &TestEnv, rekor: &RekorV1, more: &[&str]) -> Run {
     let log = format!("{}={}", rekor.name(), rekor.url());
     let usual = ["monitor", "--state", "state.json", "--settle", "1s", "--log-url", &log, "-o", "json"];
-    shop.quorate(&[&usual[..], more].concat())
+    env.quorate(&[&usual[..], more].concat())
 }
 
 #[test]
 fn a_rekor_v1_with_too_many_new_entries_is_searched() {
     let rekor = RekorV1::start();
-    let shop = with_v1(&rekor, &[]);
-    let (release, url) = (shop.release("git-1", "1"), rekor.url());
+    let env = with_v1(&rekor, &[]);
+    let (release, url) = (env.release("git-1", "1"), rekor.url());
     let here = ["--rekor-url", url.as_str(), "--rekor-version", "1"];
-    shop.attest(&release, "github", AMD64.1, &here).exits(0);
-    monitor_v1(&shop, &rekor, &["--first"]).exits(0);
-    shop.attest(&release, "garnix", AMD64.1, &here).exits(0);
+    env.attest(&release, "github", AMD64.1, &here).exits(0);
+    monitor_v1(&env, &rekor, &["--first"]).exits(0);
+    env.attest(&release, "garnix", AMD64.1, &here).exits(0);
     rekor.add_others(20_001);
     let stolen =
         [&here[..], &["--sequence", "1763700001", "--no-attach", "--bundle-out", "bundle.json"]].concat();
-    shop.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
-    let found = monitor_v1(&shop, &rekor, &[]).exits(1).json();
+    env.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
+    let found = monitor_v1(&env, &rekor, &[]).exits(1).json();
     assert_eq!(
         (findings(&found), &found["logs"][0]["state"]),
         (vec![("unknown", "garnix")], &"searched".into())
@@ -514,57 +514,56 @@ fn a_rekor_v1_with_too_many_new_entries_is_searched() {
     assert_eq!((&found["totals"]["accounted"], &found["logs"][0]["from"]), (&1.into(), &1001.into()));
     // Known entries are not reported again.
     rekor.add_others(20_001);
-    let again = monitor_v1(&shop, &rekor, &[]).exits(1).json();
+    let again = monitor_v1(&env, &rekor, &[]).exits(1).json();
     assert_eq!(
         (again["totals"]["found"].as_u64(), &again["logs"][0]["state"]),
         (Some(1), &"searched".into())
     );
     // The state after a search in an index that did not have these entries yet.
-    let mut state: Value = serde_json::from_slice(&fs::read(shop.path("state.json")).unwrap()).unwrap();
+    let mut state: Value = serde_json::from_slice(&fs::read(env.path("state.json")).unwrap()).unwrap();
     (state["open"], state["searched"]) = (json!([]), STANDARD.encode([0; 16]).into());
-    shop.write("state.json", state.to_string());
+    env.write("state.json", state.to_string());
     rekor.add_others(20_001);
-    assert_eq!(findings(&monitor_v1(&shop, &rekor, &[]).exits(1).json()), [("unknown", "garnix")]);
+    assert_eq!(findings(&monitor_v1(&env, &rekor, &[]).exits(1).json()), [("unknown", "garnix")]);
     // With few new entries, the log is read again.
     rekor.add_others(5);
-    assert_eq!(monitor_v1(&shop, &rekor, &[]).exits(1).json()["logs"][0]["state"], "read");
+    assert_eq!(monitor_v1(&env, &rekor, &[]).exits(1).json()["logs"][0]["state"], "read");
 }
 
 #[test]
 fn large_entries_of_a_rekor_v1_are_read() {
     let rekor = RekorV1::start();
-    let shop = with_v1(&rekor, &[]);
-    monitor_v1(&shop, &rekor, &["--first"]).exits(0);
+    let env = with_v1(&rekor, &[]);
+    monitor_v1(&env, &rekor, &["--first"]).exits(0);
     rekor.add_others(3);
     rekor.add(&"x".repeat(3 << 20));
     rekor.add_others(3);
-    let read = monitor_v1(&shop, &rekor, &[]).exits(0).json();
+    let read = monitor_v1(&env, &rekor, &[]).exits(0).json();
     assert_eq!((&read["logs"][0]["state"], &read["totals"]["entries"]), (&"read".into(), &7.into()));
 }
 
 #[test]
 fn a_policy_may_accept_only_rekor_v2() {
     let (rekor, log) = (RekorV1::start(), Log::start());
-    let shop = with_v1(&rekor, &[&log]);
-    let release = shop.release("git-1", "1");
+    let env = with_v1(&rekor, &[&log]);
+    let release = env.release("git-1", "1");
     let (v1, v2) = (rekor.url(), log.url());
-    shop.attest(&release, "github", AMD64.1, &["--rekor-url", &v1, "--rekor-version", "1"]).exits(0);
-    shop.attest(&release, "garnix", AMD64.1, &["--rekor-url", &v2]).exits(0);
+    env.attest(&release, "github", AMD64.1, &["--rekor-url", &v1, "--rekor-version", "1"]).exits(0);
+    env.attest(&release, "garnix", AMD64.1, &["--rekor-url", &v2]).exits(0);
     let votes = |policy: &str| {
-        let verdict =
-            shop.quorate(&["verify", &release.reference, "--policy", policy, "-o", "json"]).exits(1);
+        let verdict = env.quorate(&["verify", &release.reference, "--policy", policy, "-o", "json"]).exits(1);
         let verdict = verdict.json();
-        ["github", "garnix"].map(|builder| crate::shop::cell(&verdict, "linux/amd64", builder))
+        ["github", "garnix"].map(|builder| quorate_support::cell(&verdict, "linux/amd64", builder))
     };
     assert_eq!(votes("quorate.toml"), ["counted", "counted"]);
-    let policy = shop.policy(2) + "\n[trust.default]\ntransparency = \"rekor-v2\"\n";
-    shop.write("v2.toml", policy);
+    let policy = env.policy(2) + "\n[trust.default]\ntransparency = \"rekor-v2\"\n";
+    env.write("v2.toml", policy);
     assert_eq!(votes("v2.toml"), ["rejected log-unknown", "counted"]);
     // `monitor` does not need the Rekor v1 of the trusted root.
     let at = format!("{}={v2}", log.origin());
     let monitor = |policy: &str| {
         let state = format!("{policy}.json");
-        shop.quorate(&[
+        env.quorate(&[
             "monitor",
             "--policy",
             policy,
@@ -587,18 +586,18 @@ fn a_policy_may_accept_only_rekor_v2() {
 #[test]
 fn a_rekor_v2_with_an_ecdsa_key_is_read() {
     let log = Log::start_ecdsa();
-    let shop = Shop::open();
-    shop.write("root.json", keyless_root(&[&log], &[], &[&shop.bed.tsa], &[]).to_string());
+    let env = TestEnv::open();
+    env.write("root.json", keyless_root(&[&log], &[], &[&env.bed.tsa], &[]).to_string());
     let url = log.url();
     let at = format!("{}={url}", log.origin());
     let monitor = |more: &[&str]| {
         let usual = ["monitor", "--state", "state.json", "--settle", "1s", "--log-url", &at, "-o", "json"];
-        shop.quorate(&[&usual[..], more].concat())
+        env.quorate(&[&usual[..], more].concat())
     };
     monitor(&["--first"]).exits(0);
-    let release = shop.release("git-1", "1");
+    let release = env.release("git-1", "1");
     for builder in BOTH {
-        shop.attest(&release, builder, AMD64.1, &["--rekor-url", &url]).exits(0);
+        env.attest(&release, builder, AMD64.1, &["--rekor-url", &url]).exits(0);
     }
     assert_eq!(monitor(&[]).exits(0).json()["totals"]["accounted"], 2);
 }
@@ -606,55 +605,55 @@ fn a_rekor_v2_with_an_ecdsa_key_is_read() {
 #[test]
 fn a_known_rekor_v2_that_returns_404_is_not_skipped_as_a_rekor_v1() {
     let log = Log::start_ecdsa();
-    let shop = Shop::open();
-    shop.write("root.json", keyless_root(&[&log], &[], &[&shop.bed.tsa], &[]).to_string());
-    shop.write("quorate.toml", shop.policy(2) + "\n[trust.default]\ntransparency = \"rekor-v2\"\n");
+    let env = TestEnv::open();
+    env.write("root.json", keyless_root(&[&log], &[], &[&env.bed.tsa], &[]).to_string());
+    env.write("quorate.toml", env.policy(2) + "\n[trust.default]\ntransparency = \"rekor-v2\"\n");
     let at = format!("{}={}", log.origin(), log.url());
     let usual = ["monitor", "--state", "state.json", "--log-url", &at, "-o", "json"];
     let first = [&usual[..], &["--first"]].concat();
     log.fault(Fault::status(404));
-    let unread = shop.quorate(&[&usual[..5], &["--first"]].concat()).exits(3).stdout;
+    let unread = env.quorate(&[&usual[..5], &["--first"]].concat()).exits(3).stdout;
     assert!(unread.contains("no log responds as one\n  hint: check the address"), "{unread}");
     log.clear_faults();
-    shop.quorate(&first).exits(0);
+    env.quorate(&first).exits(0);
     log.fault(Fault::status(404));
-    assert_eq!(shop.quorate(&usual).exits(3).json()["logs"][0]["state"], "unread");
+    assert_eq!(env.quorate(&usual).exits(3).json()["logs"][0]["state"], "unread");
 }
 
 /// Logs are frozen once or twice a year. Witnesses do not cosign the last checkpoint. Later, the log is switched off.
 #[test]
 fn frozen_logs_are_read_to_their_end_and_then_skipped() {
-    let shop = Shop::open();
-    let witness = shop.bed.log.add_witness("witness.test");
+    let env = TestEnv::open();
+    let witness = env.bed.log.add_witness("witness.test");
     let trust = format!("\n[trust.default]\nwitnesses = 1\nwitness_keys = [\"{witness}\"]\n");
-    shop.write("quorate.toml", shop.policy(2) + &trust);
-    monitor(&shop, &["--first"]).exits(0);
-    let release = shop.release("git-1", "1");
-    shop.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
+    env.write("quorate.toml", env.policy(2) + &trust);
+    monitor(&env, &["--first"]).exits(0);
+    let release = env.release("git-1", "1");
+    env.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
     // No witness has seen the last entries.
-    let state = fs::read(shop.path("state.json")).unwrap();
-    shop.bed.log.freeze();
-    let unseen = monitor(&shop, &[]).exits(3).json();
+    let state = fs::read(env.path("state.json")).unwrap();
+    env.bed.log.freeze();
+    let unseen = monitor(&env, &[]).exits(3).json();
     assert!(
         unseen["logs"][0]["error"]["message"].as_str().unwrap().contains("too few witnesses"),
         "{unseen}"
     );
-    let mut root: Value = serde_json::from_slice(&fs::read(shop.path("root.json")).unwrap()).unwrap();
+    let mut root: Value = serde_json::from_slice(&fs::read(env.path("root.json")).unwrap()).unwrap();
     root["tlogs"][0]["publicKey"]["validFor"]["end"] = Timestamp::now().to_string().into();
-    shop.write("root.json", root.to_string());
-    assert_eq!(findings(&monitor(&shop, &[]).exits(1).json()), [("unknown", "garnix")]);
-    shop.bed.log.fault(Fault::status(404));
-    assert_eq!(monitor(&shop, &[]).exits(1).json()["logs"], json!([]));
+    env.write("root.json", root.to_string());
+    assert_eq!(findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
+    env.bed.log.fault(Fault::status(404));
+    assert_eq!(monitor(&env, &[]).exits(1).json()["logs"], json!([]));
     // A log that does not respond is an error for a week after the end of its key.
     for (days, code) in [(1, 3), (8, 0)] {
-        shop.write("state.json", &state);
+        env.write("state.json", &state);
         let end = Timestamp::now() - SignedDuration::from_hours(24 * days);
         root["tlogs"][0]["publicKey"]["validFor"]["end"] = end.to_string().into();
-        shop.write("root.json", root.to_string());
+        env.write("root.json", root.to_string());
         let mut older: Value = serde_json::from_slice(&state).unwrap();
         older["time"] = (end - SignedDuration::from_hours(1)).to_string().into();
-        shop.write("state.json", older.to_string());
-        monitor(&shop, &[]).exits(code);
+        env.write("state.json", older.to_string());
+        monitor(&env, &[]).exits(code);
     }
 }
 
@@ -662,8 +661,8 @@ fn frozen_logs_are_read_to_their_end_and_then_skipped() {
 fn a_log_that_cannot_be_read_is_an_error_only_while_its_key_is_valid() {
     const P384: &str = "MHYwEAYHKoZIzj0CAQYFK4EEACIDYgAEreeUXNRm/AkELvGdkyXyRaUGL7utEkj0rJ3jGyuqX9tefop/\
                         uHJzm+28HZKiFjvzsMvtvM790yEPH+nxARrc4GWnN097jwUifSYiyiiUN297UPEn6+7Rn9O/Rs1yC/hQ";
-    let shop = watched();
-    let root: Value = serde_json::from_slice(&fs::read(shop.path("root.json")).unwrap()).unwrap();
+    let env = watched();
+    let root: Value = serde_json::from_slice(&fs::read(env.path("root.json")).unwrap()).unwrap();
     let other = Log::start();
     other.fault(Fault::status(404));
     let mut silent = keyless_root(&[&other], &[], &[], &[])["tlogs"][0].take();
@@ -681,56 +680,56 @@ fn a_log_that_cannot_be_read_is_an_error_only_while_its_key_is_valid() {
             log["publicKey"]["validFor"] = period.clone();
             let mut root = root.clone();
             root["tlogs"].as_array_mut().unwrap().push(log);
-            shop.write("root.json", root.to_string());
-            monitor(&shop, &[]).exits(code);
+            env.write("root.json", root.to_string());
+            monitor(&env, &[]).exits(code);
         }
     }
 }
 
 #[test]
 fn the_state_is_saved_while_a_log_is_read() {
-    let shop = watched();
+    let env = watched();
     for number in 0..70_000 {
-        shop.bed.log.add(&format!("{{\"number\":{number}}}"));
+        env.bed.log.add(&format!("{{\"number\":{number}}}"));
     }
-    let release = shop.release("git-1", "1");
-    shop.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
-    shop.bed.log.fault(Fault::status(500).path("/tile/entries/x000/270"));
-    shop.bed.log.fault(Fault::status(500).path("/tile/entries/270"));
-    let unread = monitor(&shop, &[]).exits(3).json();
+    let release = env.release("git-1", "1");
+    env.attest(&release, "garnix", AMD64.1, &["--no-attach", "--bundle-out", "bundle.json"]).exits(0);
+    env.bed.log.fault(Fault::status(500).path("/tile/entries/x000/270"));
+    env.bed.log.fault(Fault::status(500).path("/tile/entries/270"));
+    let unread = monitor(&env, &[]).exits(3).json();
     assert_eq!((&unread["logs"][0]["state"], &unread["logs"][0]["to"]), (&"unread".into(), &65_536.into()));
-    shop.bed.log.clear_faults();
-    shop.bed.log.clear_requests();
-    let rest = monitor(&shop, &[]).exits(1).json();
+    env.bed.log.clear_faults();
+    env.bed.log.clear_requests();
+    let rest = monitor(&env, &[]).exits(1).json();
     assert_eq!((findings(&rest), &rest["logs"][0]["from"]), (vec![("unknown", "garnix")], &65_536.into()));
-    assert!(shop.bed.log.request_count() < 40);
-    let state = fs::read_to_string(shop.path("state.json")).unwrap();
+    assert!(env.bed.log.request_count() < 40);
+    let state = fs::read_to_string(env.path("state.json")).unwrap();
     assert!(state.contains("monitor-state.v1"), "older versions can read it");
 }
 
 /// A tiled log may use gzip even if the request does not accept it (C2SP `tlog-tiles`).
 #[test]
 fn compressed_files_of_a_log_are_read() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
-    shop.attest_all(&release, &BOTH);
+    let env = watched();
+    let release = env.release("git-1", "1");
+    env.attest_all(&release, &BOTH);
     let mut gzip = GzEncoder::new(Vec::new(), Compression::default());
-    gzip.write_all(shop.bed.log.checkpoint().as_bytes()).unwrap();
+    gzip.write_all(env.bed.log.checkpoint().as_bytes()).unwrap();
     let answer = Answer::status(200).header("Content-Encoding", "gzip");
     let answer = answer.body("text/plain", gzip.finish().unwrap());
-    shop.bed.log.fault(Fault::new(FaultAction::Status(answer)).path("/checkpoint"));
-    assert_eq!(monitor(&shop, &[]).exits(0).json()["totals"]["accounted"], 4);
+    env.bed.log.fault(Fault::new(FaultAction::Status(answer)).path("/checkpoint"));
+    assert_eq!(monitor(&env, &[]).exits(0).json()["totals"]["accounted"], 4);
 }
 
 /// Like the example in `docs/monitor.md`, but one `attest` fails.
 #[test]
 fn the_output_of_a_failed_attest_is_a_record() {
-    let shop = watched();
-    let release = shop.release("git-1", "1");
-    shop.bed.registry.fault(Fault::status(403).method("PUT"));
-    let failed = shop.attest(&release, "garnix", AMD64.1, &["-o", "json"]).exits(3).stdout;
-    shop.bed.registry.clear_faults();
-    assert_eq!(findings(&monitor(&shop, &[]).exits(1).json()), [("unknown", "garnix")]);
-    shop.write("signed.json", failed);
-    monitor(&shop, &["--record", "signed.json"]).exits(0);
+    let env = watched();
+    let release = env.release("git-1", "1");
+    env.bed.registry.fault(Fault::status(403).method("PUT"));
+    let failed = env.attest(&release, "garnix", AMD64.1, &["-o", "json"]).exits(3).stdout;
+    env.bed.registry.clear_faults();
+    assert_eq!(findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
+    env.write("signed.json", failed);
+    monitor(&env, &["--record", "signed.json"]).exits(0);
 }

@@ -6,39 +6,39 @@ use std::fs;
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
-use crate::shop::{AMD64, ARM64, NAR_HASH, Run, Shop};
 use jiff::Timestamp;
 use quorate::cluster::kept::Kept;
 use quorate::oci::media_type;
 use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, client};
+use quorate_support::{AMD64, ARM64, NAR_HASH, Run, TestEnv};
 
 const BOTH: [&str; 2] = ["github", "garnix"];
 const ENFORCE: &str = "version = 1\nnode = \"enforce\"\n[[exempt]]\nrepository = \"registry.k8s.io/*\"\n\
                        reason = \"what every node needs\"\n";
 
-/// A node with the policy and trusted root of a shop, and with further settings.
+/// A node with the policy and trusted root of a test environment, and with further settings.
 struct Node {
-    shop: Shop,
+    env: TestEnv,
     log: UnixDatagram,
 }
 
 impl Node {
     fn new() -> Self {
-        let shop = Shop::open();
-        shop.settings();
-        let log = UnixDatagram::bind(shop.path("log")).unwrap();
+        let env = TestEnv::open();
+        env.settings();
+        let log = UnixDatagram::bind(env.path("log")).unwrap();
         log.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
-        Self { shop, log }
+        Self { env, log }
     }
 
     fn write(&self, name: &str, text: &str) {
-        self.shop.write(&format!("etc/{name}"), text);
+        self.env.write(&format!("etc/{name}"), text);
     }
 
     fn pull_with(&self, image: &str, digest: &str, more: &[(&str, &str)]) -> Run {
         let media_type = "application/vnd.oci.descriptor.v1+json";
         let arguments = ["-name", image, "-digest", digest, "-stdin-media-type", media_type];
-        let mut command = self.shop.command(&arguments);
+        let mut command = self.env.command(&arguments);
         command.env_remove("QUORATE_POLICY").env_remove("QUORATE_TRUSTED_ROOT");
         command.env_remove("HOME").env_remove("DOCKER_CONFIG");
         command.envs([("QUORATE_SETTINGS", "etc"), ("QUORATE_KEEP", "var"), ("QUORATE_LOG", "log")]);
@@ -50,7 +50,7 @@ impl Node {
 
     /// When the registry last returned all votes on the only stored image.
     fn answered(&self) -> Timestamp {
-        let mut files = fs::read_dir(self.shop.path("var/heard")).unwrap().map(|entry| entry.unwrap().path());
+        let mut files = fs::read_dir(self.env.path("var/heard")).unwrap().map(|entry| entry.unwrap().path());
         let file = files.find(|file| file.extension().is_some_and(|end| end == "kept")).unwrap();
         Kept::parse(&fs::read(file).unwrap()).unwrap().about.answered
     }
@@ -74,8 +74,8 @@ impl Node {
 #[test]
 fn a_node_pulls_only_approved_images() {
     let node = Node::new();
-    let (good, short) = (node.shop.release("git-1", "1"), node.shop.release("git-2", "2"));
-    node.shop.attest_all(&good, &BOTH);
+    let (good, short) = (node.env.release("git-1", "1"), node.env.release("git-2", "2"));
+    node.env.attest_all(&good, &BOTH);
     // Without `cluster.toml` nothing is refused. The log shows what would be.
     node.assert_pull(&good.reference, &good.digest, true, "approved");
     assert_eq!(node.logged(), None);
@@ -84,7 +84,7 @@ fn a_node_pulls_only_approved_images() {
     assert!(logged.starts_with("<28>quorate[") && logged.contains(&short.reference), "{logged}");
 
     node.write("cluster.toml", ENFORCE);
-    let whole = format!("{}@{}", node.shop.repository(), good.digest);
+    let whole = format!("{}@{}", node.env.repository(), good.digest);
     let pause = ("registry.k8s.io/pause:3.10", good.digest.as_str());
     for (image, digest, allowed, why) in [
         (good.reference.as_str(), good.digest.as_str(), true, "approved"),
@@ -99,7 +99,7 @@ fn a_node_pulls_only_approved_images() {
         node.assert_pull(image, digest, allowed, why);
     }
     let image = format!("{}@{}", short.reference, short.digest);
-    let run = node.shop.quorate_with(
+    let run = node.env.quorate_with(
         &["node", "verify", &image, "-o", "json"],
         &[("QUORATE_SETTINGS", "etc"), ("QUORATE_KEEP", "var")],
     );
@@ -109,8 +109,8 @@ fn a_node_pulls_only_approved_images() {
 #[test]
 fn unreadable_settings_refuse_images_only_in_enforce_mode() {
     let node = Node::new();
-    let good = node.shop.agreed("git-1", "1");
-    let policy = fs::read_to_string(node.shop.path("etc/quorate.toml")).unwrap();
+    let good = node.env.agreed("git-1", "1");
+    let policy = fs::read_to_string(node.env.path("etc/quorate.toml")).unwrap();
     let ask = |allowed, why| node.assert_pull(&good.reference, &good.digest, allowed, why);
     node.write("quorate.toml", "version = 2");
     ask(true, "is refused");
@@ -121,11 +121,11 @@ fn unreadable_settings_refuse_images_only_in_enforce_mode() {
     // If `cluster.toml` cannot be read, the mode is unknown, so images are refused.
     node.write("cluster.toml", "version = 1\nnode = ");
     ask(false, "the cluster's file `etc/cluster.toml` is refused");
-    fs::remove_file(node.shop.path("etc/cluster.toml")).unwrap();
-    std::os::unix::fs::symlink("nowhere", node.shop.path("etc/cluster.toml")).unwrap();
+    fs::remove_file(node.env.path("etc/cluster.toml")).unwrap();
+    std::os::unix::fs::symlink("nowhere", node.env.path("etc/cluster.toml")).unwrap();
     ask(false, "cannot read the cluster's file `etc/cluster.toml`");
-    fs::remove_file(node.shop.path("etc/cluster.toml")).unwrap();
-    fs::remove_file(node.shop.path("etc/quorate.toml")).unwrap();
+    fs::remove_file(node.env.path("etc/cluster.toml")).unwrap();
+    fs::remove_file(node.env.path("etc/quorate.toml")).unwrap();
     ask(true, "cannot read the policy `etc/quorate.toml`");
     let run = node.pull_with(&good.reference, &good.digest, &[("QUORATE_TIMEOUT", "soon")]);
     assert!(run.code == 2 && run.stdout.contains("'soon'"), "{}", run.stdout);
@@ -135,15 +135,15 @@ fn unreadable_settings_refuse_images_only_in_enforce_mode() {
 fn stored_votes_are_used_while_the_registry_is_down() {
     let node = Node::new();
     node.write("cluster.toml", ENFORCE);
-    let (good, new) = (node.shop.agreed("git-1", "1"), node.shop.agreed("git-2", "2"));
+    let (good, new) = (node.env.agreed("git-1", "1"), node.env.agreed("git-2", "2"));
     node.assert_pull(&good.reference, &good.digest, true, "approved");
-    node.shop.bed.registry.fault(Fault::status(503));
+    node.env.bed.registry.fault(Fault::status(503));
     node.assert_pull(&good.reference, &good.digest, true, "so cached votes decided");
     assert!(node.logged().unwrap().contains("so cached votes decided"));
     node.assert_pull(&new.reference, &new.digest, false, "; next: try again");
-    node.shop.bed.registry.clear_faults();
+    node.env.bed.registry.clear_faults();
     // If a registry does not answer, the node answers in time.
-    node.shop.bed.registry.fault(Fault::new(FaultAction::Hang));
+    node.env.bed.registry.fault(Fault::new(FaultAction::Hang));
     let run = node.pull_with(&new.reference, &new.digest, &[("QUORATE_TIMEOUT", "2")]);
     assert!(run.code == 3 && run.stdout.contains("has not answered in time"), "{}", run.stdout);
 }
@@ -152,13 +152,13 @@ fn stored_votes_are_used_while_the_registry_is_down() {
 fn a_node_remembers_a_dissent() {
     let node = Node::new();
     node.write("cluster.toml", ENFORCE);
-    let good = node.shop.agreed("git-1", "1");
+    let good = node.env.agreed("git-1", "1");
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
-    let before = client::get(&node.shop.host(), &referrers, None).unwrap().body;
+    let before = client::get(&node.env.host(), &referrers, None).unwrap().body;
     let other = NAR_HASH.replace("pQpa", "aaaa");
-    node.shop.attest(&good, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0);
+    node.env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0);
     node.assert_pull(&good.reference, &good.digest, false, "a builder disagrees: basement");
-    node.shop.bed.registry.fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
+    node.env.bed.registry.fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
     node.assert_pull(&good.reference, &good.digest, false, "a builder disagrees: basement");
 }
 
@@ -166,16 +166,16 @@ fn a_node_remembers_a_dissent() {
 fn a_withheld_vote_is_not_an_outage() {
     let node = Node::new();
     node.write("cluster.toml", ENFORCE);
-    let policy = node.shop.policy(2).replacen("quorum = 2", "quorum = 2\nhear_all = true", 1);
+    let policy = node.env.policy(2).replacen("quorum = 2", "quorum = 2\nhear_all = true", 1);
     node.write("quorate.toml", &policy);
-    let release = node.shop.release("git-1", "1");
-    node.shop.attest_all(&release, &BOTH);
-    let last = node.shop.attest(&release, "basement", AMD64.1, &["-o", "json"]).exits(0).json();
-    node.shop.attest(&release, "basement", ARM64.1, &[]).exits(0);
+    let release = node.env.release("git-1", "1");
+    node.env.attest_all(&release, &BOTH);
+    let last = node.env.attest(&release, "basement", AMD64.1, &["-o", "json"]).exits(0).json();
+    node.env.attest(&release, "basement", ARM64.1, &[]).exits(0);
     node.assert_pull(&release.reference, &release.digest, true, "approved");
     // Stored votes do not replace the answer of a registry that is up.
     let carrier = format!("/manifests/{}", last["attached"]["manifest"].as_str().unwrap());
-    node.shop.bed.registry.fault(Fault::status(404).path(&carrier));
+    node.env.bed.registry.fault(Fault::status(404).path(&carrier));
     node.assert_pull(&release.reference, &release.digest, false, "a vote cannot be read");
 }
 
@@ -184,34 +184,34 @@ fn a_withheld_vote_is_not_an_outage() {
 fn a_node_behind_a_cache_reads_new_dissents() {
     let node = Node::new();
     node.write("cluster.toml", ENFORCE);
-    let shop = &node.shop;
-    let good = shop.agreed("git-1", "1");
+    let env = &node.env;
+    let good = env.agreed("git-1", "1");
     let cache = Registry::start(RegistryOptions { referrers: false, ..Default::default() });
     for image in &good.images {
         image.push(&cache.host(), "cache/app", &image.manifest_digest).unwrap();
     }
-    let index = client::manifest(&shop.host(), "acme/app", "git-1").unwrap().body;
+    let index = client::manifest(&env.host(), "acme/app", "git-1").unwrap().body;
     client::put_manifest(&cache.host(), "cache/app", "git-1", media_type::INDEX, &index).unwrap();
-    let (own, cached) = (shop.repository(), format!("{}/cache/app", cache.host()));
+    let (own, cached) = (env.repository(), format!("{}/cache/app", cache.host()));
     let rule = format!("repository = \"{cached}\"\nnames = [\"{own}\"]");
-    node.write("quorate.toml", &shop.policy(2).replacen(&format!("repository = \"{own}\""), &rule, 1));
+    node.write("quorate.toml", &env.policy(2).replacen(&format!("repository = \"{own}\""), &rule, 1));
     let pull = |allowed, why| node.assert_pull(&format!("{cached}:git-1"), &good.digest, allowed, why);
     pull(true, "approved");
-    shop.bed.registry.fault(Fault::status(503));
+    env.bed.registry.fault(Fault::status(503));
     pull(true, "so cached votes decided");
-    shop.bed.registry.clear_faults();
+    env.bed.registry.clear_faults();
     // The votes of one platform are not a complete read, so `stale` applies.
-    shop.bed.registry.fault(Fault::status(503).path(&good.images[1].manifest_digest));
+    env.bed.registry.fault(Fault::status(503).path(&good.images[1].manifest_digest));
     pull(true, "so cached votes decided");
     node.write("cluster.toml", &format!("stale = \"1s\"\n{ENFORCE}"));
     std::thread::sleep(Duration::from_secs(2));
     pull(false, "registry-server-error");
     // A dissent counts, even if the votes of the other platform cannot be read.
     node.write("cluster.toml", ENFORCE);
-    shop.bed.registry.clear_faults();
+    env.bed.registry.clear_faults();
     let other = NAR_HASH.replace("pQpa", "aaaa");
-    shop.attest(&good, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0);
-    shop.bed.registry.fault(Fault::status(503).path(&good.images[1].manifest_digest));
+    env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0);
+    env.bed.registry.fault(Fault::status(503).path(&good.images[1].manifest_digest));
     let last_complete_read = node.answered();
     pull(false, "a builder disagrees: basement");
     // If the dissent is waived later, `stale` still counts from that time.

@@ -3,28 +3,28 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use crate::shop::{AMD64, ARM64, Release, Shop};
 use quorate::oci::media_type;
 use quorate::oci::pack::{Part, Parts};
 use quorate_bed::image::Image;
 use quorate_bed::{Fault, RegistryOptions, client};
+use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use serde_json::{Value, json};
 
 const BOTH: [&str; 2] = ["github", "garnix"];
 
 /// A release that two builders attest, its reference by digest, and its offline bundle in `pack.json`.
-fn packed(shop: &Shop) -> (Release, String) {
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &BOTH);
-    let image = format!("{}@{}", shop.repository(), release.digest);
-    let document = shop.quorate(&["pack", &image, "--out", "pack.json", "-o", "json"]).exits(0).json();
+fn packed(env: &TestEnv) -> (Release, String) {
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &BOTH);
+    let image = format!("{}@{}", env.repository(), release.digest);
+    let document = env.quorate(&["pack", &image, "--out", "pack.json", "-o", "json"]).exits(0).json();
     assert_eq!((&document["outcome"], &document["pack"]["bundles"]), (&"packed".into(), &4.into()));
     (release, image)
 }
 
-fn verify(shop: &Shop, image: &str, pack: &str, more: &[&str]) -> crate::shop::Run {
-    crate::page::record(shop, image, pack, "quorate.toml");
-    shop.quorate(&[&["verify", image, "--pack", pack, "-o", "json"], more].concat())
+fn verify(env: &TestEnv, image: &str, pack: &str, more: &[&str]) -> quorate_support::Run {
+    crate::page::record(env, image, pack, "quorate.toml");
+    env.quorate(&[&["verify", image, "--pack", pack, "-o", "json"], more].concat())
 }
 
 /// How good a verdict is. An image that cannot be judged is as bad as the worst verdict.
@@ -36,30 +36,30 @@ fn rank(document: &Value) -> usize {
 #[test]
 fn an_offline_bundle_gives_the_verdict_of_the_registry() {
     for referrers in [true, false] {
-        let shop = Shop::new(RegistryOptions { referrers, ..Default::default() });
-        let (release, image) = packed(&shop);
+        let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
+        let (release, image) = packed(&env);
         // A dissent that the policy waives is part of the offline bundle.
-        let other = crate::shop::build("amd64", "something else");
+        let other = quorate_support::build("amd64", "something else");
         let arguments = ["--record-dissent", "--bundle-out", "dissent.json", "-o", "json"];
-        shop.attest_as(&release.reference, "basement", AMD64.1, &other.config_digest, &arguments).exits(0);
-        let dissent = shop.quorate(&["verify", &image, "-o", "json"]).exits(1).json();
+        env.attest_as(&release.reference, "basement", AMD64.1, &other.config_digest, &arguments).exits(0);
+        let dissent = env.quorate(&["verify", &image, "-o", "json"]).exits(1).json();
         let row = &dissent["platforms"][0]["cells"];
         let cell = row.as_array().unwrap().iter().find(|cell| cell["builder"] == "basement").unwrap();
         let statement = cell["statements"][0].as_str().unwrap();
         let waived = format!(
             "{}\n[[waive]]\nstatement = \"{statement}\"\nreason = \"a disk\"\nuntil = 2100-01-01T00:00:00Z\n",
-            shop.policy(2)
+            env.policy(2)
         );
-        shop.write("waived.toml", waived);
+        env.write("waived.toml", waived);
         let arguments =
             ["pack", &image, "--policy", "waived.toml", "--out", "pack.json", "--attach", "-o", "json"];
-        let made = shop.quorate(&arguments).exits(0).json();
+        let made = env.quorate(&arguments).exits(0).json();
         assert_eq!(made["pack"]["bundles"], 5);
         let tag = made["pack"]["tag"].as_str().unwrap();
         assert_eq!(tag, format!("{}.q-pack", release.digest.replace(':', "-")));
-        let attached = client::manifest(&shop.host(), "acme/app", tag).unwrap();
-        assert_eq!(attached.body, fs::read(shop.path("pack.json")).unwrap(), "one pack, in both places");
-        let again = shop.quorate(&arguments).exits(0).json();
+        let attached = client::manifest(&env.host(), "acme/app", tag).unwrap();
+        assert_eq!(attached.body, fs::read(env.path("pack.json")).unwrap(), "one pack, in both places");
+        let again = env.quorate(&arguments).exits(0).json();
         assert_eq!(again["pack"], made["pack"], "the same evidence gives the same pack");
 
         // The registry and the offline bundle give the same verdict: with a waiver, without
@@ -68,16 +68,16 @@ fn an_offline_bundle_gives_the_verdict_of_the_registry() {
             (&["--policy", "waived.toml"][..], "met"),
             (&[], "dissent"),
             (&["--policy", "waived.toml", "--quorum", "3"], "short"),
-            (&["--policy", "waived.toml", "--expect-commit", crate::shop::OTHER_COMMIT], "short"),
+            (&["--policy", "waived.toml", "--expect-commit", quorate_support::OTHER_COMMIT], "short"),
             (&["--policy", "waived.toml", "--platform", "linux/arm64"], "met"),
         ] {
-            let online = shop.quorate(&[&["verify", &image, "-o", "json"], more].concat()).json();
+            let online = env.quorate(&[&["verify", &image, "-o", "json"], more].concat()).json();
             assert_eq!(online["verdict"], verdict);
-            shop.bed.registry.clear_log();
-            let mut offline = verify(&shop, &image, "pack.json", more).json();
-            assert!(shop.bed.registry.log().is_empty(), "no network");
+            env.bed.registry.clear_log();
+            let mut offline = verify(&env, &image, "pack.json", more).json();
+            assert!(env.bed.registry.log().is_empty(), "no network");
             let attached = [&["verify", &image, "--evidence", "pack", "-o", "json"], more].concat();
-            assert_eq!(shop.quorate(&attached).json(), offline);
+            assert_eq!(env.quorate(&attached).json(), offline);
             // Only the note that other votes may exist is different.
             let alone = offline["notes"].as_array_mut().unwrap().remove(0);
             assert_eq!(alone["code"], "pack-alone");
@@ -90,17 +90,17 @@ fn an_offline_bundle_gives_the_verdict_of_the_registry() {
 /// next to the image in the registry.
 #[test]
 fn random_votes_have_the_same_verdict_in_an_offline_bundle() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    let image = format!("{}@{}", shop.repository(), release.digest);
-    shop.write("quorate.toml", shop.policy(1));
-    shop.quorate(&["key", "generate", "stranger.key"]).exits(0);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    let image = format!("{}@{}", env.repository(), release.digest);
+    env.write("quorate.toml", env.policy(1));
+    env.quorate(&["key", "generate", "stranger.key"]).exits(0);
     let mut signed: Vec<Vec<u8>> = Vec::new();
     let mut sign = |builder: &str, system: &str, config: &str, more: &[&str]| {
         let file = format!("{}.json", signed.len());
         let arguments = [&["--no-attach", "--bundle-out", &file], more].concat();
-        shop.attest_as(&release.reference, builder, system, config, &arguments).exits(0);
-        signed.push(fs::read(shop.path(&file)).unwrap());
+        env.attest_as(&release.reference, builder, system, config, &arguments).exits(0);
+        signed.push(fs::read(env.path(&file)).unwrap());
     };
     let [amd64, arm64] = [0, 1].map(|n| release.images[n].config_digest.as_str());
     for builder in ["github", "garnix", "basement"] {
@@ -109,17 +109,17 @@ fn random_votes_have_the_same_verdict_in_an_offline_bundle() {
     }
     sign("github", AMD64.1, amd64, &[]);
     sign("stranger", AMD64.1, amd64, &[]);
-    sign("basement", ARM64.1, arm64, &["--commit", crate::shop::OTHER_COMMIT]);
+    sign("basement", ARM64.1, arm64, &["--commit", quorate_support::OTHER_COMMIT]);
     let other = format!("sha256:{}", "1".repeat(64));
     sign("garnix", ARM64.1, arm64, &["--nar-hash", &other]);
     sign("basement", AMD64.1, &other, &["--record-dissent"]);
     // An equal signature in other bytes, and a file that is not a bundle.
     signed.extend([[&signed[0][..], b"\n"].concat(), b"{}".to_vec()]);
     for (n, bundle) in signed.iter().enumerate() {
-        shop.write(&format!("{n}.json"), bundle);
+        env.write(&format!("{n}.json"), bundle);
     }
 
-    let index = client::manifest(&shop.host(), "acme/app", &release.digest).unwrap();
+    let index = client::manifest(&env.host(), "acme/app", &release.digest).unwrap();
     let mut whole = Parts::of(media_type::INDEX, index.body);
     for Image { manifest, config, .. } in &release.images {
         for (media_type, bytes) in [(media_type::MANIFEST, manifest), (media_type::CONFIG, config)] {
@@ -145,14 +145,14 @@ fn random_votes_have_the_same_verdict_in_an_offline_bundle() {
         for n in &chosen {
             parts.add_bundle(signed[*n].clone());
         }
-        shop.write("case.json", parts.pack().unwrap().bytes());
+        env.write("case.json", parts.pack().unwrap().bytes());
         let files: Vec<String> = chosen.iter().map(|n| format!("{n}.json")).collect();
         let mut online = vec!["verify", &image, "-o", "json", "--quorum", &quorum];
         online.extend(files.iter().flat_map(|file| ["--bundle", file]));
-        let online = shop.quorate(&online);
-        shop.bed.registry.clear_log();
-        let offline = verify(&shop, &image, "case.json", &["--quorum", &quorum]);
-        assert!(shop.bed.registry.log().is_empty(), "no network");
+        let online = env.quorate(&online);
+        env.bed.registry.clear_log();
+        let offline = verify(&env, &image, "case.json", &["--quorum", &quorum]);
+        assert!(env.bed.registry.log().is_empty(), "no network");
         assert_eq!(offline.code, online.code, "case {case}: {chosen:?}");
         let (online, mut offline) = (online.json(), offline.json());
         assert_eq!(offline["notes"].as_array_mut().unwrap().remove(0)["code"], "pack-alone");
@@ -167,58 +167,58 @@ fn random_votes_have_the_same_verdict_in_an_offline_bundle() {
 
 #[test]
 fn a_refused_release_is_not_packed() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github"]);
-    shop.bed.registry.clear_log();
-    let run = shop.quorate(&["pack", &release.reference, "--out", "pack.json", "--attach", "-o", "json"]);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github"]);
+    env.bed.registry.clear_log();
+    let run = env.quorate(&["pack", &release.reference, "--out", "pack.json", "--attach", "-o", "json"]);
     let document = run.exits(1).says("1 vote is missing").json();
     assert_eq!((&document["outcome"], &document["verdict"]), (&"refused".into(), &"short".into()));
-    assert!(!shop.path("pack.json").exists());
-    assert!(shop.bed.registry.writes().is_empty());
-    shop.attest_all(&release, &["garnix"]);
-    shop.quorate(&["pack", &release.reference, "--out", "pack.json", "--attach"]).exits(0);
-    assert!(shop.path("pack.json").exists());
-    shop.quorate(&["pack", &release.reference]).exits(2);
+    assert!(!env.path("pack.json").exists());
+    assert!(env.bed.registry.writes().is_empty());
+    env.attest_all(&release, &["garnix"]);
+    env.quorate(&["pack", &release.reference, "--out", "pack.json", "--attach"]).exits(0);
+    assert!(env.path("pack.json").exists());
+    env.quorate(&["pack", &release.reference]).exits(2);
 }
 
 #[test]
 fn bundles_of_unknown_signers_are_left_out() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &BOTH);
-    shop.quorate(&["key", "generate", "stranger.key"]).exits(0);
-    shop.attest(&release, "stranger", AMD64.1, &[]).exits(0);
-    let image = format!("{}@{}", shop.repository(), release.digest);
-    let made = shop.quorate(&["pack", &image, "--out", "pack.json", "-o", "json"]).exits(0).json();
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &BOTH);
+    env.quorate(&["key", "generate", "stranger.key"]).exits(0);
+    env.attest(&release, "stranger", AMD64.1, &[]).exits(0);
+    let image = format!("{}@{}", env.repository(), release.digest);
+    let made = env.quorate(&["pack", &image, "--out", "pack.json", "-o", "json"]).exits(0).json();
     assert_eq!(made["pack"]["bundles"], 4);
-    assert_eq!(verify(&shop, &image, "pack.json", &[]).exits(0).json()["ignored"], json!([]));
+    assert_eq!(verify(&env, &image, "pack.json", &[]).exits(0).json()["ignored"], json!([]));
 }
 
 /// A part that is removed, altered or moved to another image never improves the verdict. Without a vote of an
 /// exact quorum, the quorum is not met.
 #[test]
 fn a_changed_offline_bundle_never_improves_the_verdict() {
-    let shop = Shop::open();
-    let (release, image) = packed(&shop);
-    let pack: Value = serde_json::from_slice(&fs::read(shop.path("pack.json")).unwrap()).unwrap();
-    let whole = verify(&shop, &image, "pack.json", &[]).exits(0).json();
+    let env = TestEnv::open();
+    let (release, image) = packed(&env);
+    let pack: Value = serde_json::from_slice(&fs::read(env.path("pack.json")).unwrap()).unwrap();
+    let whole = verify(&env, &image, "pack.json", &[]).exits(0).json();
     // A release that lacks one vote. No change approves it.
     let mut short = pack.clone();
     let layers = short["layers"].as_array_mut().unwrap();
     let vote =
         layers.iter().rposition(|layer| layer["mediaType"].as_str().unwrap().contains("sigstore")).unwrap();
     layers.remove(vote);
-    shop.write("short.json", short.to_string());
-    assert_eq!(verify(&shop, &image, "short.json", &[]).exits(1).json()["verdict"], "short");
+    env.write("short.json", short.to_string());
+    assert_eq!(verify(&env, &image, "short.json", &[]).exits(1).json()["verdict"], "short");
 
     for (of, best) in [(&pack, &whole), (&short, &json!({ "verdict": "short" }))] {
         let parts = of["layers"].as_array().unwrap().len();
         for at in 0..parts {
             let kind = of["layers"][at]["mediaType"].as_str().unwrap().to_owned();
             let check = |what: &str, changed: &Value| {
-                shop.write("changed.json", changed.to_string());
-                let run = verify(&shop, &image, "changed.json", &[]);
+                env.write("changed.json", changed.to_string());
+                let run = verify(&env, &image, "changed.json", &[]);
                 let found = run.json();
                 assert!(rank(&found) <= rank(best), "{what} {kind}: {found}");
                 assert_eq!(run.code == 0, found["verdict"] == "met");
@@ -259,49 +259,49 @@ fn a_changed_offline_bundle_never_improves_the_verdict() {
     }
 
     // Votes on another release do not count.
-    let other = shop.release("git-2", "other");
+    let other = env.release("git-2", "other");
     for builder in ["github", "garnix", "basement"] {
         for (_, system) in [AMD64, ARM64] {
-            shop.attest(&other, builder, system, &["--commit", crate::shop::OTHER_COMMIT]).exits(0);
+            env.attest(&other, builder, system, &["--commit", quorate_support::OTHER_COMMIT]).exits(0);
         }
     }
-    let other = format!("{}@{}", shop.repository(), other.digest);
-    shop.quorate(&["pack", &other, "--out", "other.json", "--attach"]).exits(0);
-    let foreign: Value = serde_json::from_slice(&fs::read(shop.path("other.json")).unwrap()).unwrap();
+    let other = format!("{}@{}", env.repository(), other.digest);
+    env.quorate(&["pack", &other, "--out", "other.json", "--attach"]).exits(0);
+    let foreign: Value = serde_json::from_slice(&fs::read(env.path("other.json")).unwrap()).unwrap();
     let mut mixed = short.clone();
     mixed["layers"].as_array_mut().unwrap().extend(foreign["layers"].as_array().unwrap().iter().cloned());
-    shop.write("mixed.json", mixed.to_string());
-    assert_eq!(verify(&shop, &image, "mixed.json", &[]).exits(1).json()["verdict"], "short");
+    env.write("mixed.json", mixed.to_string());
+    assert_eq!(verify(&env, &image, "mixed.json", &[]).exits(1).json()["verdict"], "short");
     let amd64 = &release.images[0].config_digest;
     assert!(pack.to_string().contains(amd64), "configurations are part of it");
 }
 
 #[test]
 fn an_offline_bundle_is_only_for_its_image() {
-    let shop = Shop::open();
-    let (_, image) = packed(&shop);
-    verify(&shop, &image, "pack.json", &[]).exits(0);
-    verify(&shop, &shop.at("git-1"), "pack.json", &[]).exits(2).says("cannot be resolved without a network");
-    let other = format!("{}@sha256:{}", shop.repository(), "0".repeat(64));
-    verify(&shop, &other, "pack.json", &[]).exits(2).says("the offline bundle is of");
+    let env = TestEnv::open();
+    let (_, image) = packed(&env);
+    verify(&env, &image, "pack.json", &[]).exits(0);
+    verify(&env, &env.at("git-1"), "pack.json", &[]).exits(2).says("cannot be resolved without a network");
+    let other = format!("{}@sha256:{}", env.repository(), "0".repeat(64));
+    verify(&env, &other, "pack.json", &[]).exits(2).says("the offline bundle is of");
     // In the name of another repository, these are votes on another image.
     let elsewhere = image.replace("/acme/app@", "/acme/other@");
-    shop.write("other.toml", shop.policy(2).replace("/acme/app", "/acme/other"));
-    let refused = verify(&shop, &elsewhere, "pack.json", &["--policy", "other.toml"]).exits(1).json();
+    env.write("other.toml", env.policy(2).replace("/acme/app", "/acme/other"));
+    let refused = verify(&env, &elsewhere, "pack.json", &["--policy", "other.toml"]).exits(1).json();
     assert_eq!(refused["verdict"], "short");
-    assert_eq!(crate::shop::cell(&refused, "linux/amd64", "github"), "rejected name-mismatch");
-    shop.quorate(&["verify", &image, &image, "--pack", "pack.json"]).exits(2).says("contains one image");
-    shop.quorate(&["verify", &image, "--pack", "pack.json", "--layout", "."]).exits(2);
+    assert_eq!(quorate_support::cell(&refused, "linux/amd64", "github"), "rejected name-mismatch");
+    env.quorate(&["verify", &image, &image, "--pack", "pack.json"]).exits(2).says("contains one image");
+    env.quorate(&["verify", &image, "--pack", "pack.json", "--layout", "."]).exits(2);
 }
 
 #[test]
 fn malformed_offline_bundles_are_refused() {
-    let shop = Shop::open();
-    let (_, image) = packed(&shop);
-    let good = fs::read_to_string(shop.path("pack.json")).unwrap();
+    let env = TestEnv::open();
+    let (_, image) = packed(&env);
+    let good = fs::read_to_string(env.path("pack.json")).unwrap();
     let refused = |bad: String, reason: &str| {
-        shop.write("bad.json", bad);
-        let document = verify(&shop, &image, "bad.json", &[]).exits(2).says(reason).json();
+        env.write("bad.json", bad);
+        let document = verify(&env, &image, "bad.json", &[]).exits(2).says(reason).json();
         assert!(document["verdict"].is_null());
     };
     refused(String::new(), "pack-malformed");
@@ -319,48 +319,48 @@ fn malformed_offline_bundles_are_refused() {
 
     // An invalid offline bundle in the registry is an error. It is neither a refusal nor a missing one.
     let pack = ["verify", &image, "--evidence", "pack", "-o", "json"];
-    shop.quorate(&pack).exits(2).says("no offline bundle is attached");
-    shop.quorate(&["pack", &image, "--attach"]).exits(0);
-    assert_eq!(shop.quorate(&pack).exits(0).json()["verdict"], "met");
-    shop.quorate(&["verify", &shop.at("git-1"), "--evidence", "pack"]).exits(0);
+    env.quorate(&pack).exits(2).says("no offline bundle is attached");
+    env.quorate(&["pack", &image, "--attach"]).exits(0);
+    assert_eq!(env.quorate(&pack).exits(0).json()["verdict"], "met");
+    env.quorate(&["verify", &env.at("git-1"), "--evidence", "pack"]).exits(0);
     let tag = format!("sha256-{}.q-pack", &image[image.find("sha256:").unwrap() + 7..]);
     let bad = good.replacen("quorate.pack.v1", "quorate.pack.v2", 1);
     let manifest = "application/vnd.oci.image.manifest.v1+json";
-    client::put_manifest(&shop.host(), "acme/app", &tag, manifest, bad.as_bytes()).unwrap();
-    assert!(shop.quorate(&pack).exits(3).says("pack-type").json()["verdict"].is_null());
-    shop.bed.registry.fault(Fault::status(500).method("GET").path("q-pack"));
-    shop.quorate(&pack).exits(3).says("registry-server-error");
+    client::put_manifest(&env.host(), "acme/app", &tag, manifest, bad.as_bytes()).unwrap();
+    assert!(env.quorate(&pack).exits(3).says("pack-type").json()["verdict"].is_null());
+    env.bed.registry.fault(Fault::status(500).method("GET").path("q-pack"));
+    env.quorate(&pack).exits(3).says("registry-server-error");
 }
 
 #[test]
 fn an_offline_bundle_needs_the_quorum_on_every_platform() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     for builder in BOTH {
-        shop.attest(&release, builder, AMD64.1, &[]).exits(0);
+        env.attest(&release, builder, AMD64.1, &[]).exits(0);
     }
-    shop.quorate(&["pack", &release.reference, "--out", "pack.json"]).exits(1);
+    env.quorate(&["pack", &release.reference, "--out", "pack.json"]).exits(1);
     for builder in BOTH {
-        shop.attest(&release, builder, ARM64.1, &[]).exits(0);
+        env.attest(&release, builder, ARM64.1, &[]).exits(0);
     }
-    shop.quorate(&["pack", &release.reference, "--out", "pack.json"]).exits(0);
+    env.quorate(&["pack", &release.reference, "--out", "pack.json"]).exits(0);
 }
 
 #[test]
 fn an_attached_offline_bundle_of_another_image_decides_nothing() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let [one, other] = [("git-1", "1"), ("git-2", "2")].map(|(name, sequence)| {
-        let release = shop.agreed(name, sequence);
-        let image = format!("{}@{}", shop.repository(), release.digest);
-        shop.quorate(&["pack", &image, "--out", &format!("{name}.json"), "--attach"]).exits(0);
+        let release = env.agreed(name, sequence);
+        let image = format!("{}@{}", env.repository(), release.digest);
+        env.quorate(&["pack", &image, "--out", &format!("{name}.json"), "--attach"]).exits(0);
         (image, release.digest)
     });
     let verify = ["verify", &other.0, "--evidence", "pack", "-o", "json"];
-    assert_eq!(shop.quorate(&verify).exits(0).json()["verdict"], "met");
-    let bytes = fs::read(shop.path("git-1.json")).unwrap();
+    assert_eq!(env.quorate(&verify).exits(0).json()["verdict"], "met");
+    let bytes = fs::read(env.path("git-1.json")).unwrap();
     let tag = format!("{}.q-pack", other.1.replace(':', "-"));
     let kind = "application/vnd.oci.image.manifest.v1+json";
-    client::put_manifest(&shop.host(), "acme/app", &tag, kind, &bytes).unwrap();
-    let run = shop.quorate(&verify).exits(3).says("pack-incomplete").says(&one.1);
+    client::put_manifest(&env.host(), "acme/app", &tag, kind, &bytes).unwrap();
+    let run = env.quorate(&verify).exits(3).says("pack-incomplete").says(&one.1);
     assert!(run.json()["verdict"].is_null());
 }

@@ -10,9 +10,8 @@ use jiff::{SignedDuration, Timestamp};
 use quorate::oci::Digest;
 use quorate::oci::pack::Parts;
 use quorate_bed::Tuf;
+use quorate_support::{AMD64, ARM64, COMMIT, Release, Run, SOURCE, TestEnv};
 use serde_json::{Value, json};
-
-use crate::shop::{AMD64, ARM64, COMMIT, Release, Run, SOURCE, Shop};
 
 const DATA_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
 
@@ -28,60 +27,60 @@ fn keep(name: &str, content: impl AsRef<[u8]>) {
 }
 
 /// Records the result of `verify --pack`, and the same input as the data of a page.
-pub(crate) fn record(shop: &Shop, image: &str, pack: &str, policy: &str) {
+pub(crate) fn record(env: &TestEnv, image: &str, pack: &str, policy: &str) {
     if cases().is_some() {
-        recorded(shop, image, pack, policy);
+        recorded(env, image, pack, policy);
     }
 }
 
-fn recorded(shop: &Shop, image: &str, pack: &str, policy: &str) -> Option<Value> {
-    let bundle = fs::read(shop.path(pack)).ok()?;
+fn recorded(env: &TestEnv, image: &str, pack: &str, policy: &str) -> Option<Value> {
+    let bundle = fs::read(env.path(pack)).ok()?;
     // A page has no other image than that of its bundle.
     let (repository, digest) = image.split_once('@')?;
     let digest = Parts::unpack(bundle.clone()).map_or(digest.to_owned(), |parts| parts.digest().to_string());
     let mut files = BTreeMap::new();
-    let _ = quorate::files::policy_and(&shop.path(policy), |name, bytes| {
+    let _ = quorate::files::policy_and(&env.path(policy), |name, bytes| {
         files.insert(name.to_owned(), STANDARD.encode(bytes));
     });
     let data = json!({
         "repository": repository,
         "bundle": STANDARD.encode(bundle),
-        "policy": fs::read_to_string(shop.path(policy)).unwrap(),
+        "policy": fs::read_to_string(env.path(policy)).unwrap(),
         "policyFiles": files,
-        "trustedRoots": { "default": STANDARD.encode(fs::read(shop.path("root.json")).unwrap()) },
+        "trustedRoots": { "default": STANDARD.encode(fs::read(env.path("root.json")).unwrap()) },
     });
     let image = format!("{repository}@{digest}");
-    let result = shop.quorate(&["verify", &image, "--pack", pack, "--policy", policy, "-ojson"]).json();
+    let result = env.quorate(&["verify", &image, "--pack", pack, "--policy", policy, "-ojson"]).json();
     let case = json!({ "data": data, "result": result, "now": Timestamp::now().as_millisecond() });
     keep(&format!("{}.verdict", Digest::of(data.to_string().as_bytes()).hex()), case.to_string());
     Some(case)
 }
 
-pub(crate) fn parts(shop: &Shop, pack: &str) -> Parts {
-    Parts::unpack(fs::read(shop.path(pack)).unwrap()).unwrap()
+pub(crate) fn parts(env: &TestEnv, pack: &str) -> Parts {
+    Parts::unpack(fs::read(env.path(pack)).unwrap()).unwrap()
 }
 
 /// Version 1.4.2 with the votes of two builders, and an empty page.
-fn released(shop: &Shop) -> Release {
-    let release = shop.release("git-1", "hello");
+fn released(env: &TestEnv) -> Release {
+    let release = env.release("git-1", "hello");
     for builder in ["github", "garnix"] {
         for (_, system) in [AMD64, ARM64] {
-            shop.attest(&release, builder, system, &["--ref", "refs/tags/v1.4.2", "--source-uri", SOURCE])
+            env.attest(&release, builder, system, &["--ref", "refs/tags/v1.4.2", "--source-uri", SOURCE])
                 .exits(0);
         }
     }
     let built = std::env::var_os("EMPTY_PAGE").map(|file| fs::read_to_string(file).unwrap());
-    shop.write("empty.html", built.unwrap_or_else(|| format!("{DATA_TAG}null</script>")));
+    env.write("empty.html", built.unwrap_or_else(|| format!("{DATA_TAG}null</script>")));
     release
 }
 
-fn pack(shop: &Shop, more: &[&str]) -> Run {
-    shop.quorate(&[&["pack", &shop.at("git-1"), "--page", "empty.html", "--out", "page.html"], more].concat())
+fn pack(env: &TestEnv, more: &[&str]) -> Run {
+    env.quorate(&[&["pack", &env.at("git-1"), "--page", "empty.html", "--out", "page.html"], more].concat())
 }
 
 /// The page that `pack` wrote, and its data.
-fn written(shop: &Shop) -> (String, Value) {
-    let page = fs::read_to_string(shop.path("page.html")).unwrap();
+fn written(env: &TestEnv) -> (String, Value) {
+    let page = fs::read_to_string(env.path("page.html")).unwrap();
     let data = page.split_once(DATA_TAG).unwrap().1.split_once('<').unwrap().0;
     (page.clone(), serde_json::from_str(data).unwrap())
 }
@@ -100,10 +99,10 @@ fn shows(view: &Value, texts: &[&str]) {
 
 #[test]
 fn a_page_approves_only_the_unchanged_release() {
-    let shop = Shop::open();
-    let release = released(&shop);
-    let run = pack(&shop, &["--current-url", "https://acme.example/release.html"]).exits(0);
-    let (page, data) = written(&shop);
+    let env = TestEnv::open();
+    let release = released(&env);
+    let run = pack(&env, &["--current-url", "https://acme.example/release.html"]).exits(0);
+    let (page, data) = written(&env);
     keep("approved.html", &page);
     assert!(run.stderr.contains(&Digest::of(page.as_bytes()).to_string()), "{}", run.stderr);
     let approved = view(&data, Timestamp::now());
@@ -135,51 +134,51 @@ fn a_page_approves_only_the_unchanged_release() {
     let mut damaged = removed.clone();
     damaged.add_bundle(vote.to_string().into_bytes());
     for verb in ["promote", "verify"] {
-        shop.quorate(&[verb, &release.reference, "--report", "report.html"]).exits(0);
-        keep(&format!("report-{verb}.html"), fs::read(shop.path("report.html")).unwrap());
+        env.quorate(&[verb, &release.reference, "--report", "report.html"]).exits(0);
+        keep(&format!("report-{verb}.html"), fs::read(env.path("report.html")).unwrap());
     }
-    let built = crate::shop::build("amd64", "something else").config_digest;
+    let built = quorate_support::build("amd64", "something else").config_digest;
     let options = ["--record-dissent", "--bundle-out", "dissent.json", "--source-uri", SOURCE];
-    shop.attest_as(&release.reference, "basement", AMD64.1, &built, &options).exits(0);
+    env.attest_as(&release.reference, "basement", AMD64.1, &built, &options).exits(0);
     let mut dissent = whole.clone();
-    dissent.add_bundle(fs::read(shop.path("dissent.json")).unwrap());
+    dissent.add_bundle(fs::read(env.path("dissent.json")).unwrap());
     for (name, parts, verdict) in
         [("removed", removed, "short"), ("damaged", damaged, "short"), ("dissent", dissent, "dissent")]
     {
         let changed = parts.pack().unwrap();
-        shop.write("changed.json", changed.bytes());
-        let image = format!("{}@{}", shop.repository(), release.digest);
-        let case = recorded(&shop, &image, "changed.json", "quorate.toml").unwrap();
+        env.write("changed.json", changed.bytes());
+        let image = format!("{}@{}", env.repository(), release.digest);
+        let case = recorded(&env, &image, "changed.json", "quorate.toml").unwrap();
         let refused = view(&case["data"], Timestamp::now());
         assert_eq!((&refused["result"], &refused["result"]["verdict"]), (&case["result"], &json!(verdict)));
         assert_eq!(refused["title"], "acme/app", "only a quorum states a version");
         keep(&format!("{name}.html"), page.replace(bundle, &STANDARD.encode(changed.bytes())));
         keep(&format!("{name}.json"), changed.bytes());
     }
-    shop.write(
+    env.write(
         "pod.yaml",
         format!(
             "kind: Pod\nmetadata: {{name: web}}\nspec: {{containers: [{{image: '{}'}}]}}",
             release.reference
         ),
     );
-    shop.quorate(&["audit", "pod.yaml", "--report", "report.html"]).exits(1);
-    keep("report-audit.html", fs::read(shop.path("report.html")).unwrap());
+    env.quorate(&["audit", "pod.yaml", "--report", "report.html"]).exits(1);
+    keep("report-audit.html", fs::read(env.path("report.html")).unwrap());
 
-    fs::remove_file(shop.path("page.html")).unwrap();
-    pack(&shop, &[]).exits(1);
-    assert!(!shop.path("page.html").exists(), "a refused release gets no page");
+    fs::remove_file(env.path("page.html")).unwrap();
+    pack(&env, &[]).exits(1);
+    assert!(!env.path("page.html").exists(), "a refused release gets no page");
 }
 
 #[test]
 fn stored_bundles_with_certificates_have_the_verdict_of_verify() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     for stored in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/stored")).unwrap() {
         let folder = stored.unwrap().path();
         let file = |name| folder.join(name).display().to_string();
-        shop.write("root.json", fs::read(file("trusted_root.json")).unwrap());
+        env.write("root.json", fs::read(file("trusted_root.json")).unwrap());
         let case =
-            recorded(&shop, "registry.example/acme/app@", &file("pack.json"), &file("quorate.toml")).unwrap();
+            recorded(&env, "registry.example/acme/app@", &file("pack.json"), &file("quorate.toml")).unwrap();
         let view = view(&case["data"], Timestamp::now());
         assert_eq!(view["result"], case["result"]);
         shows(&view, &["✓ Approved", "Certificate"]);
@@ -188,15 +187,15 @@ fn stored_bundles_with_certificates_have_the_verdict_of_verify() {
 
 #[test]
 fn a_trusted_root_from_tuf_is_in_the_page() {
-    let shop = Shop::open();
-    released(&shop);
-    let tuf = Tuf::start(&shop.bed.trusted_root());
-    shop.write("tuf-root.json", tuf.first_root());
+    let env = TestEnv::open();
+    released(&env);
+    let tuf = Tuf::start(&env.bed.trusted_root());
+    env.write("tuf-root.json", tuf.first_root());
     let trust = format!("\n[trust.default]\ntuf = \"{}\"\ntuf_root = \"tuf-root.json\"\n", tuf.url());
-    shop.write("quorate.toml", shop.policy(2) + &trust);
-    fs::remove_file(shop.path("root.json")).unwrap();
-    pack(&shop, &[]).exits(0);
-    let (_, mut data) = written(&shop);
+    env.write("quorate.toml", env.policy(2) + &trust);
+    fs::remove_file(env.path("root.json")).unwrap();
+    pack(&env, &[]).exits(0);
+    let (_, mut data) = written(&env);
     shows(&view(&data, Timestamp::now()), &["✓ Approved"]);
     data["trustedRoots"] = json!({});
     shows(&view(&data, Timestamp::now()), &["✗ undecided", "trusted root"]);
@@ -204,12 +203,12 @@ fn a_trusted_root_from_tuf_is_in_the_page() {
 
 #[test]
 fn text_in_policies_and_links_stays_text() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let markup = "</script><!--<img src=x>";
-    shop.write("quorate.toml", shop.policy(2).replace("Garnix", markup));
-    released(&shop);
-    pack(&shop, &[]).exits(0);
-    let (page, mut data) = written(&shop);
+    env.write("quorate.toml", env.policy(2).replace("Garnix", markup));
+    released(&env);
+    pack(&env, &[]).exits(0);
+    let (page, mut data) = written(&env);
     keep("markup.html", &page);
     data["currentUrl"] = "javascript:alert(1)".into();
     let view = view(&data, Timestamp::now());
@@ -220,27 +219,27 @@ fn text_in_policies_and_links_stays_text() {
 
 #[test]
 fn wrong_pages_and_addresses_are_refused_before_any_request() {
-    let shop = Shop::open();
-    pack(&shop, &[]).exits(2).says("cannot read the empty page");
-    shop.write("empty.html", format!("{DATA_TAG}{{}}</script>"));
-    pack(&shop, &[]).exits(2).says("is not an empty release page");
+    let env = TestEnv::open();
+    pack(&env, &[]).exits(2).says("cannot read the empty page");
+    env.write("empty.html", format!("{DATA_TAG}{{}}</script>"));
+    pack(&env, &[]).exits(2).says("is not an empty release page");
     for address in ["javascript:alert(1)", "acme.example", "https://user@acme.example/"] {
-        pack(&shop, &["--current-url", address]).exits(2).says("--current-url");
+        pack(&env, &["--current-url", address]).exits(2).says("--current-url");
     }
-    assert!(shop.bed.registry.log().is_empty());
+    assert!(env.bed.registry.log().is_empty());
 }
 
 #[test]
 fn promote_prints_the_address_only_for_a_release() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     let prints = |more: &[&str], code| {
         let arguments = [&["promote", &release.reference, "--tag", "latest"], more].concat();
-        let run = shop.quorate_with(&arguments, &[("QUORATE_PAGE_URL", "https://acme.example/app.html")]);
+        let run = env.quorate_with(&arguments, &[("QUORATE_PAGE_URL", "https://acme.example/app.html")]);
         run.exits(code).stdout.contains("release page: https://acme.example/app.html")
     };
     assert!(!prints(&[], 1));
-    shop.attest_all(&release, &["github", "garnix"]);
+    env.attest_all(&release, &["github", "garnix"]);
     assert!(!prints(&["--dry-run"], 0));
     assert!(prints(&[], 0));
 }

@@ -1,19 +1,19 @@
 //! Reads images and votes with another registry client, the crate `oci-client`.
 
-use crate::shop::{AMD64, Shop};
 use oci_client::client::{ClientConfig, ClientProtocol};
 use oci_client::secrets::RegistryAuth;
 use oci_client::{Client, Reference};
 use quorate_bed::RegistryOptions;
+use quorate_support::{AMD64, TestEnv};
 
 #[test]
 fn another_client_reads_the_index_and_finds_the_votes() {
     quorate::init().unwrap();
     for referrers in [true, false] {
-        let shop = Shop::new(RegistryOptions { referrers, ..Default::default() });
-        let release = shop.release("git-1", "hello");
-        shop.attest(&release, "github", AMD64.1, &[]).exits(0);
-        shop.attest(&release, "garnix", AMD64.1, &[]).exits(0);
+        let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
+        let release = env.release("git-1", "hello");
+        env.attest(&release, "github", AMD64.1, &[]).exits(0);
+        env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
         let config = ClientConfig { protocol: ClientProtocol::Http, ..Default::default() };
         let client = Client::try_from(config).unwrap();
         let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -30,7 +30,7 @@ fn another_client_reads_the_index_and_finds_the_votes() {
         assert_eq!(index["manifests"].as_array().unwrap().len(), 2);
 
         let image = &release.images[0].manifest_digest;
-        let subject: Reference = format!("{}@{image}", shop.repository()).parse().unwrap();
+        let subject: Reference = format!("{}@{image}", env.repository()).parse().unwrap();
         let bundle = "application/vnd.dev.sigstore.bundle.v0.3+json";
         let found = runtime.block_on(client.pull_referrers(&subject, Some(bundle))).unwrap();
         assert_eq!(found.manifests.len(), 2, "referrers API: {referrers}");

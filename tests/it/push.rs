@@ -6,12 +6,12 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
-use crate::shop::{AMD64, ARM64, COMMIT, Shop, build};
 use quorate::edge::image::built::Built;
 use quorate::edge::image::outgoing::{How, Outgoing};
 use quorate::edge::registry::{Options, Registry};
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Fault, client};
+use quorate_support::{AMD64, ARM64, COMMIT, TestEnv, build};
 use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use serde_json::{Value, json};
 
@@ -29,11 +29,11 @@ const COMPRESSED: &str = "sha256:04ba75798100c48db8a2b715d09552297f5979cb1a90ab1
 const FIRST_COMPRESSED: &str = "sha256:4bad4e664ab8e97985d93c0d2d5978a374b38f6b9dfa00f02ce4dfbf96ede4ee";
 
 /// The store path, in a store below the scratch folder.
-struct Store<'a>(&'a Shop);
+struct Store<'a>(&'a TestEnv);
 
 impl<'a> Store<'a> {
-    fn new(shop: &'a Shop) -> Self {
-        let store = Self(shop);
+    fn new(env: &'a TestEnv) -> Self {
+        let store = Self(env);
         let path = store.path();
         fs::create_dir_all(path.join("bin")).unwrap();
         fs::create_dir(path.join("tmp")).unwrap();
@@ -87,9 +87,9 @@ fn push(more: &[&str]) -> Vec<String> {
     base.iter().chain(more).map(|word| (*word).to_owned()).collect()
 }
 
-fn run(shop: &Shop, more: &[&str]) -> crate::shop::Run {
+fn run(env: &TestEnv, more: &[&str]) -> quorate_support::Run {
     let words = push(more);
-    shop.quorate(&words.iter().map(String::as_str).collect::<Vec<_>>())
+    env.quorate(&words.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
 fn digest(document: &Value) -> String {
@@ -97,13 +97,13 @@ fn digest(document: &Value) -> String {
 }
 
 /// A blob of the repository.
-fn blob(shop: &Shop, repository: &str, digest: &str) -> Option<Vec<u8>> {
-    let answer = client::get(&shop.host(), &format!("/v2/{repository}/blobs/{digest}"), None).unwrap();
+fn blob(env: &TestEnv, repository: &str, digest: &str) -> Option<Vec<u8>> {
+    let answer = client::get(&env.host(), &format!("/v2/{repository}/blobs/{digest}"), None).unwrap();
     (answer.status == 200).then_some(answer.body)
 }
 
-fn count(shop: &Shop, method: &str, part: &str) -> usize {
-    let log = shop.bed.registry.log();
+fn count(env: &TestEnv, method: &str, part: &str) -> usize {
+    let log = env.bed.registry.log();
     log.iter()
         .filter(|request| {
             let all = format!("{}?{}", request.path, request.query.as_deref().unwrap_or_default());
@@ -114,45 +114,45 @@ fn count(shop: &Shop, method: &str, part: &str) -> usize {
 
 #[test]
 fn a_build_is_pushed_assembled_and_attested() {
-    let shop = Shop::open();
-    let _store = Store::new(&shop);
+    let env = TestEnv::open();
+    let _store = Store::new(&env);
     for (architecture, system) in [AMD64, ARM64] {
-        shop.write("result", image_json(architecture).to_string());
-        let foretold = run(&shop, &["--dry-run", &shop.at("git-1"), "--suffix", "arch"]).exits(0).json();
+        env.write("result", image_json(architecture).to_string());
+        let foretold = run(&env, &["--dry-run", &env.at("git-1"), "--suffix", "arch"]).exits(0).json();
         assert_eq!(foretold["outcome"], "dry-run");
-        assert!(shop.named(&format!("git-1-{architecture}")).is_none());
-        let pushed = run(&shop, &[&shop.at("git-1"), "--suffix", "arch"]).exits(0).json();
+        assert!(env.named(&format!("git-1-{architecture}")).is_none());
+        let pushed = run(&env, &[&env.at("git-1"), "--suffix", "arch"]).exits(0).json();
         assert_eq!(pushed["outcome"], "pushed");
         assert_eq!(pushed["system"], system);
         assert_eq!(digest(&pushed), digest(&foretold));
-        assert_eq!(shop.named(&format!("git-1-{architecture}")), Some(digest(&pushed)));
+        assert_eq!(env.named(&format!("git-1-{architecture}")), Some(digest(&pushed)));
         assert_eq!(pushed["layers"][0]["digest"], COMPRESSED);
-        assert!(blob(&shop, "acme/app", COMPRESSED).is_some());
-        fs::copy(shop.path("result"), shop.path(&format!("result-{system}"))).unwrap();
+        assert!(blob(&env, "acme/app", COMPRESSED).is_some());
+        fs::copy(env.path("result"), env.path(&format!("result-{system}"))).unwrap();
     }
-    let from = shop.at("git-1");
-    shop.quorate(&["assemble", &from, "--from-tags", &from, "--arch", "amd64,arm64", "--check-content"])
+    let from = env.at("git-1");
+    env.quorate(&["assemble", &from, "--from-tags", &from, "--arch", "amd64,arm64", "--check-content"])
         .exits(0);
     for (_, system) in [AMD64, ARM64] {
         let result = format!("result-{system}");
         let key = ["--builder", "github", "--key", "github.key", "--commit", COMMIT, "--sequence", "1"];
         let arguments = ["attest", &from, "--system", system, "--result", &result];
-        shop.quorate(&[&arguments[..], &key].concat()).exits(0);
+        env.quorate(&[&arguments[..], &key].concat()).exits(0);
     }
 }
 
 #[test]
 fn the_digest_follows_from_the_build() {
-    let shop = Shop::open();
-    shop.write("result", image_json("amd64").to_string());
+    let env = TestEnv::open();
+    env.write("result", image_json("amd64").to_string());
     // The digest needs neither the store paths nor a registry.
     let plain = ["--dry-run", "r.example/app", "--compress", "none"];
-    assert_eq!(digest(&run(&shop, &plain).exits(0).json()), MANIFEST);
-    run(&shop, &plain[..2]).exits(2).says("`--compress none` prints a digest");
-    let _store = Store::new(&shop);
-    let compressed = run(&shop, &plain[..2]).exits(0).json();
+    assert_eq!(digest(&run(&env, &plain).exits(0).json()), MANIFEST);
+    run(&env, &plain[..2]).exits(2).says("`--compress none` prints a digest");
+    let _store = Store::new(&env);
+    let compressed = run(&env, &plain[..2]).exits(0).json();
     assert_eq!(compressed["layers"][0]["digest"], COMPRESSED);
-    assert!(shop.bed.registry.log().is_empty());
+    assert!(env.bed.registry.log().is_empty());
 }
 
 #[tokio::test]
@@ -179,23 +179,23 @@ async fn an_archive_that_changes_during_the_push_is_refused() {
 /// Another digest under a tag would make a second release of one build.
 #[test]
 fn a_tag_keeps_the_compression_of_its_image() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let image = build("amd64", "hello");
-    shop.write("image.tar", image.docker_archive());
+    env.write("image.tar", image.docker_archive());
     let push = |more: &[&str]| {
-        digest(&shop.quorate(&[&["push", "image.tar", "-o", "json"], more].concat()).exits(0).json())
+        digest(&env.quorate(&[&["push", "image.tar", "-o", "json"], more].concat()).exits(0).json())
     };
-    let tag = shop.at("git-1-amd64");
+    let tag = env.at("git-1-amd64");
     let plain = push(&[&tag, "--compress", "none"]);
     assert_eq!(push(&[&tag]), plain);
     // The option changes the compression.
     let compressed = push(&[&tag, "--compress", "gzip"]);
     assert_ne!(compressed, plain);
-    assert_eq!(shop.named("git-1-amd64"), Some(compressed.clone()));
+    assert_eq!(env.named("git-1-amd64"), Some(compressed.clone()));
     assert_eq!(push(&[&tag]), compressed);
     // The manifest of another compressor is kept, and is copied to the other targets.
     let other = image.gzip(1);
-    other.push(&shop.host(), "acme/app", "git-1-amd64").unwrap();
+    other.push(&env.host(), "acme/app", "git-1-amd64").unwrap();
     assert_ne!(other.manifest_digest, compressed);
     assert_eq!(push(&[&tag, "--compress", "gzip"]), other.manifest_digest);
     let mirror = quorate_bed::Registry::start(quorate_bed::RegistryOptions::default());
@@ -203,31 +203,30 @@ fn a_tag_keeps_the_compression_of_its_image() {
     let mirrored = client::manifest(&mirror.host(), "app", "git-1-amd64").unwrap();
     assert_eq!(image::digest(&mirrored.body), other.manifest_digest);
     // If the build has a manifest, the tag gets it.
-    layout(&shop.path("layout"), &image);
-    let whole = shop.quorate(&["push", "layout", &tag, "-o", "json"]).exits(0).json();
-    assert_eq!(shop.named("git-1-amd64"), Some(image.manifest_digest.clone()));
+    layout(&env.path("layout"), &image);
+    let whole = env.quorate(&["push", "layout", &tag, "-o", "json"]).exits(0).json();
+    assert_eq!(env.named("git-1-amd64"), Some(image.manifest_digest.clone()));
     assert_eq!(digest(&whole), image.manifest_digest);
     // An image with the same configuration but other layers is replaced, and so is another build.
     for wrong in
         [image.with_layer(gzip(b"something else"), other.layer_media_type), build("amd64", "2").gzip(1)]
     {
-        wrong.push(&shop.host(), "acme/app", "git-1-amd64").unwrap();
+        wrong.push(&env.host(), "acme/app", "git-1-amd64").unwrap();
         assert_eq!(push(&[&tag]), compressed);
-        assert_eq!(shop.named("git-1-amd64"), Some(compressed.clone()));
+        assert_eq!(env.named("git-1-amd64"), Some(compressed.clone()));
     }
 }
 
 #[test]
 fn a_repeated_push_moves_no_tag_away_from_its_votes() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let image = build("amd64", "hello");
-    shop.write("image.tar", image.docker_archive());
+    env.write("image.tar", image.docker_archive());
     let push = |tags: &str, more: &[&str]| {
-        let arguments = ["push", "image.tar", &shop.repository(), "-o", "json", "--tag", tags];
-        digest(&shop.quorate(&[&arguments[..], more].concat()).exits(0).json())
+        let arguments = ["push", "image.tar", &env.repository(), "-o", "json", "--tag", tags];
+        digest(&env.quorate(&[&arguments[..], more].concat()).exits(0).json())
     };
-    let vote =
-        |tag: &str| shop.attest_as(&shop.at(tag), "github", AMD64.1, &image.config_digest, &[]).exits(0);
+    let vote = |tag: &str| env.attest_as(&env.at(tag), "github", AMD64.1, &image.config_digest, &[]).exits(0);
     let plain = push("git-aaaaaaa,first", &["--compress", "none"]);
     vote("first");
     let compressed = push("git-bbbbbbb,second", &[]);
@@ -243,14 +242,14 @@ fn a_repeated_push_moves_no_tag_away_from_its_votes() {
 
 #[test]
 fn a_tagged_manifest_that_is_not_the_built_image_is_replaced() {
-    let shop = Shop::open();
-    shop.write("image.tar", build("amd64", "hello").docker_archive());
+    let env = TestEnv::open();
+    env.write("image.tar", build("amd64", "hello").docker_archive());
     let push = |more: &[&str]| {
-        let arguments = ["push", "image.tar", &shop.at("git-1"), "-o", "json"];
-        digest(&shop.quorate(&[&arguments[..], more].concat()).exits(0).json())
+        let arguments = ["push", "image.tar", &env.at("git-1"), "-o", "json"];
+        digest(&env.quorate(&[&arguments[..], more].concat()).exits(0).json())
     };
     let compressed = push(&[]);
-    let plain = client::manifest(&shop.host(), "acme/app", &push(&["--compress", "none"])).unwrap().body;
+    let plain = client::manifest(&env.host(), "acme/app", &push(&["--compress", "none"])).unwrap().body;
     let changes: [fn(&mut Value); 4] = [
         |manifest| manifest["artifactType"] = "application/example".into(),
         |manifest| manifest["config"]["mediaType"] = "application/example".into(),
@@ -262,7 +261,7 @@ fn a_tagged_manifest_that_is_not_the_built_image_is_replaced() {
         change(&mut manifest);
         let bytes = manifest.to_string().into_bytes();
         assert_eq!(
-            client::put_manifest(&shop.host(), "acme/app", "git-1", image::MANIFEST, &bytes).unwrap(),
+            client::put_manifest(&env.host(), "acme/app", "git-1", image::MANIFEST, &bytes).unwrap(),
             201
         );
         assert_eq!(push(&[]), compressed, "{manifest}");
@@ -272,33 +271,33 @@ fn a_tagged_manifest_that_is_not_the_built_image_is_replaced() {
 /// Gitea deletes a manifest with its last name.
 #[test]
 fn the_new_and_the_replaced_image_outlive_their_tag() {
-    let shop = Shop::new(quorate_bed::RegistryOptions::gitea());
-    let replaced = shop.push("git-1", "amd64", "first build").manifest_digest;
-    shop.write("image.tar", build("amd64", "second build").docker_archive());
-    let push = || shop.quorate(&["push", "image.tar", &shop.at("git-1"), "-o", "json"]);
-    shop.bed.registry.fault(Fault::status(500).method("PUT").path(&replaced));
+    let env = TestEnv::new(quorate_bed::RegistryOptions::gitea());
+    let replaced = env.push("git-1", "amd64", "first build").manifest_digest;
+    env.write("image.tar", build("amd64", "second build").docker_archive());
+    let push = || env.quorate(&["push", "image.tar", &env.at("git-1"), "-o", "json"]);
+    env.bed.registry.fault(Fault::status(500).method("PUT").path(&replaced));
     push().exits(3).says("registry-server-error");
-    assert_eq!(shop.named("git-1"), Some(replaced.clone()));
-    shop.bed.registry.clear_faults();
+    assert_eq!(env.named("git-1"), Some(replaced.clone()));
+    env.bed.registry.clear_faults();
     let new = digest(&push().exits(0).json());
-    let dropped = shop.push("git-1", "amd64", "third build").manifest_digest;
-    shop.push("git-1", "amd64", "fourth build");
-    let status = |digest: &str| client::manifest(&shop.host(), "acme/app", digest).unwrap().status;
+    let dropped = env.push("git-1", "amd64", "third build").manifest_digest;
+    env.push("git-1", "amd64", "fourth build");
+    let status = |digest: &str| client::manifest(&env.host(), "acme/app", digest).unwrap().status;
     assert_eq!([status(&replaced), status(&new), status(&dropped)], [200, 200, 404]);
     // A registry may refuse a manifest that it has.
-    shop.bed.registry.fault(Fault::status(400).method("PUT").path(&new));
+    env.bed.registry.fault(Fault::status(400).method("PUT").path(&new));
     push().exits(0);
 }
 
 /// A repeated job with a newer `quorate` finds the same image, also without a tag.
 #[test]
 fn an_image_without_a_tag_keeps_its_compression() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let image = build("amd64", "hello");
-    shop.write("image.tar", image.docker_archive());
+    env.write("image.tar", image.docker_archive());
     let push = |repository: &str, more: &[&str]| {
-        let target = format!("{}/{repository}", shop.host());
-        digest(&shop.quorate(&[&["push", "image.tar", &target, "-o", "json"], more].concat()).exits(0).json())
+        let target = format!("{}/{repository}", env.host());
+        digest(&env.quorate(&[&["push", "image.tar", &target, "-o", "json"], more].concat()).exits(0).json())
     };
     let plain = push("plain", &["--compress", "none"]);
     assert_eq!(push("plain", &[]), plain);
@@ -311,7 +310,7 @@ fn an_image_without_a_tag_keeps_its_compression() {
 
     // The form in which the first release compressed it.
     let first = image.gzip(6);
-    let manifest = client::manifest(&shop.host(), "new", &compressed).unwrap();
+    let manifest = client::manifest(&env.host(), "new", &compressed).unwrap();
     let mut changed: Value = serde_json::from_slice(&manifest.body).unwrap();
     let layer = changed["layers"][0].clone();
     changed["layers"][0]["digest"] = first.layer_digest.as_str().into();
@@ -321,8 +320,8 @@ fn an_image_without_a_tag_keeps_its_compression() {
     let size = |layer: &Value| format!("\"size\":{}", layer["size"]);
     let text = text.replace(&size(&layer), &size(&changed["layers"][0]));
     assert_eq!(image::digest(text.as_bytes()), FIRST_COMPRESSED);
-    first.push(&shop.host(), "old", "blobs").unwrap();
-    client::put_manifest(&shop.host(), "old", FIRST_COMPRESSED, image::MANIFEST, text.as_bytes()).unwrap();
+    first.push(&env.host(), "old", "blobs").unwrap();
+    client::put_manifest(&env.host(), "old", FIRST_COMPRESSED, image::MANIFEST, text.as_bytes()).unwrap();
     assert_eq!(push("old", &["--compress", "gzip"]), FIRST_COMPRESSED);
     assert_eq!(push("old", &[]), compressed);
     assert_eq!(push("old", &["--compress", "gzip"]), compressed);
@@ -331,62 +330,61 @@ fn an_image_without_a_tag_keeps_its_compression() {
 /// The tag may name the same image in another form.
 #[test]
 fn a_tag_that_cannot_be_read_is_not_written() {
-    let shop = Shop::open();
-    shop.write("image.tar", build("amd64", "hello").docker_archive());
-    let (tag, mirror) = (shop.at("git-1-amd64"), format!("{}/mirror/app:git-1-amd64", shop.host()));
+    let env = TestEnv::open();
+    env.write("image.tar", build("amd64", "hello").docker_archive());
+    let (tag, mirror) = (env.at("git-1-amd64"), format!("{}/mirror/app:git-1-amd64", env.host()));
     let push = ["push", "image.tar", &tag, &mirror, "-o", "json"];
-    shop.bed.registry.fault(Fault::status(500).method("GET").path("/v2/acme/app/manifests/"));
-    let failed =
-        shop.quorate(&push).exits(3).says("1 of 2 repositories").says("registry-server-error").json();
+    env.bed.registry.fault(Fault::status(500).method("GET").path("/v2/acme/app/manifests/"));
+    let failed = env.quorate(&push).exits(3).says("1 of 2 repositories").says("registry-server-error").json();
     assert!(failed["targets"][0]["error"].is_object() && failed["targets"][1]["error"].is_null());
-    assert_eq!(count(&shop, "PUT", "acme/app/manifests"), 0);
-    assert_eq!(client::manifest(&shop.host(), "mirror/app", "git-1-amd64").unwrap().status, 200);
+    assert_eq!(count(&env, "PUT", "acme/app/manifests"), 0);
+    assert_eq!(client::manifest(&env.host(), "mirror/app", "git-1-amd64").unwrap().status, 200);
     // A client that may write but not read pushes as usual.
-    shop.bed.registry.clear_faults();
-    shop.bed.registry.fault(Fault::status(403).method("GET").path("/v2/acme/app/manifests/"));
-    shop.quorate(&push).exits(0);
+    env.bed.registry.clear_faults();
+    env.bed.registry.fault(Fault::status(403).method("GET").path("/v2/acme/app/manifests/"));
+    env.quorate(&push).exits(0);
 }
 
 #[test]
 fn existing_blobs_are_not_sent_again() {
-    let shop = Shop::open();
-    let store = Store::new(&shop);
-    shop.write("result", image_json("amd64").to_string());
-    let push = |tag: &str| run(&shop, &[&shop.at(tag), "--compress", "none"]).exits(0);
+    let env = TestEnv::open();
+    let store = Store::new(&env);
+    env.write("result", image_json("amd64").to_string());
+    let push = |tag: &str| run(&env, &[&env.at(tag), "--compress", "none"]).exits(0);
     push("git-1-amd64");
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     // The store paths are not even read.
-    fs::rename(store.path(), shop.path("away")).unwrap();
+    fs::rename(store.path(), env.path("away")).unwrap();
     push("git-2-amd64");
-    fs::rename(shop.path("away"), store.path()).unwrap();
-    assert_eq!(count(&shop, "POST", "blobs/uploads"), 0);
-    let mut writes: Vec<_> = shop.bed.registry.writes().into_iter().map(|write| write.path).collect();
+    fs::rename(env.path("away"), store.path()).unwrap();
+    assert_eq!(count(&env, "POST", "blobs/uploads"), 0);
+    let mut writes: Vec<_> = env.bed.registry.writes().into_iter().map(|write| write.path).collect();
     writes.sort();
     assert_eq!(writes, ["git-2-amd64", MANIFEST].map(|name| format!("/v2/acme/app/manifests/{name}")));
 }
 
 #[test]
 fn a_second_repository_takes_the_blobs_from_the_first() {
-    let shop = Shop::open();
-    let _store = Store::new(&shop);
-    shop.write("result", image_json("amd64").to_string());
-    let mirror = format!("{}/mirror/app", shop.host());
-    let document = run(&shop, &[&shop.repository(), &mirror]).exits(0).json();
-    assert_eq!(count(&shop, "POST", "mirror/app/blobs/uploads/?mount="), 2);
-    assert_eq!(count(&shop, "PUT", "mirror/app/blobs"), 0);
-    assert!(blob(&shop, "mirror/app", COMPRESSED).is_some());
-    let manifest = client::manifest(&shop.host(), "mirror/app", &digest(&document)).unwrap();
+    let env = TestEnv::open();
+    let _store = Store::new(&env);
+    env.write("result", image_json("amd64").to_string());
+    let mirror = format!("{}/mirror/app", env.host());
+    let document = run(&env, &[&env.repository(), &mirror]).exits(0).json();
+    assert_eq!(count(&env, "POST", "mirror/app/blobs/uploads/?mount="), 2);
+    assert_eq!(count(&env, "PUT", "mirror/app/blobs"), 0);
+    assert!(blob(&env, "mirror/app", COMPRESSED).is_some());
+    let manifest = client::manifest(&env.host(), "mirror/app", &digest(&document)).unwrap();
     assert_eq!(manifest.status, 200);
 }
 
 #[test]
 fn changed_store_paths_are_refused() {
-    let shop = Shop::open();
-    let store = Store::new(&shop);
-    shop.write("result", image_json("amd64").to_string());
-    let away = |shop: &Shop| {
-        shop.bed.registry.clear_log();
-        run(shop, &[&shop.at("git-1-amd64")])
+    let env = TestEnv::open();
+    let store = Store::new(&env);
+    env.write("result", image_json("amd64").to_string());
+    let away = |env: &TestEnv| {
+        env.bed.registry.clear_log();
+        run(env, &[&env.at("git-1-amd64")])
     };
     let path = store.path().join("tmp");
     let changes: [(&str, Step, Step); 3] = [
@@ -398,8 +396,8 @@ fn changed_store_paths_are_refused() {
             &|| fs::set_permissions(store.path().join("bin"), Permissions::from_mode(0o755)).unwrap(),
             &|| fs::set_permissions(store.path().join("bin"), Permissions::from_mode(0o555)).unwrap(),
         ),
-        ("nothing there", &|| fs::rename(&path, shop.path("away")).unwrap(), &|| {
-            fs::rename(shop.path("away"), &path).unwrap();
+        ("nothing there", &|| fs::rename(&path, env.path("away")).unwrap(), &|| {
+            fs::rename(env.path("away"), &path).unwrap();
         }),
     ];
     // The result must not depend on the user who runs the test.
@@ -408,49 +406,49 @@ fn changed_store_paths_are_refused() {
     for (what, change, back) in changes {
         store.mode(0o755);
         change();
-        let failed = away(&shop).exits(1).says("layer-differs").says("--check-contents --repair");
+        let failed = away(&env).exits(1).says("layer-differs").says("--check-contents --repair");
         assert!(failed.stderr.contains(STORE_PATH), "{what}: {}", failed.stderr);
         assert!(!failed.stderr.contains("panic"), "{what}");
         assert_eq!(failed.json()["outcome"], "failed", "{what}");
-        assert_eq!(count(&shop, "PUT", "manifests"), 0, "{what}");
-        assert!(blob(&shop, "acme/app", LAYER).is_none(), "{what}");
+        assert_eq!(count(&env, "PUT", "manifests"), 0, "{what}");
+        assert!(blob(&env, "acme/app", LAYER).is_none(), "{what}");
         store.mode(0o755);
         back();
     }
     // A missing store path is an error, and not another content.
-    fs::rename(store.path(), shop.path("gone")).unwrap();
-    away(&shop).exits(2).says("cannot be read");
-    assert_eq!(count(&shop, "PUT", "manifests"), 0);
-    fs::rename(shop.path("gone"), store.path()).unwrap();
+    fs::rename(store.path(), env.path("gone")).unwrap();
+    away(&env).exits(2).says("cannot be read");
+    assert_eq!(count(&env, "PUT", "manifests"), 0);
+    fs::rename(env.path("gone"), store.path()).unwrap();
     store.mode(0o555);
-    away(&shop).exits(0);
+    away(&env).exits(0);
 }
 
 #[test]
 fn archives_and_layouts_can_be_pushed() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let image = build("arm64", "hello");
     let archive = image.docker_archive();
-    shop.write("image.tar", &archive);
-    shop.write("image.tar.gz", gzip(&archive));
-    shop.write("image.tar.zst", compress_to_vec(archive.as_slice(), CompressionLevel::Fastest));
-    shop.write("stream", "#!/bin/sh\nexec cat image.tar\n");
-    fs::set_permissions(shop.path("stream"), Permissions::from_mode(0o755)).unwrap();
-    layout(&shop.path("layout"), &image);
-    let layout = shop.quorate(&["push", "layout", &shop.at("layout"), "-o", "json"]).exits(0).json();
+    env.write("image.tar", &archive);
+    env.write("image.tar.gz", gzip(&archive));
+    env.write("image.tar.zst", compress_to_vec(archive.as_slice(), CompressionLevel::Fastest));
+    env.write("stream", "#!/bin/sh\nexec cat image.tar\n");
+    fs::set_permissions(env.path("stream"), Permissions::from_mode(0o755)).unwrap();
+    layout(&env.path("layout"), &image);
+    let layout = env.quorate(&["push", "layout", &env.at("layout"), "-o", "json"]).exits(0).json();
     // A layout has a manifest, which is used.
     assert_eq!(digest(&layout), image.manifest_digest);
     let mut digests = Vec::new();
     for source in ["image.tar", "image.tar.gz", "image.tar.zst", "stream"] {
-        let fresh = Shop::open();
+        let fresh = TestEnv::open();
         let target = format!("{}/app", fresh.host());
         let arguments = ["push", source, &target, "--run", "-o", "json", "--compress", "none"];
-        let document = shop.quorate(&arguments).exits(0).json();
+        let document = env.quorate(&arguments).exits(0).json();
         assert_eq!(document["configDigest"], image.config_digest, "{source}");
         assert_eq!(blob(&fresh, "app", &image.layer_digest).unwrap(), image.layer, "{source}");
         assert_eq!(blob(&fresh, "app", &image.config_digest).unwrap(), image.config, "{source}");
         digests.push(digest(&document));
-        let named = shop.quorate(&["push", "oci:layout", &target, "-o", "json"]).exits(0).json();
+        let named = env.quorate(&["push", "oci:layout", &target, "-o", "json"]).exits(0).json();
         assert_eq!(digest(&named), image.manifest_digest);
     }
     assert!(digests.iter().all(|digest| *digest == digests[0]), "{digests:?}");
@@ -459,7 +457,7 @@ fn archives_and_layouts_can_be_pushed() {
 /// The same image in the formats of docker, podman, crane, kaniko, jib and BuildKit.
 #[test]
 fn images_of_other_tools_are_pushed_unchanged() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let image = build("amd64", "hello").gzip(6);
     let hex = |digest: &str| digest.trim_start_matches("sha256:").to_owned();
     let listed = |config: &str, layer: &str| {
@@ -471,12 +469,12 @@ fn images_of_other_tools_are_pushed_unchanged() {
         (&layer, &image.layer, 0o644),
         ("manifest.json", listed(&image.config_digest, &layer).as_bytes(), 0o644),
     ]);
-    shop.write("crane.tar", &crane);
-    shop.write("crane.tar.gz", gzip(&crane));
+    env.write("crane.tar", &crane);
+    env.write("crane.tar.gz", gzip(&crane));
 
     let mut files = buildkit(&image);
     for (path, content) in &files {
-        let path = shop.path("out").join(path);
+        let path = env.path("out").join(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content).unwrap();
     }
@@ -484,12 +482,12 @@ fn images_of_other_tools_are_pushed_unchanged() {
         let files: Vec<_> = files.iter().map(|(path, content)| (&**path, &**content, 0o644)).collect();
         image::archive(&files)
     };
-    shop.write("oci.tar", archive(&files));
-    shop.write("oci.tar.gz", gzip(&archive(&files)));
+    env.write("oci.tar", archive(&files));
+    env.write("oci.tar.gz", gzip(&archive(&files)));
     let blob_of = |digest: &str| format!("blobs/sha256/{}", hex(digest));
     let both = listed(&blob_of(&image.config_digest), &blob_of(&image.layer_digest));
     files.push(("manifest.json".to_owned(), both.into_bytes()));
-    shop.write("save.tar", archive(&files));
+    env.write("save.tar", archive(&files));
 
     let mut made = Vec::new();
     for (source, has_manifest) in [
@@ -509,7 +507,7 @@ fn images_of_other_tools_are_pushed_unchanged() {
         println!("{source}");
         let fresh = quorate_bed::Registry::start(quorate_bed::RegistryOptions::default());
         let target = format!("{}/app", fresh.host());
-        let pushed = shop.quorate(&["push", source, &target, "-o", "json"]).exits(0).json();
+        let pushed = env.quorate(&["push", source, &target, "-o", "json"]).exits(0).json();
         assert_eq!(pushed["configDigest"], image.config_digest);
         assert_eq!(pushed["layers"][0]["digest"], image.layer_digest);
         assert_eq!(pushed["layers"][0]["mediaType"], image.layer_media_type);
@@ -524,7 +522,7 @@ fn images_of_other_tools_are_pushed_unchanged() {
         let result = format!("x86_64-linux={source}");
         let told =
             ["predicate", "--builder", "github", "--commit", COMMIT, "--sequence", "1", "--result", &result];
-        let told = shop.quorate(&told).exits(0).json();
+        let told = env.quorate(&told).exits(0).json();
         assert_eq!(told["configDigest"], image.config_digest.as_str());
     }
     assert!(made.iter().all(|digest| *digest == made[0]), "{made:?}");
@@ -532,7 +530,7 @@ fn images_of_other_tools_are_pushed_unchanged() {
     let other = build("amd64", "something else").gzip(6);
     let broken = |layer_bytes: &[u8]| {
         let manifest = listed("c.json", "l.tar.gz");
-        shop.write(
+        env.write(
             "broken.tar",
             image::archive(&[
                 ("c.json", &image.config, 0o644),
@@ -540,7 +538,7 @@ fn images_of_other_tools_are_pushed_unchanged() {
                 ("manifest.json", manifest.as_bytes(), 0o644),
             ]),
         );
-        shop.quorate(&["push", "broken.tar", &shop.at("x")]).exits(2)
+        env.quorate(&["push", "broken.tar", &env.at("x")]).exits(2)
     };
     broken(&other.layer).says("the configuration states");
     broken(&image.layer[..image.layer.len() - 4]).says("is not valid gzip");
@@ -554,22 +552,22 @@ fn images_of_other_tools_are_pushed_unchanged() {
         ("oci:out:ghcr.io/acme/app:2.0", "it has ghcr.io/acme/app:1.0"),
         ("docker-archive:none.tar", "cannot be used"),
     ] {
-        shop.quorate(&["push", absent, &shop.at("x")]).exits(2).says(says);
+        env.quorate(&["push", absent, &env.at("x")]).exits(2).says(says);
     }
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
 }
 
 #[test]
 fn a_skopeo_folder_is_refused_with_the_command_that_converts_it() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let image = build("amd64", "hello");
-    fs::create_dir(shop.path("folder")).unwrap();
-    shop.write("folder/version", "Directory Transport Version: 1.1\n");
-    shop.write("folder/manifest.json", &image.manifest);
+    fs::create_dir(env.path("folder")).unwrap();
+    env.write("folder/version", "Directory Transport Version: 1.1\n");
+    env.write("folder/manifest.json", &image.manifest);
     for source in ["folder", "dir:folder", "oci:folder"] {
-        shop.quorate(&["push", source, &shop.at("x")]).exits(2).says("skopeo copy dir:folder oci:folder-oci");
+        env.quorate(&["push", source, &env.at("x")]).exits(2).says("skopeo copy dir:folder oci:folder-oci");
     }
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
 }
 
 /// A layout in the format of BuildKit: an index with the image and its provenance, and a full name. For another
@@ -612,58 +610,58 @@ fn buildkit(image: &Image) -> Vec<(String, Vec<u8>)> {
 
 #[test]
 fn a_program_is_only_run_with_the_option_and_gets_no_secrets() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let image = build("arm64", "hello");
-    shop.write("image.tar", image.docker_archive());
-    shop.write("stream", "#!/bin/sh\nenv > told\nexec cat image.tar\n");
-    fs::set_permissions(shop.path("stream"), Permissions::from_mode(0o755)).unwrap();
+    env.write("image.tar", image.docker_archive());
+    env.write("stream", "#!/bin/sh\nenv > told\nexec cat image.tar\n");
+    fs::set_permissions(env.path("stream"), Permissions::from_mode(0o755)).unwrap();
     let secret = [("GITHUB_TOKEN", "secret")];
-    shop.quorate_with(&["push", "stream", &shop.at("x")], &secret).exits(2).says("is a program");
-    assert!(!shop.path("told").exists() && shop.bed.registry.writes().is_empty());
-    shop.quorate_with(&["push", "stream", &shop.at("x"), "--run"], &secret).exits(0);
-    let told = fs::read_to_string(shop.path("told")).unwrap();
+    env.quorate_with(&["push", "stream", &env.at("x")], &secret).exits(2).says("is a program");
+    assert!(!env.path("told").exists() && env.bed.registry.writes().is_empty());
+    env.quorate_with(&["push", "stream", &env.at("x"), "--run"], &secret).exits(0);
+    let told = fs::read_to_string(env.path("told")).unwrap();
     assert!(told.contains("PATH=") && !told.contains("TOKEN"), "{told}");
 }
 
 #[test]
 fn compressed_layers_are_the_same_each_time() {
-    let shop = Shop::open();
-    let _store = Store::new(&shop);
-    shop.write("result", image_json("amd64").to_string());
-    let gzip = |more: &[&str]| run(&shop, &[&["--compress", "gzip"], more].concat()).exits(0).json();
+    let env = TestEnv::open();
+    let _store = Store::new(&env);
+    env.write("result", image_json("amd64").to_string());
+    let gzip = |more: &[&str]| run(&env, &[&["--compress", "gzip"], more].concat()).exits(0).json();
     let foretold = gzip(&["--dry-run", "r.example/app"]);
-    assert!(shop.bed.registry.log().is_empty());
-    let pushed = gzip(&[&shop.at("git-1-amd64")]);
+    assert!(env.bed.registry.log().is_empty());
+    let pushed = gzip(&[&env.at("git-1-amd64")]);
     assert_eq!(digest(&pushed), digest(&foretold));
     let layer = &pushed["layers"][0];
     assert_eq!(layer["mediaType"], "application/vnd.oci.image.layer.v1.tar+gzip");
     assert_eq!(layer["digest"], COMPRESSED);
     // Neither the configuration nor the content of the layer changes.
-    assert_eq!(pushed["configDigest"], run(&shop, &["--dry-run", "r.example/app"]).json()["configDigest"]);
-    let amd64 = shop.at("git-1-amd64");
+    assert_eq!(pushed["configDigest"], run(&env, &["--dry-run", "r.example/app"]).json()["configDigest"]);
+    let amd64 = env.at("git-1-amd64");
     let platforms = ["--platforms", "linux/amd64", "--check-content"];
-    shop.quorate(&[&["assemble", &shop.at("git-1"), &amd64], &platforms[..]].concat()).exits(0);
-    layout(&shop.path("layout"), &build("amd64", "hello"));
-    let refused = shop.quorate(&["push", "layout", &shop.at("x"), "--compress", "gzip"]);
+    env.quorate(&[&["assemble", &env.at("git-1"), &amd64], &platforms[..]].concat()).exits(0);
+    layout(&env.path("layout"), &build("amd64", "hello"));
+    let refused = env.quorate(&["push", "layout", &env.at("x"), "--compress", "gzip"]);
     refused.exits(2).says("has a manifest of its own");
 }
 
 #[test]
 fn tags_get_the_requested_prefixes_and_suffixes() {
-    let shop = Shop::open();
-    shop.write("image.tar", build("arm64", "hello").docker_archive());
+    let env = TestEnv::open();
+    env.write("image.tar", build("arm64", "hello").docker_archive());
     let tags = |more: &[&str]| {
-        let run = shop.quorate(&[&["push", "image.tar", "--dry-run", "-o", "json"], more].concat()).exits(0);
+        let run = env.quorate(&[&["push", "image.tar", "--dry-run", "-o", "json"], more].concat()).exits(0);
         let tags = run.json()["targets"][0]["tags"].clone();
         tags.as_array().unwrap().iter().map(|tag| tag.as_str().unwrap().to_owned()).collect::<Vec<_>>()
     };
-    let repository = shop.repository();
+    let repository = env.repository();
     for (more, expected) in [
         (vec![repository.as_str()], vec![]),
-        (vec![&shop.at("a")], vec!["a".to_owned()]),
-        (vec![&shop.at("a"), "--suffix", "arch"], vec!["a-arm64".to_owned()]),
-        (vec![&shop.at("a"), "--suffix", "system"], vec!["a-aarch64-linux".to_owned()]),
-        (vec![&shop.at("a-arm64"), "--suffix", "arch"], vec!["a-arm64".to_owned()]),
+        (vec![&env.at("a")], vec!["a".to_owned()]),
+        (vec![&env.at("a"), "--suffix", "arch"], vec!["a-arm64".to_owned()]),
+        (vec![&env.at("a"), "--suffix", "system"], vec!["a-aarch64-linux".to_owned()]),
+        (vec![&env.at("a-arm64"), "--suffix", "arch"], vec!["a-arm64".to_owned()]),
         (vec![&repository, "--tag-commit", COMMIT], vec![format!("git-{COMMIT}")]),
         (
             vec![&repository, "--tag-commit", COMMIT, "--commit-length", "7", "--suffix", "arch"],
@@ -672,7 +670,7 @@ fn tags_get_the_requested_prefixes_and_suffixes() {
         (vec![&repository, "--tag-commit", COMMIT, "--commit-prefix", "sha-"], vec![format!("sha-{COMMIT}")]),
         (vec![&repository, "--tag-pr", "7", "--tag", "b"], vec!["b".to_owned(), "pr-7".to_owned()]),
         (vec![&repository, "--tag-pr", "7", "--pr-prefix", "mr-"], vec!["mr-7".to_owned()]),
-        (vec![&shop.at("a"), &shop.at("b")], vec!["a".to_owned(), "b".to_owned()]),
+        (vec![&env.at("a"), &env.at("b")], vec!["a".to_owned(), "b".to_owned()]),
     ] {
         assert_eq!(tags(&more), expected, "{more:?}");
     }
@@ -680,36 +678,36 @@ fn tags_get_the_requested_prefixes_and_suffixes() {
 
 #[test]
 fn tags_of_releases_and_of_other_platforms_are_refused() {
-    let shop = Shop::open();
-    shop.write("image.tar", build("arm64", "hello").docker_archive());
-    let push = |more: &[&str]| shop.quorate(&[&["push", "image.tar"], more].concat());
+    let env = TestEnv::open();
+    env.write("image.tar", build("arm64", "hello").docker_archive());
+    let push = |more: &[&str]| env.quorate(&[&["push", "image.tar"], more].concat());
     for tag in ["latest", "1.4.2", "sha256-0123"] {
-        push(&[&shop.at(tag)]).exits(2).says("does not write the tag");
-        push(&[&shop.repository(), "--tag", tag]).exits(2).says("does not write the tag");
+        push(&[&env.at(tag)]).exits(2).says("does not write the tag");
+        push(&[&env.repository(), "--tag", tag]).exits(2).says("does not write the tag");
     }
     for tag in ["git-1-amd64", "git-1-x86_64-linux"] {
-        push(&[&shop.at(tag)]).exits(1).says("suffix-mismatch");
-        push(&[&shop.at(tag), "--suffix", "arch"]).exits(1).says("suffix-mismatch");
+        push(&[&env.at(tag)]).exits(1).says("suffix-mismatch");
+        push(&[&env.at(tag), "--suffix", "arch"]).exits(1).says("suffix-mismatch");
     }
-    push(&[&shop.at("git-1"), "--system", "x86_64-linux"]).exits(1).says("platform-mismatch");
-    push(&[&format!("{}@sha256:{}", shop.repository(), "0".repeat(64))]).exits(2);
-    assert!(shop.bed.registry.writes().is_empty());
-    push(&[&shop.at("git-1-arm64"), "--system", "aarch64-linux"]).exits(0);
+    push(&[&env.at("git-1"), "--system", "x86_64-linux"]).exits(1).says("platform-mismatch");
+    push(&[&format!("{}@sha256:{}", env.repository(), "0".repeat(64))]).exits(2);
+    assert!(env.bed.registry.writes().is_empty());
+    push(&[&env.at("git-1-arm64"), "--system", "aarch64-linux"]).exits(0);
 }
 
 /// Without a policy, or without a rule for the repository, nothing shows which tags are releases.
 #[test]
 fn without_a_rule_a_version_tag_is_created_and_never_replaced() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     for (file, message) in [("one.tar", "one"), ("two.tar", "two")] {
-        shop.write(file, build("amd64", message).docker_archive());
+        env.write(file, build("amd64", message).docker_archive());
     }
-    let policy = shop.policy(2).replace("/acme/app\"", "/acme/other\"");
-    shop.write("other.toml", policy);
-    let repository = shop.repository();
+    let policy = env.policy(2).replace("/acme/app\"", "/acme/other\"");
+    env.write("other.toml", policy);
+    let repository = env.repository();
     let push = |file: &str, more: &[&str]| {
         let arguments = [&["push", file, &repository, "-o", "json"], more].concat();
-        crate::shop::Run::of(shop.command(&arguments).env_remove("QUORATE_POLICY"))
+        quorate_support::Run::of(env.command(&arguments).env_remove("QUORATE_POLICY"))
     };
     for (version, more) in
         [("1.4.2", &[][..]), ("v2", &["--compress", "gzip"]), ("3", &["--policy", "other.toml"])]
@@ -721,13 +719,13 @@ fn without_a_rule_a_version_tag_is_created_and_never_replaced() {
             "{}",
             new.stderr
         );
-        let one = shop.named(version);
+        let one = env.named(version);
         let again = push("one.tar", &[&tags[..], more].concat()).exits(0);
         assert!(!again.stderr.contains("note:"), "{}", again.stderr);
 
         let refused = push("two.tar", &[&tags[..], more].concat()).exits(1);
         assert!(refused.stderr.contains(&format!("`{version}` names")), "{}", refused.stderr);
-        assert_eq!((shop.named(version), shop.named("main")), (one.clone(), one), "neither tag was written");
+        assert_eq!((env.named(version), env.named("main")), (one.clone(), one), "neither tag was written");
         push("two.tar", &["--tag", "main"]).exits(0);
         push("one.tar", &["--tag", "main"]).exits(0);
     }
@@ -736,72 +734,72 @@ fn without_a_rule_a_version_tag_is_created_and_never_replaced() {
         push(file, &["--tag", "91bcabc", "--suffix", "arch"]).exits(0);
     }
     // A tag that cannot be read may be a release.
-    shop.bed.registry.fault(Fault::status(403).method("GET").path("/manifests/1.4.3"));
+    env.bed.registry.fault(Fault::status(403).method("GET").path("/manifests/1.4.3"));
     push("one.tar", &["--tag", "1.4.3", "--compress", "gzip"]).exits(3);
-    shop.bed.registry.clear_faults();
-    assert_eq!(shop.named("1.4.3"), None);
+    env.bed.registry.clear_faults();
+    assert_eq!(env.named("1.4.3"), None);
 }
 
 #[test]
 fn a_missing_variant_is_never_guessed() {
-    let shop = Shop::open();
-    shop.write("image.tar", build("arm", "hello").docker_archive());
-    let push = |more: &[&str]| shop.quorate(&[&["push", "image.tar", "-o", "json"], more].concat());
-    push(&[&shop.at("git-1"), "--suffix", "arch"]).exits(1).says("platform-unknown");
-    assert!(shop.bed.registry.writes().is_empty());
-    let pushed = push(&[&shop.at("git-1"), "--suffix", "arch", "--system", "armv6l-linux"]).exits(0).json();
+    let env = TestEnv::open();
+    env.write("image.tar", build("arm", "hello").docker_archive());
+    let push = |more: &[&str]| env.quorate(&[&["push", "image.tar", "-o", "json"], more].concat());
+    push(&[&env.at("git-1"), "--suffix", "arch"]).exits(1).says("platform-unknown");
+    assert!(env.bed.registry.writes().is_empty());
+    let pushed = push(&[&env.at("git-1"), "--suffix", "arch", "--system", "armv6l-linux"]).exits(0).json();
     assert_eq!(pushed["targets"][0]["tags"], json!(["git-1-armv6"]));
     assert_eq!(
         pushed["descriptor"]["platform"],
         json!({"os": "linux", "architecture": "arm", "variant": "v6"})
     );
-    assert!(push(&[&shop.at("git-2")]).exits(0).json()["descriptor"]["platform"].is_null());
-    push(&[&shop.at("git-1-armv7"), "--system", "armv6l-linux"]).exits(1).says("suffix-mismatch");
+    assert!(push(&[&env.at("git-2")]).exits(0).json()["descriptor"]["platform"].is_null());
+    push(&[&env.at("git-1-armv7"), "--system", "armv6l-linux"]).exits(1).says("suffix-mismatch");
 }
 
 #[test]
 fn all_targets_are_tried() {
-    let shop = Shop::open();
-    shop.write("image.tar", build("arm64", "hello").docker_archive());
-    shop.bed.registry.fault(Fault::status(403).method("POST").path("/v2/acme/app/"));
-    let mirror = format!("{}/mirror/app", shop.host());
+    let env = TestEnv::open();
+    env.write("image.tar", build("arm64", "hello").docker_archive());
+    env.bed.registry.fault(Fault::status(403).method("POST").path("/v2/acme/app/"));
+    let mirror = format!("{}/mirror/app", env.host());
     let files = ["--digest-file", "digest", "--digests-dir", "digests", "--descriptor", "images"];
-    let targets = [shop.at("git-1"), format!("{mirror}:git-1")];
+    let targets = [env.at("git-1"), format!("{mirror}:git-1")];
     let arguments = [&["push", "image.tar", &targets[0], &targets[1], "-o", "json"], &files[..]].concat();
-    let failed = shop.quorate(&arguments).exits(3).says("1 of 2 repositories");
+    let failed = env.quorate(&arguments).exits(3).says("1 of 2 repositories");
     let document = failed.json();
     assert_eq!(document["outcome"], "failed");
     assert!(document["targets"][0]["error"]["message"].is_string());
     assert!(document["targets"][1]["error"].is_null());
-    assert_eq!(client::manifest(&shop.host(), "mirror/app", "git-1").unwrap().status, 200);
-    assert!(shop.named("git-1").is_none());
+    assert_eq!(client::manifest(&env.host(), "mirror/app", "git-1").unwrap().status, 200);
+    assert!(env.named("git-1").is_none());
     for file in ["digest", "digests", "images"] {
-        assert!(!shop.path(file).exists(), "{file} is handed over, and a target does not have the image");
+        assert!(!env.path(file).exists(), "{file} is handed over, and a target does not have the image");
     }
 
-    shop.bed.registry.clear_faults();
-    shop.quorate(&arguments).exits(0);
-    assert_eq!(shop.named("git-1").as_deref(), document["image"]["digest"].as_str());
+    env.bed.registry.clear_faults();
+    env.quorate(&arguments).exits(0);
+    assert_eq!(env.named("git-1").as_deref(), document["image"]["digest"].as_str());
 }
 
 #[test]
 fn assemble_reads_the_files_of_push() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let mut digests = Vec::new();
     for (architecture, _) in [AMD64, ARM64] {
-        shop.write("image.tar", build(architecture, "hello").docker_archive());
+        env.write("image.tar", build(architecture, "hello").docker_archive());
         let files = ["--digest-file", "digest", "--digests-dir", "digests", "--descriptor", "images"];
         let document =
-            shop.quorate(&[&["push", "image.tar", &shop.repository(), "-o", "json"], &files[..]].concat());
+            env.quorate(&[&["push", "image.tar", &env.repository(), "-o", "json"], &files[..]].concat());
         digests.push(digest(&document.exits(0).json()));
-        assert_eq!(fs::read_to_string(shop.path("digest")).unwrap(), *digests.last().unwrap());
+        assert_eq!(fs::read_to_string(env.path("digest")).unwrap(), *digests.last().unwrap());
     }
     let mut handed: Vec<_> =
-        fs::read_dir(shop.path("images")).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+        fs::read_dir(env.path("images")).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     handed.sort();
     assert_eq!(handed, ["app-amd64.json", "app-arm64.json"]);
     let assembled = |option: &str, folder: &str| {
-        let run = shop.quorate(&["assemble", &shop.at("git-1"), option, folder, "-o", "json"]).exits(0);
+        let run = env.quorate(&["assemble", &env.at("git-1"), option, folder, "-o", "json"]).exits(0);
         run.json()["manifests"]
             .as_array()
             .unwrap()
@@ -815,8 +813,8 @@ fn assemble_reads_the_files_of_push() {
 
 #[test]
 fn invalid_images_are_refused() {
-    let shop = Shop::open();
-    let _store = Store::new(&shop);
+    let env = TestEnv::open();
+    let _store = Store::new(&env);
     let good = image_json("amd64");
     let with = |pointer: &str, value: Value| {
         let mut changed = good.clone();
@@ -846,39 +844,39 @@ fn invalid_images_are_refused() {
         ("a script that prints no image", "#!/bin/sh\necho hello\n".to_owned(), "not a tar archive"),
         ("text", "hello".to_owned(), "is not a known image format"),
     ] {
-        shop.write("image.tar", &archive);
-        shop.write("result", content);
-        fs::set_permissions(shop.path("result"), Permissions::from_mode(0o755)).unwrap();
-        let refused = run(&shop, &[&shop.at("x"), "--run"]).exits(2);
+        env.write("image.tar", &archive);
+        env.write("result", content);
+        fs::set_permissions(env.path("result"), Permissions::from_mode(0o755)).unwrap();
+        let refused = run(&env, &[&env.at("x"), "--run"]).exits(2);
         assert!(refused.stderr.contains(says), "{what}: {}", refused.stderr);
         // This option is only for `attest`.
         assert!(!refused.stderr.contains("--built-image"), "{what}: {}", refused.stderr);
     }
-    shop.write("result", &archive[..archive.len() / 2]);
-    run(&shop, &[&shop.at("x")]).exits(2).says("cut short");
+    env.write("result", &archive[..archive.len() / 2]);
+    run(&env, &[&env.at("x")]).exits(2).says("cut short");
     // A large layer, which is skipped at first.
     let large = "x".repeat(1 << 20);
     let mut damaged = build("amd64", &large).docker_archive();
     let within = damaged.len() / 2;
     assert_eq!(damaged[within], b'x');
     damaged[within] = b'y';
-    shop.write("result", damaged);
+    env.write("result", damaged);
     for how in [&[][..], &["--compress", "none"], &["--compress", "gzip"]] {
-        let refused = run(&shop, &[&[shop.at("x").as_str()], how].concat()).exits(2);
+        let refused = run(&env, &[&[env.at("x").as_str()], how].concat()).exits(2);
         assert!(refused.stderr.contains("the configuration names"), "{how:?}: {}", refused.stderr);
     }
-    assert_eq!(count(&shop, "PUT", "manifests"), 0);
+    assert_eq!(count(&env, "PUT", "manifests"), 0);
     let mut tail = gzip(&archive);
     tail.extend(b"tail");
-    shop.write("result", tail);
-    run(&shop, &[&shop.at("x")]).exits(2).says("cannot be used");
-    let release = shop.release("git-1", "hello");
-    shop.quorate(&["assemble", "oci:index", &release.reference]).exits(0);
-    shop.bed.registry.clear_log();
-    shop.quorate(&["push", "index", &shop.at("x")]).exits(2).says("it is an index");
-    assert!(shop.bed.registry.writes().is_empty());
-    shop.write("result", good.to_string());
-    run(&shop, &[&shop.at("x")]).exits(0);
+    env.write("result", tail);
+    run(&env, &[&env.at("x")]).exits(2).says("cannot be used");
+    let release = env.release("git-1", "hello");
+    env.quorate(&["assemble", "oci:index", &release.reference]).exits(0);
+    env.bed.registry.clear_log();
+    env.quorate(&["push", "index", &env.at("x")]).exits(2).says("it is an index");
+    assert!(env.bed.registry.writes().is_empty());
+    env.write("result", good.to_string());
+    run(&env, &[&env.at("x")]).exits(0);
 }
 
 fn gzip(bytes: &[u8]) -> Vec<u8> {

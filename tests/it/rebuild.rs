@@ -11,11 +11,11 @@ use base64::engine::general_purpose::STANDARD;
 use quorate::oci::Digest;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fault, Fulcio, Issuer, client, keyless_root};
+use quorate_support::upstream::{Upstream, detail, statuses};
+use quorate_support::{COMMIT, GITHUB, MAIN, NAR_HASH, Run, SOURCE, build, cell};
 use serde_json::{Value, json};
 
 use crate::promote_to::attach_statement;
-use crate::shop::{COMMIT, GITHUB, MAIN, NAR_HASH, Run, SOURCE, build, cell};
-use crate::upstream::{Upstream, detail, statuses};
 
 const V1: &str = "refs/tags/v1.0.0";
 const IMAGE: &str = "origin/x86_64-linux.tar";
@@ -31,13 +31,13 @@ fn project() -> Upstream {
     let project = Upstream::new();
     project.install("nix", NIX);
     project.install("bwrap", "while [ \"$1\" != nix ]; do shift; done; exec \"$@\"");
-    project.shop.write("other.tar", build("amd64", "other").docker_archive());
+    project.env.write("other.tar", build("amd64", "other").docker_archive());
     project
 }
 
 /// Commits an image, and pushes it as the candidate.
 fn candidate(project: &Upstream, tag: &str, message: &str) -> String {
-    project.shop.write(IMAGE, build("amd64", message).docker_archive());
+    project.env.write(IMAGE, build("amd64", message).docker_archive());
     let commit = project.commit(tag);
     project.publish(&commit, &[IMAGE]);
     commit
@@ -69,7 +69,7 @@ fn signal(child: &Child, name: &str) {
 fn a_release_is_built_once_after_the_first_vote() {
     let project = project();
     let commit = candidate(&project, "v1.0.0", "one");
-    project.shop.quorate(&["key", "generate", "stranger.key"]).exits(0);
+    project.env.quorate(&["key", "generate", "stranger.key"]).exits(0);
     project.vote(&commit, V1, IMAGE, &["--key", "stranger.key"]);
     assert_eq!(statuses(&project.rebuild(&[]).exits(0)), ["v1.0.0 waiting"]);
     project.vote(&commit, V1, IMAGE, &[]);
@@ -79,11 +79,11 @@ fn a_release_is_built_once_after_the_first_vote() {
     let text = project.rebuild(&["-o", "text"]).exits(0).stdout;
     assert!(text.contains("✓ v1.0.0  linux/amd64  identical, voted\n"), "{text}");
     assert!(project.is_approved(&commit));
-    project.shop.bed.registry.clear_log();
+    project.env.bed.registry.clear_log();
     assert_eq!(statuses(&project.rebuild(&["--state", "new"]).exits(0)), ["v1.0.0 already"]);
-    assert!(project.shop.bed.registry.writes().is_empty());
+    assert!(project.env.bed.registry.writes().is_empty());
     assert_eq!(project.read("builds.log"), ".#packages.x86_64-linux.app\n");
-    assert_eq!(fs::read_dir(project.shop.path("state/builds")).unwrap().count(), 0);
+    assert_eq!(fs::read_dir(project.env.path("state/builds")).unwrap().count(), 0);
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn the_policy_or_the_owner_must_name_source_target_and_system() {
 fn a_registry_can_hide_work_but_causes_no_build_and_no_alarm() {
     let project = project();
     release(&project, "old");
-    fs::copy(project.shop.path(IMAGE), project.shop.path("old.tar")).unwrap();
+    fs::copy(project.env.path(IMAGE), project.env.path("old.tar")).unwrap();
     let commit = release(&project, "v1.0.0");
     let rebuild = || project.rebuild(&["--ref", V1]);
     for replacement in ["other.tar", "old.tar"] {
@@ -163,16 +163,16 @@ fn a_registry_can_hide_work_but_causes_no_build_and_no_alarm() {
     }
     assert_eq!(builds(&project), 0);
     project.publish(&commit, &[IMAGE]);
-    project.shop.quorate(&["push", IMAGE, &project.shop.at("own")]).exits(0);
-    let manifest = client::manifest(&project.shop.host(), "acme/app", "own").unwrap().body;
+    project.env.quorate(&["push", IMAGE, &project.env.at("own")]).exits(0);
+    let manifest = client::manifest(&project.env.host(), "acme/app", "own").unwrap().body;
     let manifest: Value = serde_json::from_slice(&manifest).unwrap();
     project
-        .shop
+        .env
         .bed
         .registry
         .fault(Fault::status(404).path(manifest["layers"][0]["digest"].as_str().unwrap()));
     assert_eq!(statuses(&rebuild().exits(3)), ["v1.0.0 failed"]);
-    project.shop.bed.registry.clear_faults();
+    project.env.bed.registry.clear_faults();
     assert_eq!(statuses(&rebuild().exits(0)), ["v1.0.0 voted"]);
     assert_eq!(builds(&project), 1);
 }
@@ -185,7 +185,7 @@ fn a_git_host_cannot_replace_the_content_of_a_commit() {
     project.git(&["replace", &project.git(&["rev-parse", "HEAD:x86_64-linux.tar"]), &other]);
     project.rebuild(&[]).exits(0);
     assert!(project.is_approved(&commit));
-    fs::remove_dir_all(project.shop.path("origin")).unwrap();
+    fs::remove_dir_all(project.env.path("origin")).unwrap();
     assert_eq!(statuses(&project.rebuild(&[]).exits(3)), ["- failed"]);
 }
 
@@ -201,7 +201,7 @@ fn late_tags_hotfixes_and_moved_tags_get_their_votes() {
     project.vote(&merged, "refs/tags/v1.5.0", IMAGE, &[]);
     assert_eq!(rebuild(), ["main already", "v1.5.0 voted"]);
     assert_eq!(builds(&project), 1);
-    project.shop.quorate(&["promote", &project.candidate(&merged), "--tag", "1.5.0"]).exits(0);
+    project.env.quorate(&["promote", &project.candidate(&merged), "--tag", "1.5.0"]).exits(0);
 
     project.git(&["switch", "--quiet", "--create", "old"]);
     for message in ["hotfix", "the tag is moved"] {
@@ -217,7 +217,7 @@ fn a_late_tag_that_changes_the_image_is_built_again() {
     let project = project();
     let commit = candidate(&project, "merged", "one");
     project.vote(&commit, MAIN, IMAGE, &[]);
-    project.shop.write("hook", "if git describe --tags; then cp ~/other.tar \"$RESULT\"; fi");
+    project.env.write("hook", "if git describe --tags; then cp ~/other.tar \"$RESULT\"; fi");
     assert_eq!(statuses(&project.rebuild(&["--ref", "main"]).exits(0)), ["main voted"]);
     project.git(&["tag", "v1.0.0"]);
     project.publish(&commit, &["other.tar"]);
@@ -242,16 +242,16 @@ fn a_command_builds_each_ref_itself() {
 fn no_vote_of_this_builder_replaces_a_build() {
     for key in ["basement.key", "old.key"] {
         let project = project();
-        project.shop.quorate(&["key", "generate", "old.key"]).exits(0);
+        project.env.quorate(&["key", "generate", "old.key"]).exits(0);
         let keys = "keys = [{ key = \"old.key.pub\" }, { key = \"basement.key.pub\" }]";
         project.edit_policy("key = \"basement.key.pub\"", keys);
         let commit = candidate(&project, "v1.0.0", "one");
         project.publish(&commit, &["other.tar"]);
         project.vote(&commit, V1, "other.tar", &[]);
         project.vote(&commit, MAIN, "other.tar", &["--builder", "basement", "--key", key]);
-        project.shop.bed.registry.clear_log();
+        project.env.bed.registry.clear_log();
         assert_eq!(statuses(&project.rebuild(&[]).exits(1)), ["v1.0.0 differs"], "{key}");
-        assert!(project.shop.bed.registry.writes().is_empty());
+        assert!(project.env.bed.registry.writes().is_empty());
     }
 }
 
@@ -279,14 +279,14 @@ fn a_pattern_with_refs_matches_only_full_names() {
 fn a_dissent_needs_a_policy() {
     let project = project();
     let commit = release(&project, "v1.0.0");
-    project.shop.write("hook", "cp ~/other.tar \"$RESULT\"");
+    project.env.write("hook", "cp ~/other.tar \"$RESULT\"");
     let rebuild = |more: &[&str]| {
-        let options = [&project.shop.repository(), "--source", SOURCE, "--target", "app", "--record-dissent"];
+        let options = [&project.env.repository(), "--source", SOURCE, "--target", "app", "--record-dissent"];
         Run::of(project.with_key(&[&options[..], more].concat()).env_remove("QUORATE_POLICY"))
     };
-    project.shop.bed.registry.clear_log();
+    project.env.bed.registry.clear_log();
     rebuild(&[]).exits(2).says("`--policy FILE`");
-    assert!(project.shop.bed.registry.writes().is_empty());
+    assert!(project.env.bed.registry.writes().is_empty());
     assert_eq!(statuses(&rebuild(&["--policy", "quorate.toml"]).exits(0)), ["v1.0.0 dissented"]);
     assert!(!project.is_approved(&commit));
 }
@@ -300,13 +300,13 @@ fn a_statement_without_a_ref_causes_no_dissent_about_one_of_several_refs() {
         "targets = [\"app\"]",
         &format!("single = true\ntypes = [{NIX_SEED:?}]\nunbound = true"),
     );
-    project.shop.write(IMAGE, build("amd64", "one").docker_archive());
+    project.env.write(IMAGE, build("amd64", "one").docker_archive());
     let commit = project.commit("v1.0.0");
-    let image = project.shop.push(&format!("git-{commit}"), "amd64", "other");
+    let image = project.env.push(&format!("git-{commit}"), "amd64", "other");
     let predicate = json!({
         "gitHash": commit, "system": "x86_64-linux", "narHash": NAR_HASH, "builder": { "identity": "github" },
     });
-    attach_statement(&project.shop, &image, "github", (NIX_SEED, &predicate), true);
+    attach_statement(&project.env, &image, "github", (NIX_SEED, &predicate), true);
     let rebuild = || project.rebuild(&["--package", "app", "--record-dissent"]);
     let run = rebuild().exits(1);
     assert!(detail(&run).contains("no dissent is signed"), "{}", run.stdout);
@@ -317,23 +317,23 @@ fn a_statement_without_a_ref_causes_no_dissent_about_one_of_several_refs() {
 #[test]
 fn a_large_lock_file_is_hashed_byte_for_byte() {
     let (project, lock) = (project(), vec![0xff; 1 << 20]);
-    project.shop.write("origin/flake.lock", &lock);
+    project.env.write("origin/flake.lock", &lock);
     let commit = release(&project, "v1.0.0");
     project.rebuild(&[]).exits(0);
-    project.shop.quorate(&["pack", &project.candidate(&commit), "--out", "pack.json"]).exits(0);
+    project.env.quorate(&["pack", &project.candidate(&commit), "--out", "pack.json"]).exits(0);
     let has_hash = |bundle: &[u8]| {
         let bundle: Value = serde_json::from_slice(bundle).unwrap();
         let payload = STANDARD.decode(bundle["dsseEnvelope"]["payload"].as_str().unwrap()).unwrap();
         String::from_utf8(payload).unwrap().contains(&Digest::of(&lock).to_string())
     };
-    assert!(crate::page::parts(&project.shop, "pack.json").bundles.values().any(|bundle| has_hash(bundle)));
+    assert!(crate::page::parts(&project.env, "pack.json").bundles.values().any(|bundle| has_hash(bundle)));
 }
 
 #[test]
 fn two_machines_with_one_key_divide_commits_and_build_several_systems() {
     let project = project();
     let arm = "origin/aarch64-linux.tar";
-    project.shop.write(arm, build("arm64", "one").docker_archive());
+    project.env.write(arm, build("arm64", "one").docker_archive());
     let commit = release(&project, "v1.0.0");
     project.publish(&commit, &[IMAGE, arm]);
     project.vote(&commit, V1, arm, &[]);
@@ -363,22 +363,21 @@ fn a_difference_names_the_file_keeps_both_images_and_is_sent_once() {
     project.vote(&commit, V1, "other.tar", &[]);
     project.install("notify", "cat >>notifications; echo >>notifications");
     let options = ["--ref", V1, "--notify-program", "bin/notify"];
-    project.shop.bed.registry.clear_log();
+    project.env.bed.registry.clear_log();
     for _ in 0..2 {
         let run = project.rebuild(&options).exits(1);
         assert_eq!(detail(&run), "differs in layer 1 of 1: message");
         assert!(run.stderr.contains("after 1 identical image"), "{}", run.stderr);
         let files = &run.json()["builds"][0]["files"];
-        project.shop.quorate(&["compare", files[0].as_str().unwrap(), IMAGE]).exits(0);
-        project.shop.quorate(&["compare", files[1].as_str().unwrap(), "other.tar"]).exits(0);
+        project.env.quorate(&["compare", files[0].as_str().unwrap(), IMAGE]).exits(0);
+        project.env.quorate(&["compare", files[1].as_str().unwrap(), "other.tar"]).exits(0);
     }
-    assert!(project.shop.bed.registry.writes().is_empty());
+    assert!(project.env.bed.registry.writes().is_empty());
     for _ in 0..2 {
         let run = project.rebuild(&[&options[..], &["--record-dissent"]].concat()).exits(0);
         assert_eq!(statuses(&run), ["v1.0.0 dissented"]);
     }
-    let verdict =
-        project.shop.quorate(&["verify", &project.candidate(&commit), "-o", "json"]).exits(1).json();
+    let verdict = project.env.quorate(&["verify", &project.candidate(&commit), "-o", "json"]).exits(1).json();
     assert_eq!(cell(&verdict, "linux/amd64", "basement"), "dissent signed-dissent");
     assert_eq!((builds(&project), project.read("notifications").lines().count()), (3, 1));
 }
@@ -387,10 +386,10 @@ fn a_difference_names_the_file_keeps_both_images_and_is_sent_once() {
 fn an_unstable_build_signs_nothing() {
     let project = project();
     release(&project, "v1.0.0");
-    project.shop.write("hook", "cp ~/other.tar \"$RESULT\"; rm ~/hook");
-    project.shop.bed.registry.clear_log();
+    project.env.write("hook", "cp ~/other.tar \"$RESULT\"; rm ~/hook");
+    project.env.bed.registry.clear_log();
     assert_eq!(statuses(&project.rebuild(&["--record-dissent"]).exits(1)), ["v1.0.0 unstable"]);
-    assert!(project.shop.bed.registry.writes().is_empty());
+    assert!(project.env.bed.registry.writes().is_empty());
     assert_eq!(statuses(&project.rebuild(&["--retry"]).exits(0)), ["v1.0.0 voted"]);
 }
 
@@ -398,7 +397,7 @@ fn an_unstable_build_signs_nothing() {
 fn another_nar_hash_is_a_difference_unless_only_the_image_must_agree() {
     let project = project();
     let commit = release(&project, "v1.0.0");
-    project.shop.write("hook", "chmod +x \"$RESULT\"");
+    project.env.write("hook", "chmod +x \"$RESULT\"");
     assert!(detail(&project.rebuild(&[]).exits(1)).contains("the narHash only"));
     project.edit_policy("targets", "agree = \"image\"\ntargets");
     project.rebuild(&[]).exits(0);
@@ -417,13 +416,13 @@ fn a_failed_build_is_no_difference_and_waits_for_its_next_attempt() {
         ("echo no compiler; exit 7", &[], "no compiler"),
     ];
     for (hook, options, expected) in failures {
-        project.shop.write("hook", hook);
+        project.env.write("hook", hook);
         let run = project.rebuild(&[options, &["--retry", "--record-dissent"]].concat()).exits(3);
         assert!(detail(&run).contains(expected), "{}", run.stdout);
     }
-    project.shop.write("hook", "");
+    project.env.write("hook", "");
     project.rebuild(&[]).exits(3).says("the next attempt is at");
-    project.shop.write(
+    project.env.write(
         "state/state.json",
         project.read("state/state.json").replace("\"retryAt\": \"2", "\"retryAt\": \"1"),
     );
@@ -435,22 +434,22 @@ fn a_run_that_is_killed_at_any_step_is_completed_by_the_next() {
     let project = project();
     let git = Run::of(Command::new("sh").args(["-c", "command -v git"])).stdout;
     let killer = "case \"$*\" in *\"$(cat STEP)\"*) kill -KILL $PPID; exit ;; esac";
-    let killer = killer.replace("STEP", project.shop.path("step").to_str().unwrap());
+    let killer = killer.replace("STEP", project.env.path("step").to_str().unwrap());
     project.install("git", &format!("{killer}\nexec {} \"$@\"", git.trim()));
     project.install("nix", &format!("{killer}\n{NIX}"));
     for step in ["--bare", "--prune", "--depth", "--detach", "--out-link", "--derivation"] {
         let commit = release(&project, &format!("at{step}"));
-        project.shop.write("step", step);
+        project.env.write("step", step);
         project.rebuild(&[]).exits(-1);
-        project.shop.write("step", "no such step");
+        project.env.write("step", "no such step");
         project.rebuild(&[]).exits(0);
         assert!(project.is_approved(&commit), "{step}");
     }
     // The vote is signed, but not attached.
     let (commit, before) = (release(&project, "attach"), builds(&project));
-    project.shop.bed.registry.fault(Fault::status(403).method("PUT"));
+    project.env.bed.registry.fault(Fault::status(403).method("PUT"));
     project.rebuild(&[]).exits(3);
-    project.shop.bed.registry.clear_faults();
+    project.env.bed.registry.clear_faults();
     project.rebuild(&[]).exits(0);
     assert!(project.is_approved(&commit));
     assert_eq!(builds(&project), before + 1);
@@ -485,13 +484,13 @@ fn slow_old_git_tags_cost_no_requests() {
     let old = project.commit("v0");
     let mut packed = String::new();
     (0..20_000).for_each(|number| writeln!(packed, "{old} refs/tags/v0.{number}").unwrap());
-    project.shop.write("origin/.git/packed-refs", packed);
+    project.env.write("origin/.git/packed-refs", packed);
     assert!(statuses(&project.rebuild(&["--since", "1h"]).exits(0)).is_empty());
-    assert!(project.shop.bed.registry.log().is_empty());
+    assert!(project.env.bed.registry.log().is_empty());
     release(&project, "v1.0.0");
     assert_eq!(statuses(&project.rebuild(&["--since", "1h"]).exits(0)), ["v1.0.0 voted"]);
     assert_eq!(statuses(&project.rebuild(&[]).exits(0)).len(), 200);
-    assert!(project.shop.bed.registry.log().iter().all(|request| !request.path.ends_with("/tags/list")));
+    assert!(project.env.bed.registry.log().iter().all(|request| !request.path.ends_with("/tags/list")));
 }
 
 #[test]
@@ -517,8 +516,8 @@ fn a_key_in_an_open_file_is_refused() {
 fn a_build_inherits_no_open_file() {
     let project = project();
     release(&project, "v1.0.0");
-    project.shop.write("login", "secret");
-    project.shop.write("hook", "cat /dev/fd/3 /dev/fd/9 >~/seen || true");
+    project.env.write("login", "secret");
+    project.env.write("hook", "cat /dev/fd/3 /dev/fd/9 >~/seen || true");
     let line = "quorate rebuild --key basement.key 3<login 9<login";
     Run::of(&mut project.program("sh".as_ref(), &["-c", line])).exits(0);
     assert_eq!((builds(&project), project.read("seen")), (1, String::new()));
@@ -535,11 +534,11 @@ fn keys_are_found_in_each_form_that_signs() {
         Run::of(project.with_key(&["--pass-env", "ANY"]).env("ANY", &form)).exits(2).says("--pass-env ANY");
         project.without_key_files(|| {
             Run::of(half().env("ANY", &form)).exits(2).says("the variable ANY");
-            project.shop.write("secret", &form);
+            project.env.write("secret", &form);
             Run::of(&mut half()).exits(2).says("the key `./secret`");
             // GitLab passes the path of a file.
-            fs::rename(project.shop.path("secret"), project.shop.path("bin/secret")).unwrap();
-            Run::of(half().env("ANY", project.shop.path("bin/secret"))).exits(2).says("the variable ANY");
+            fs::rename(project.env.path("secret"), project.env.path("bin/secret")).unwrap();
+            Run::of(half().env("ANY", project.env.path("bin/secret"))).exits(2).says("the variable ANY");
         });
     }
     assert_eq!(builds(&project), 0);
@@ -572,7 +571,7 @@ fn the_building_half_refuses_to_start_next_to_a_secret() {
     let project = project();
     release(&project, "v1.0.0");
     let half = || project.without_key(&["--build-only", "builds"]);
-    let login = format!(r#"{{"auths":{{"{}":{{"auth":"Y2k6c2VjcmV0"}}}}}}"#, project.shop.host());
+    let login = format!(r#"{{"auths":{{"{}":{{"auth":"Y2k6c2VjcmV0"}}}}}}"#, project.env.host());
     for (name, value) in [
         ("QUORATE_KEY", "basement.key"),
         ("QUORATE_IDENTITY_TOKEN", "token"),
@@ -592,11 +591,11 @@ fn the_building_half_refuses_to_start_next_to_a_secret() {
 #[test]
 fn two_jobs_build_without_the_registry_and_sign_without_a_key() {
     let project = project();
-    let shop = &project.shop;
+    let env = &project.env;
     let commit = release(&project, "v1.0.0");
     let issuer = Issuer::start(GITHUB);
     let fulcio = Fulcio::start(&[&issuer]);
-    shop.write("root.json", keyless_root(&[&shop.bed.log], &[], &[&shop.bed.tsa], &[&fulcio]).to_string());
+    env.write("root.json", keyless_root(&[&env.bed.log], &[], &[&env.bed.tsa], &[&fulcio]).to_string());
     let workflow = "https://github.com/others/rebuilds/.github/workflows/rebuild.yml@refs/heads/main";
     let identity = format!("issuer = \"{GITHUB}\"\nsan = \"{workflow}\"\nclaims = \"workflow\"");
     project.edit_policy("key = \"basement.key.pub\"", &identity);
@@ -609,10 +608,10 @@ fn two_jobs_build_without_the_registry_and_sign_without_a_key() {
         statuses(&Run::of(half.env("QUORATE_FULCIO_URL", fulcio.url())).exits(0))
     };
     assert_eq!(sign(), ["v1.0.0 unbuilt"]);
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     let half = ["--build-only", "builds", "--work", "work.json", "--state", "other", "--build", COPY];
     project.without_key_files(|| Run::of(&mut project.without_key(&half))).exits(0);
-    assert!(shop.bed.registry.log().is_empty());
+    assert!(env.bed.registry.log().is_empty());
     assert_eq!(sign(), ["v1.0.0 voted"]);
     assert!(project.is_approved(&commit));
     assert_eq!(builds(&project), 0);
@@ -626,7 +625,7 @@ fn the_signing_half_follows_no_link_out_of_a_build() {
     project.without_key_files(|| Run::of(&mut project.without_key(&half))).exits(0);
     let replace = |script: &str| {
         let script = format!("cd builds/*/1 && rm -rf out && mkdir out && {script}");
-        Run::of(project.program("sh".as_ref(), &["-c", &script]).env("IMAGE", project.shop.path(IMAGE)))
+        Run::of(project.program("sh".as_ref(), &["-c", &script]).env("IMAGE", project.env.path(IMAGE)))
             .exits(0);
         project.rebuild(&["--sign-only", "builds"])
     };
@@ -655,7 +654,7 @@ fn the_script_of_earlier_releases_works_without_a_policy() {
     for expected in ["v1.0.0 voted", "v1.0.0 already"] {
         let mut script = project.program(&script, &["refs/tags/v*", "x86_64-linux", "--key", "basement.key"]);
         script.env_remove("QUORATE_POLICY").env_remove("QUORATE_SINCE").env("QUORATE_TARGET", "app");
-        script.env("SOURCE", "https://github.com/acme/app").env("IMAGE", project.shop.repository());
+        script.env("SOURCE", "https://github.com/acme/app").env("IMAGE", project.env.repository());
         assert_eq!(
             statuses(&Run::of(script.env("ATTRIBUTE", "packages.SYSTEM.app-image")).exits(0)),
             [expected]
@@ -669,7 +668,7 @@ fn the_script_of_earlier_releases_works_without_a_policy() {
 fn the_two_halves_in_the_examples_give_a_vote() {
     for example in ["README.md", "cronjob.yaml", "gitlab-ci.yml"] {
         let project = project();
-        project.shop.write("origin/build", COPY);
+        project.env.write("origin/build", COPY);
         project.edit_policy("name = \"basement\"", "name = \"home\"");
         let commit = release(&project, "v1.0.0");
         let shell = |line: &str| project.program("sh".as_ref(), &["-ec", line]);

@@ -1,7 +1,7 @@
 //! Errors of a registry during a promotion: nothing is decided, and nothing is written.
 
-use crate::shop::Shop;
 use quorate_bed::{Answer, Fault, FaultAction, RegistryOptions};
+use quorate_support::TestEnv;
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const NO_ENTRIES: &str =
@@ -20,28 +20,28 @@ fn list(link: &str) -> FaultAction {
 }
 
 /// Promotes with each fault. A case is the path of the requests, the fault, and the expected reason.
-fn undecided(shop: &Shop, reference: &str, cases: &[(&str, FaultAction, &str)]) {
+fn undecided(env: &TestEnv, reference: &str, cases: &[(&str, FaultAction, &str)]) {
     let promote = ["promote", reference, "--tag", "latest,1.4.2", "--timeout", "20"];
     for (path, action, reason) in cases {
-        shop.bed.registry.clear_log();
-        shop.bed.registry.fault(Fault::new(action.clone()).path(path));
-        let run = shop.quorate(&promote).exits(3);
+        env.bed.registry.clear_log();
+        env.bed.registry.fault(Fault::new(action.clone()).path(path));
+        let run = env.quorate(&promote).exits(3);
         assert!(run.stderr.contains(&format!("({reason})")), "{path} {action:?}: {}", run.stderr);
-        assert!(shop.bed.registry.writes().is_empty(), "{path} {action:?}");
+        assert!(env.bed.registry.writes().is_empty(), "{path} {action:?}");
         // A failed request is repeated only a few times.
-        assert!(shop.bed.registry.log().len() < 60, "{path} {action:?}");
-        shop.bed.registry.clear_faults();
+        assert!(env.bed.registry.log().len() < 60, "{path} {action:?}");
+        env.bed.registry.clear_faults();
     }
-    assert_eq!((shop.named("latest"), shop.named("1.4.2")), (None, None));
-    shop.quorate(&promote).exits(0);
-    assert!(shop.named("latest").is_some() && shop.named("latest") == shop.named("1.4.2"));
+    assert_eq!((env.named("latest"), env.named("1.4.2")), (None, None));
+    env.quorate(&promote).exits(0);
+    assert!(env.named("latest").is_some() && env.named("latest") == env.named("1.4.2"));
 }
 
 #[test]
 fn errors_of_a_registry_with_the_referrers_api() {
-    let shop = Shop::open();
-    let release = shop.release("candidate", "hello");
-    shop.attest_all(&release, &["github", "garnix"]);
+    let env = TestEnv::open();
+    let release = env.release("candidate", "hello");
+    env.attest_all(&release, &["github", "garnix"]);
     let (child, config) = (&release.images[0].manifest_digest, &release.images[0].config_digest);
     let stranger = "http://localhost:9/v2/";
     let realm =
@@ -51,7 +51,7 @@ fn errors_of_a_registry_with_the_referrers_api() {
     // Both are requested at the same time, so each fault has its path.
     let (manifest, referrers) = (format!("/manifests/{child}"), format!("/referrers/{child}"));
     undecided(
-        &shop,
+        &env,
         &release.reference,
         &[
             // Token services that must not get credentials.
@@ -89,9 +89,9 @@ fn errors_of_a_registry_with_the_referrers_api() {
 
 #[test]
 fn errors_of_a_registry_without_the_referrers_api() {
-    let shop = Shop::new(RegistryOptions { referrers: false, ..RegistryOptions::default() });
-    let release = shop.release("candidate", "hello");
-    shop.attest_all(&release, &["github", "garnix"]);
+    let env = TestEnv::new(RegistryOptions { referrers: false, ..RegistryOptions::default() });
+    let release = env.release("candidate", "hello");
+    env.attest_all(&release, &["github", "garnix"]);
     let shared =
         format!("/manifests/sha256-{}", release.images[0].manifest_digest.split_once(':').unwrap().1);
     let derived = format!("{shared}.q-garnix.0");
@@ -105,5 +105,5 @@ fn errors_of_a_registry_without_the_referrers_api() {
             (path, FaultAction::Reset, "registry-unreachable"),
         ]);
     }
-    undecided(&shop, &release.reference, &cases);
+    undecided(&env, &release.reference, &cases);
 }

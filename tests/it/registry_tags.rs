@@ -7,7 +7,7 @@ use quorate::edge::tags::{CandidateTag, remove_candidate, write_candidates};
 use quorate::oci::{Digest, ImageIndex, Repository, Tag, media_type};
 use quorate_bed::{Answer, Fault, FaultAction, Registry as Bed, RegistryOptions, client};
 
-use crate::plane::*;
+use crate::registry_support::*;
 
 fn bed_with(change: impl FnOnce(&mut RegistryOptions)) -> Bed {
     let mut options = RegistryOptions::default();

@@ -1,7 +1,7 @@
 //! A complete release with the real program and embedded servers.
 
-use crate::shop::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, Shop, cell};
 use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
+use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, TestEnv, cell};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 
@@ -16,13 +16,13 @@ fn registries() -> [RegistryOptions; 2] {
 #[test]
 fn a_release_goes_through_on_either_kind_of_registry() {
     for options in registries() {
-        let shop = Shop::new(options);
-        let release = shop.release("git-1", "hello");
+        let env = TestEnv::new(options);
+        let release = env.release("git-1", "hello");
         let promote = ["promote", &release.reference, "--tag", "latest", "--tag", "1.0.0", "-o", "json"];
 
-        shop.attest_all(&release, &["github"]);
-        shop.bed.registry.clear_log();
-        let short = shop
+        env.attest_all(&release, &["github"]);
+        env.bed.registry.clear_log();
+        let short = env
             .quorate(&promote)
             .exits(1)
             .says("1 vote is missing on each platform: garnix or basement")
@@ -32,18 +32,18 @@ fn a_release_goes_through_on_either_kind_of_registry() {
             assert_eq!(cell(&short, platform, "github"), "counted");
             assert_eq!(cell(&short, platform, "garnix"), "missing");
         }
-        assert!(shop.bed.registry.writes().is_empty(), "a refusal writes nothing");
-        assert_eq!(shop.named("latest"), None);
+        assert!(env.bed.registry.writes().is_empty(), "a refusal writes nothing");
+        assert_eq!(env.named("latest"), None);
 
-        shop.attest_all(&release, &["garnix"]);
-        let met = shop.quorate(&promote).exits(0).json();
+        env.attest_all(&release, &["garnix"]);
+        let met = env.quorate(&promote).exits(0).json();
         assert_eq!((&met["verdict"], &met["outcome"]), (&"met".into(), &"moved".into()));
         for tag in ["latest", "1.0.0"] {
-            assert_eq!(shop.named(tag).as_deref(), Some(release.digest.as_str()));
+            assert_eq!(env.named(tag).as_deref(), Some(release.digest.as_str()));
         }
-        let again = shop.quorate(&promote).exits(0).json();
+        let again = env.quorate(&promote).exits(0).json();
         assert_eq!(again["outcome"], "unchanged", "a second run moves nothing");
-        let verified = shop.quorate(&["verify", &shop.at("latest"), "-o", "json"]).exits(0).json();
+        let verified = env.quorate(&["verify", &env.at("latest"), "-o", "json"]).exits(0).json();
         assert_eq!(verified["verdict"], "met");
         assert_eq!(verified["image"]["digest"], release.digest.as_str());
     }
@@ -52,118 +52,117 @@ fn a_release_goes_through_on_either_kind_of_registry() {
 #[test]
 fn a_dissent_blocks_and_is_named() {
     for options in registries() {
-        let shop = Shop::new(options);
-        let release = shop.release("git-1", "hello");
-        shop.attest_all(&release, &["github", "garnix"]);
-        shop.quorate(&["verify", &release.reference]).exits(0);
+        let env = TestEnv::new(options);
+        let release = env.release("git-1", "hello");
+        env.attest_all(&release, &["github", "garnix"]);
+        env.quorate(&["verify", &release.reference]).exits(0);
 
-        let other = crate::shop::build("amd64", "something else");
+        let other = quorate_support::build("amd64", "something else");
         let dissent = |more: &[&str]| {
-            shop.attest_as(&release.reference, "basement", AMD64.1, &other.config_digest, more)
+            env.attest_as(&release.reference, "basement", AMD64.1, &other.config_digest, more)
         };
         let differs = dissent(&["-o", "json"]).exits(1).says("differs from the pushed image").json();
         assert_eq!(differs["reason"], "config-differs");
         let detail = differs["detail"].as_str().unwrap();
         assert!(detail.contains(&other.config_digest) && detail.contains(&release.images[0].config_digest));
-        shop.quorate(&["verify", &release.reference]).exits(0);
+        env.quorate(&["verify", &release.reference]).exits(0);
 
         let recorded = dissent(&["--record-dissent", "-o", "json"]).exits(0).json();
         assert_eq!(recorded["predicateType"], "https://quorate.dev/predicates/dissent/v1");
-        let refused = shop
+        let refused = env
             .quorate(&["promote", &release.reference, "--tag", "latest", "-o", "json"])
             .exits(1)
             .says("a builder disagrees (basement)")
             .json();
         assert_eq!(refused["verdict"], "dissent");
         assert_eq!(cell(&refused, "linux/amd64", "basement"), "dissent signed-dissent");
-        assert_eq!(shop.named("latest"), None);
+        assert_eq!(env.named("latest"), None);
     }
 }
 
 #[test]
 fn a_dissent_needs_a_different_result() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.bed.registry.clear_log();
-    shop.attest(&release, "github", AMD64.1, &["--record-dissent"]).exits(2).says("nothing to dissent from");
-    assert!(shop.bed.registry.writes().is_empty());
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.bed.registry.clear_log();
+    env.attest(&release, "github", AMD64.1, &["--record-dissent"]).exits(2).says("nothing to dissent from");
+    assert!(env.bed.registry.writes().is_empty());
 }
 
 #[test]
 fn an_equal_statement_is_not_attached_again() {
     for options in registries() {
-        let shop = Shop::new(options);
-        let release = shop.release("git-1", "hello");
-        shop.attest(&release, "github", AMD64.1, &[]).exits(0);
-        let logged = shop.bed.log.size();
-        shop.bed.registry.clear_log();
-        let again = shop.attest(&release, "github", AMD64.1, &["-o", "json"]).exits(0).json();
+        let env = TestEnv::new(options);
+        let release = env.release("git-1", "hello");
+        env.attest(&release, "github", AMD64.1, &[]).exits(0);
+        let logged = env.bed.log.size();
+        env.bed.registry.clear_log();
+        let again = env.attest(&release, "github", AMD64.1, &["-o", "json"]).exits(0).json();
         assert_eq!(again["outcome"], "already");
-        assert!(shop.bed.registry.writes().is_empty());
-        assert_eq!(shop.bed.log.size(), logged, "nothing more is logged");
+        assert!(env.bed.registry.writes().is_empty());
+        assert_eq!(env.bed.log.size(), logged, "nothing more is logged");
     }
 }
 
 #[test]
 fn a_second_result_of_one_build_is_refused() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest(&release, "github", AMD64.1, &[]).exits(0);
-    shop.bed.registry.clear_log();
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest(&release, "github", AMD64.1, &[]).exits(0);
+    env.bed.registry.clear_log();
     let other = "sha256-5Kmxn6K2Of3Vf0mOI/23MKpcECZAhY2JlgKBj6vwylw=";
     let refused =
-        shop.attest(&release, "github", AMD64.1, &["--nar-hash", other, "-o", "json"]).exits(1).json();
+        env.attest(&release, "github", AMD64.1, &["--nar-hash", other, "-o", "json"]).exits(1).json();
     assert_eq!(refused["reason"], "equivocation");
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
     // Another commit may have another result. This is no contradiction.
-    shop.attest(&release, "github", AMD64.1, &["--nar-hash", other, "--commit", OTHER_COMMIT]).exits(0);
+    env.attest(&release, "github", AMD64.1, &["--nar-hash", other, "--commit", OTHER_COMMIT]).exits(0);
 }
 
 #[test]
 fn another_image_under_the_tag_is_refused() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github", "garnix"]);
-    shop.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(0);
-    let foreign = shop.release("git-2", "mine now");
-    let bytes = client::manifest(&shop.host(), "acme/app", "git-2").unwrap().body;
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github", "garnix"]);
+    env.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(0);
+    let foreign = env.release("git-2", "mine now");
+    let bytes = client::manifest(&env.host(), "acme/app", "git-2").unwrap().body;
     client::put_manifest(
-        &shop.host(),
+        &env.host(),
         "acme/app",
         "latest",
         "application/vnd.oci.image.index.v1+json",
         &bytes,
     )
     .unwrap();
-    let refused = shop.quorate(&["verify", &shop.at("latest"), "-o", "json"]).exits(1).json();
+    let refused = env.quorate(&["verify", &env.at("latest"), "-o", "json"]).exits(1).json();
     assert_eq!(refused["verdict"], "short");
     assert_eq!(refused["image"]["digest"], foreign.digest.as_str());
     // A single image instead of an index.
-    shop.push("latest", "amd64", "mine alone");
-    let refused = shop.quorate(&["verify", &shop.at("latest"), "-o", "json"]).exits(1).json();
+    env.push("latest", "amd64", "mine alone");
+    let refused = env.quorate(&["verify", &env.at("latest"), "-o", "json"]).exits(1).json();
     assert_eq!(refused["verdict"], "refused");
     assert_eq!(refused["refusals"][0]["reason"], "not-an-index");
 }
 
 #[test]
 fn latest_is_the_newest_and_versions_stay() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let release = |name: &str, commit: &str, sequence: &str| {
-        let release = shop.release(name, name);
+        let release = env.release(name, name);
         for builder in ["github", "garnix"] {
             for (_, system) in [AMD64, ARM64] {
-                shop.attest(&release, builder, system, &["--commit", commit, "--sequence", sequence])
-                    .exits(0);
+                env.attest(&release, builder, system, &["--commit", commit, "--sequence", sequence]).exits(0);
             }
         }
         release
     };
     let (first, second) = (release("git-1", COMMIT, "10"), release("git-2", OTHER_COMMIT, "20"));
-    let promote = |release: &crate::shop::Release, more: &[&str]| {
+    let promote = |release: &quorate_support::Release, more: &[&str]| {
         let mut arguments = vec!["promote", &release.reference, "-o", "json"];
         arguments.extend(more);
-        shop.bed.registry.clear_log();
-        shop.quorate(&arguments)
+        env.bed.registry.clear_log();
+        env.quorate(&arguments)
     };
     promote(&first, &["--tag", "latest,1.0.0"]).exits(0);
 
@@ -171,11 +170,11 @@ fn latest_is_the_newest_and_versions_stay() {
         promote(&second, &["--tag", "1.0.0", "--tag", "latest"]).exits(1).says("tag-immutable").json();
     assert_eq!((&refused["verdict"], &refused["outcome"]), (&"met".into(), &"refused".into()));
     assert_eq!(refused["tags"][1]["action"], "skipped");
-    assert!(shop.bed.registry.writes().is_empty(), "one refused tag stops all");
+    assert!(env.bed.registry.writes().is_empty(), "one refused tag stops all");
 
     let moved = promote(&second, &["--tag", "latest,2.0.0"]).exits(0).json();
     assert_eq!(moved["tags"][0]["before"], first.digest.as_str());
-    assert_eq!(shop.named("latest").as_deref(), Some(second.digest.as_str()));
+    assert_eq!(env.named("latest").as_deref(), Some(second.digest.as_str()));
 
     // A late job of an older commit gets no tag.
     let older = promote(&first, &["--tag", "latest"]).exits(1).says("no tag moved").json();
@@ -184,33 +183,33 @@ fn latest_is_the_newest_and_versions_stay() {
         (&"refused".into(), &"tag-not-newest".into())
     );
     assert_eq!(older["tags"][0]["after"], second.digest.as_str());
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
     let planned = promote(&first, &["--tag", "latest", "--allow-rollback", "--dry-run"]).exits(0).json();
     assert_eq!(planned["tags"][0]["after"], second.digest.as_str(), "a dry run changes nothing");
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
     let back = promote(&first, &["--tag", "latest", "--allow-rollback"]).exits(0).json();
     assert_eq!(back["tags"][0]["allowed"], "rollback");
-    assert_eq!(shop.named("latest").as_deref(), Some(first.digest.as_str()));
-    let recorded = shop.quorate(&["promote", &second.reference, "--tag", "latest", "-o", "json"]).exits(0);
+    assert_eq!(env.named("latest").as_deref(), Some(first.digest.as_str()));
+    let recorded = env.quorate(&["promote", &second.reference, "--tag", "latest", "-o", "json"]).exits(0);
     assert!(recorded.json()["tags"][0]["allowed"].is_null(), "moving forward needs no option");
 
     // The tag names an image without votes.
-    shop.push("latest", "amd64", "from before quorate");
-    let old = shop.named("latest").unwrap();
+    env.push("latest", "amd64", "from before quorate");
+    let old = env.named("latest").unwrap();
     promote(&second, &["--tag", "latest"]).exits(1).says("tag-unverified");
     promote(&second, &["--tag", "latest", "--adopt", &first.digest]).exits(1).says("tag-unverified");
     let adopted = promote(&second, &["--tag", "latest", "--adopt", &old]).exits(0).json();
     assert_eq!(adopted["tags"][0]["allowed"], "adopt");
-    assert_eq!(shop.named("latest").as_deref(), Some(second.digest.as_str()));
+    assert_eq!(env.named("latest").as_deref(), Some(second.digest.as_str()));
 }
 
 #[test]
 fn the_expected_commit_must_match() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github", "garnix"]);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github", "garnix"]);
     let verify =
-        |commit: &str| shop.quorate(&["verify", &release.reference, "--expect-commit", commit, "-o", "json"]);
+        |commit: &str| env.quorate(&["verify", &release.reference, "--expect-commit", commit, "-o", "json"]);
     assert_eq!(verify(COMMIT).exits(0).json()["verdict"], "met");
     let other = verify(OTHER_COMMIT).exits(1).json();
     assert_eq!(other["verdict"], "short");
@@ -219,17 +218,17 @@ fn the_expected_commit_must_match() {
 
 #[test]
 fn a_tag_that_moves_between_write_and_read_is_reported() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github", "garnix"]);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github", "garnix"]);
     // The registry confirms the write, but the tag names nothing.
-    shop.bed.registry.fault(
+    env.bed.registry.fault(
         Fault::new(FaultAction::Status(quorate_bed::Answer::status(201)))
             .method("PUT")
             .path("/manifests/latest"),
     );
     let unfinished =
-        shop.quorate(&["promote", &release.reference, "--tag", "latest", "-o", "json"]).exits(3).json();
+        env.quorate(&["promote", &release.reference, "--tag", "latest", "-o", "json"]).exits(3).json();
     assert_eq!(unfinished["outcome"], "undecided");
     let tag = &unfinished["tags"][0];
     assert_eq!((&tag["action"], &tag["reason"]), (&"elsewhere".into(), &"tag-raced".into()));
@@ -238,80 +237,80 @@ fn a_tag_that_moves_between_write_and_read_is_reported() {
 
 #[test]
 fn promote_waits_for_a_registry_that_answers_from_a_cache() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github", "garnix"]);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github", "garnix"]);
     // The first read is before the write; the second and third come from a cache.
-    shop.bed.registry.fault(Fault::status(404).method("GET").path("/manifests/latest").skip(1).times(2));
+    env.bed.registry.fault(Fault::status(404).method("GET").path("/manifests/latest").skip(1).times(2));
     let moved =
-        shop.quorate(&["promote", &release.reference, "--tag", "latest", "-o", "json"]).exits(0).json();
+        env.quorate(&["promote", &release.reference, "--tag", "latest", "-o", "json"]).exits(0).json();
     assert_eq!(moved["tags"][0]["action"], "created");
-    assert_eq!(shop.named("latest").as_deref(), Some(release.digest.as_str()));
+    assert_eq!(env.named("latest").as_deref(), Some(release.digest.as_str()));
 }
 
 /// Two releases. The tags `stable` and `edge` only move forward, and name the first release.
-fn two_releases() -> (Shop, Release, Release) {
-    let shop = Shop::open();
+fn two_releases() -> (TestEnv, Release, Release) {
+    let env = TestEnv::open();
     let tags = "[[image.tag]]\nname = \"*\"\nrule = \"forward\"\n\n[[builder]]";
-    shop.write("quorate.toml", shop.policy(2).replacen("[[builder]]", tags, 1));
+    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", tags, 1));
     let release = |name: &str, sequence: &str| {
-        let release = shop.release_by_digest(name);
+        let release = env.release_by_digest(name);
         for builder in ["github", "garnix"] {
             for (_, system) in [AMD64, ARM64] {
-                shop.attest(&release, builder, system, &["--sequence", sequence]).exits(0);
+                env.attest(&release, builder, system, &["--sequence", sequence]).exits(0);
             }
         }
         release
     };
     let first = release("git-1", "1");
-    shop.quorate(&["promote", &first.reference, "--tag", "stable,edge"]).exits(0);
+    env.quorate(&["promote", &first.reference, "--tag", "stable,edge"]).exits(0);
     let second = release("git-2", "2");
-    (shop, first, second)
+    (env, first, second)
 }
 
 #[test]
 fn cached_answers_do_not_prevent_that_tags_are_restored() {
-    let (shop, first, second) = two_releases();
-    let old = client::manifest(&shop.host(), "acme/app", &first.digest).unwrap();
+    let (env, first, second) = two_releases();
+    let old = client::manifest(&env.host(), "acme/app", &first.digest).unwrap();
     let promote = ["promote", &second.reference, "--tag", "stable,edge", "-o", "json"];
     // `stable` is written, `edge` is not. Then `stale` reads of `stable` come
     // from a cache with the old release.
     for (stale, action, now) in
         [(0, "restored", &first), (2, "restored", &first), (usize::MAX, "unknown", &second)]
     {
-        shop.bed.registry.clear_faults();
-        shop.bed.registry.fault(Fault::status(403).method("PUT").path("/manifests/edge"));
+        env.bed.registry.clear_faults();
+        env.bed.registry.fault(Fault::status(403).method("PUT").path("/manifests/edge"));
         let answer = quorate_bed::Answer::status(200).body(INDEX, old.body.clone());
         let cached = Fault::new(FaultAction::Status(answer)).method("GET").path("/manifests/stable");
         // The tag is read when it is planned, and right before it is written.
-        shop.bed.registry.fault(cached.skip(2).times(stale));
-        let report = shop.quorate(&promote).exits(3).says("registry-denied").json();
+        env.bed.registry.fault(cached.skip(2).times(stale));
+        let report = env.quorate(&promote).exits(3).says("registry-denied").json();
         let tag = |name: &str| {
             let tags = report["tags"].as_array().unwrap();
             tags.iter().find(|tag| tag["tag"] == name).unwrap()["action"].clone()
         };
         assert_eq!((tag("stable"), tag("edge")), (action.into(), "skipped".into()), "{stale}");
-        shop.bed.registry.clear_faults();
-        assert_eq!(shop.named("stable").as_ref(), Some(&now.digest), "{stale}");
+        env.bed.registry.clear_faults();
+        assert_eq!(env.named("stable").as_ref(), Some(&now.digest), "{stale}");
     }
-    assert_eq!(shop.quorate(&promote).exits(0).json()["outcome"], "moved");
+    assert_eq!(env.quorate(&promote).exits(0).json()["outcome"], "moved");
 }
 
 #[test]
 fn tags_are_restored_if_a_promotion_fails() {
-    let (shop, first, second) = two_releases();
-    shop.bed.registry.fault(Fault::status(403).method("PUT").path("/manifests/edge"));
+    let (env, first, second) = two_releases();
+    env.bed.registry.fault(Fault::status(403).method("PUT").path("/manifests/edge"));
     let promote = ["promote", &second.reference, "--tag", "stable", "--tag", "edge", "-o", "json"];
-    let unfinished = shop.quorate(&promote).exits(3).says("registry-denied").json();
+    let unfinished = env.quorate(&promote).exits(3).says("registry-denied").json();
     assert_eq!(unfinished["tags"][0]["action"], "restored");
     assert_eq!(unfinished["tags"][1]["action"], "skipped");
     for tag in ["stable", "edge"] {
-        assert_eq!(shop.named(tag).as_deref(), Some(first.digest.as_str()), "{tag}");
+        assert_eq!(env.named(tag).as_deref(), Some(first.digest.as_str()), "{tag}");
     }
     // The same command succeeds when the registry accepts the write.
-    shop.bed.registry.clear_faults();
-    assert_eq!(shop.quorate(&promote).exits(0).json()["outcome"], "moved");
+    env.bed.registry.clear_faults();
+    assert_eq!(env.quorate(&promote).exits(0).json()["outcome"], "moved");
     for tag in ["stable", "edge"] {
-        assert_eq!(shop.named(tag).as_deref(), Some(second.digest.as_str()), "{tag}");
+        assert_eq!(env.named(tag).as_deref(), Some(second.digest.as_str()), "{tag}");
     }
 }

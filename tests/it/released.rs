@@ -2,32 +2,20 @@
 //!
 //! `tests/released/` has the data of each release. Its README explains how to create them.
 
-#[path = "../released/answers.rs"]
 mod answers;
-#[path = "../released/command_line.rs"]
 mod command_line;
-#[path = "../released/facts.rs"]
 mod facts;
-#[path = "../released/make.rs"]
 mod make;
-#[path = "../released/paths/680d4ad.rs"]
 #[rustfmt::skip]
 mod paths_680d4ad;
-#[path = "../released/paths/af3bda1.rs"]
 #[rustfmt::skip]
 mod paths_af3bda1;
-#[path = "../released/paths/eafd272.rs"]
 #[rustfmt::skip]
 mod paths_eafd272;
-#[path = "../released/place.rs"]
 mod place;
-#[path = "../released/rebuild.rs"]
 mod rebuild;
-#[path = "../released/recipes.rs"]
 mod recipes;
-#[path = "../released/schemas.rs"]
 mod schemas;
-#[path = "../released/words.rs"]
 mod words;
 
 use std::path::{Path, PathBuf};

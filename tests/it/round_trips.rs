@@ -6,9 +6,9 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use crate::shop::Shop;
-use crate::shop::waiting::with_rising_latency;
 use quorate_bed::{Auth, RegistryOptions};
+use quorate_support::TestEnv;
+use quorate_support::waiting::with_rising_latency;
 
 /// Measures commands on a registry with this latency.
 struct Trial {
@@ -25,8 +25,8 @@ fn measured(test: impl Fn(&Trial)) {
 }
 
 /// A registry that requires a token, and a login for it in the scratch folder.
-fn bearer(referrers: bool) -> Shop {
-    let shop = Shop::new(RegistryOptions {
+fn bearer(referrers: bool) -> TestEnv {
+    let env = TestEnv::new(RegistryOptions {
         referrers,
         auth: Auth::Bearer {
             user: "ci".to_owned(),
@@ -37,24 +37,24 @@ fn bearer(referrers: bool) -> Shop {
         ..Default::default()
     });
     // "ci:secret" in base64.
-    let login = format!(r#"{{"auths":{{"{}":{{"auth":"Y2k6c2VjcmV0"}}}}}}"#, shop.host());
-    shop.write("config.json", login);
-    shop
+    let login = format!(r#"{{"auths":{{"{}":{{"auth":"Y2k6c2VjcmV0"}}}}}}"#, env.host());
+    env.write("config.json", login);
+    env
 }
 
 impl Trial {
     /// Runs a command. Fails if it sends too many requests, and notes if too many wait for one another.
     #[track_caller]
-    fn costs(&self, shop: &Shop, arguments: &[&str], requests: usize, depth: usize) {
-        shop.bed.registry.clear_log();
-        shop.bed.registry.set_latency(self.latency);
-        shop.quorate(arguments).exits(0);
-        shop.bed.registry.set_latency(Duration::ZERO);
-        let log = shop.bed.registry.log();
+    fn costs(&self, env: &TestEnv, arguments: &[&str], requests: usize, depth: usize) {
+        env.bed.registry.clear_log();
+        env.bed.registry.set_latency(self.latency);
+        env.quorate(arguments).exits(0);
+        env.bed.registry.set_latency(Duration::ZERO);
+        let log = env.bed.registry.log();
         let shown: Vec<String> =
             log.iter().map(|r| format!("{} {} {:?}", r.method, r.path, r.status)).collect();
         assert!(log.len() <= requests, "{} requests, not {requests}:\n{}", log.len(), shown.join("\n"));
-        let deep = shop.bed.registry.depth();
+        let deep = env.bed.registry.depth();
         if deep > depth {
             let (command, shown) = (arguments.join(" "), shown.join("\n"));
             self.too_deep.borrow_mut().push(format!("{command}: depth {deep}, not {depth}:\n{shown}"));
@@ -65,15 +65,15 @@ impl Trial {
 #[test]
 fn assemble() {
     measured(|trial| {
-        let shop = bearer(true);
+        let env = bearer(true);
         let images = ["amd64", "arm64", "386", "riscv64", "ppc64le", "s390x", "loong64", "arm"];
         let mut sources: Vec<String> = Vec::new();
         for architecture in images {
             // `-arm` is not a system name; a configuration without variant is read as v7.
-            shop.push(&format!("git-1-{architecture}"), architecture, "hello");
-            sources.push(shop.at(&format!("git-1-{architecture}")));
+            env.push(&format!("git-1-{architecture}"), architecture, "hello");
+            sources.push(env.at(&format!("git-1-{architecture}")));
         }
-        let target = shop.at("git-1");
+        let target = env.at("git-1");
         let platforms: Vec<String> = (0..=images.len())
             .map(|n| images[..n].iter().map(|a| format!("linux/{a}")).collect::<Vec<_>>().join(","))
             .collect();
@@ -83,29 +83,29 @@ fn assemble() {
             arguments
         };
         // Each image is stored by digest before the index is written.
-        trial.costs(&shop, &assemble(2), 7 + 2, 6);
-        trial.costs(&shop, &assemble(8), 19 + 8, 6);
+        trial.costs(&env, &assemble(2), 7 + 2, 6);
+        trial.costs(&env, &assemble(8), 19 + 8, 6);
         // An index among the sources adds one step, however many images it has.
-        let again = shop.at("again");
-        trial.costs(&shop, &["assemble", &again, &target, "--platforms", &platforms[8]], 20 + 8, 7);
+        let again = env.at("again");
+        trial.costs(&env, &["assemble", &again, &target, "--platforms", &platforms[8]], 20 + 8, 7);
     });
 }
 
 #[test]
 fn verify_and_promote() {
     measured(|trial| {
-        let shop = bearer(true);
-        let release = shop.release("git-1", "hello");
-        shop.attest_all(&release, &["github", "garnix"]);
-        let by_digest = format!("{}@{}", shop.repository(), release.digest);
-        trial.costs(&shop, &["verify", &by_digest], 14, 5);
+        let env = bearer(true);
+        let release = env.release("git-1", "hello");
+        env.attest_all(&release, &["github", "garnix"]);
+        let by_digest = format!("{}@{}", env.repository(), release.digest);
+        trial.costs(&env, &["verify", &by_digest], 14, 5);
         // 2 platforms × 2 votes, and 3 absent tags. For `latest`, the list of tags is read at the same time.
         // 6 vote tags may have an unlisted dissent. 2 images are stored by digest, while 2 version tags are read again.
-        trial.costs(&shop, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 23 + 1 + 6 + 2 + 2, 9);
+        trial.costs(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 23 + 1 + 6 + 2 + 2, 9);
         // Without a mutable tag, all tags are written at once.
-        trial.costs(&shop, &["promote", &by_digest, "--tag", "2.0.0,2.0.1,2.0.2"], 22 + 6 + 2 + 3, 8);
+        trial.costs(&env, &["promote", &by_digest, "--tag", "2.0.0,2.0.1,2.0.2"], 22 + 6 + 2 + 3, 8);
         // Repeated, the command writes nothing and reads the tags.
-        trial.costs(&shop, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 16 + 1 + 6, 5);
+        trial.costs(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 16 + 1 + 6, 5);
     });
 }
 
@@ -113,13 +113,13 @@ fn verify_and_promote() {
 fn verify_from_an_attached_pack() {
     measured(|trial| {
         for referrers in [true, false] {
-            let shop = bearer(referrers);
-            let release = shop.release("git-1", "hello");
-            shop.attest_all(&release, &["github", "garnix"]);
-            let by_digest = format!("{}@{}", shop.repository(), release.digest);
-            shop.quorate(&["pack", &by_digest, "--attach"]).exits(0);
+            let env = bearer(referrers);
+            let release = env.release("git-1", "hello");
+            env.attest_all(&release, &["github", "garnix"]);
+            let by_digest = format!("{}@{}", env.repository(), release.digest);
+            env.quorate(&["pack", &by_digest, "--attach"]).exits(0);
             // The offline bundle is refused without a token. A token is fetched, and then the offline bundle.
-            trial.costs(&shop, &["verify", &by_digest, "--evidence", "pack"], 3, 3);
+            trial.costs(&env, &["verify", &by_digest, "--evidence", "pack"], 3, 3);
         }
     });
 }
@@ -127,10 +127,10 @@ fn verify_from_an_attached_pack() {
 #[test]
 fn promote_onto_another_release() {
     measured(|trial| {
-        let shop = bearer(true);
-        shop.write(
+        let env = bearer(true);
+        env.write(
             "quorate.toml",
-            shop.policy(2).replacen(
+            env.policy(2).replacen(
                 "[[builder]]",
                 "[[image.tag]]\nname = \"f*\"\nrule = \"forward\"\n\n\
              [[image.tag]]\nname = \"v*\"\nrule = \"immutable\"\n\n[[builder]]",
@@ -138,33 +138,33 @@ fn promote_onto_another_release() {
             ),
         );
         let release = |name: &str, sequence: &str| {
-            let release = shop.release(name, name);
+            let release = env.release(name, name);
             for builder in ["github", "garnix"] {
                 for system in ["x86_64-linux", "aarch64-linux"] {
-                    shop.attest(&release, builder, system, &["--sequence", sequence]).exits(0);
+                    env.attest(&release, builder, system, &["--sequence", sequence]).exits(0);
                 }
             }
-            format!("{}@{}", shop.repository(), release.digest)
+            format!("{}@{}", env.repository(), release.digest)
         };
         let (first, second, third) = (release("git-1", "1"), release("git-2", "2"), release("git-3", "3"));
-        shop.quorate(&["promote", &first, "--tag", "f1,f2"]).exits(0);
+        env.quorate(&["promote", &first, "--tag", "f1,f2"]).exits(0);
         // The old release is judged once, although two tags name it. Each tag is read
         // once more before it is written.
-        trial.costs(&shop, &["promote", &second, "--tag", "f1,v2"], 45, 10);
-        shop.quorate(&["promote", &second, "--tag", "f2"]).exits(0);
-        trial.costs(&shop, &["promote", &third, "--tag", "f1,f2,v3"], 49, 10);
+        trial.costs(&env, &["promote", &second, "--tag", "f1,v2"], 45, 10);
+        env.quorate(&["promote", &second, "--tag", "f2"]).exits(0);
+        trial.costs(&env, &["promote", &third, "--tag", "f1,f2,v3"], 49, 10);
     });
 }
 
 #[test]
 fn promote_without_the_referrers_api() {
     measured(|trial| {
-        let shop = bearer(false);
-        let release = shop.release("git-1", "hello");
-        shop.attest_all(&release, &["github", "garnix"]);
-        let by_digest = format!("{}@{}", shop.repository(), release.digest);
+        let env = bearer(false);
+        let release = env.release("git-1", "hello");
+        env.attest_all(&release, &["github", "garnix"]);
+        let by_digest = format!("{}@{}", env.repository(), release.digest);
         // The referrers list is missing, so the tags of each builder and the shared tag are read, too.
-        trial.costs(&shop, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 33 + 1 + 2 + 2, 10);
+        trial.costs(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 33 + 1 + 2 + 2, 10);
     });
 }
 
@@ -175,10 +175,10 @@ fn attest_and_inspect() {
         // signatures: this is one more request, but no more round trip.
         // `inspect` also reads cosign's three tags, and the referrers tag.
         for (referrers, attest, list) in [(true, (13, 9), (6 + 4, 4)), (false, (20, 14), (12 + 3, 4))] {
-            let shop = bearer(referrers);
-            let release = shop.release("git-1", "hello");
+            let env = bearer(referrers);
+            let release = env.release("git-1", "hello");
             let image = &release.images[0];
-            let by_digest = format!("{}@{}", shop.repository(), image.manifest_digest);
+            let by_digest = format!("{}@{}", env.repository(), image.manifest_digest);
             let arguments = [
                 "attest",
                 &by_digest,
@@ -187,19 +187,19 @@ fn attest_and_inspect() {
                 "--key",
                 "github.key",
                 "--system",
-                crate::shop::AMD64.1,
+                quorate_support::AMD64.1,
                 "--config-digest",
                 &image.config_digest,
                 "--nar-hash",
-                crate::shop::NAR_HASH,
+                quorate_support::NAR_HASH,
                 "--commit",
-                crate::shop::COMMIT,
+                quorate_support::COMMIT,
                 "--sequence",
                 "1",
                 "--no-infer",
             ];
-            trial.costs(&shop, &arguments, attest.0, attest.1);
-            trial.costs(&shop, &["inspect", &by_digest], list.0, list.1);
+            trial.costs(&env, &arguments, attest.0, attest.1);
+            trial.costs(&env, &["inspect", &by_digest], list.0, list.1);
         }
     });
 }

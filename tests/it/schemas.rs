@@ -6,10 +6,10 @@
 use std::fs;
 use std::path::Path;
 
-use crate::shop::schema::{BASE, check, file_of, files};
-use crate::shop::{AMD64, Shop};
 use quorate::policy::Policy;
 use quorate_bed::Fault;
+use quorate_support::schema::{BASE, check, file_of, files};
+use quorate_support::{AMD64, TestEnv};
 use serde_json::Value;
 
 #[test]
@@ -30,12 +30,12 @@ fn schemas_are_valid_and_named_after_their_files() {
 /// Each kind of document, with the command that prints it. `Run::json` validates them.
 #[test]
 fn every_command_prints_a_valid_document() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     let of = |arguments: &[&str], code: i32, schema: &str| {
         let mut arguments = arguments.to_vec();
         arguments.extend(["-o", "json"]);
-        let document = shop.quorate(&arguments).exits(code).json();
+        let document = env.quorate(&arguments).exits(code).json();
         assert_eq!(file_of(&document), schema, "{arguments:?}");
         // The schemas are closed, so an additional key is an error.
         let mut more = document.clone();
@@ -43,15 +43,15 @@ fn every_command_prints_a_valid_document() {
         assert!(check(schema, &more).is_err(), "{arguments:?}");
         document
     };
-    let absent = shop.at("absent");
+    let absent = env.at("absent");
     let image = &release.reference;
 
     of(&["verify", image], 1, "verify.v1.json");
     assert_eq!(of(&["promote", image, "--tag", "latest"], 1, "promote.v1.json")["outcome"], "refused");
-    shop.attest_all(&release, &["github", "garnix"]);
-    let again = shop.attest(&release, "github", AMD64.1, &["-o", "json"]).exits(0).json();
+    env.attest_all(&release, &["github", "garnix"]);
+    let again = env.attest(&release, "github", AMD64.1, &["-o", "json"]).exits(0).json();
     assert_eq!(again["outcome"], "already");
-    shop.attest(&release, "basement", "x86_64-linux", &["--config-digest", &release.digest, "-o", "json"]);
+    env.attest(&release, "basement", "x86_64-linux", &["--config-digest", &release.digest, "-o", "json"]);
     of(&["verify", image], 0, "verify.v1.json");
     of(&["compare", image, image], 0, "compare.v1.json");
     assert!(of(&["verify", &absent], 2, "verify.v1.json")["verdict"].is_null());
@@ -59,11 +59,11 @@ fn every_command_prints_a_valid_document() {
     assert!(of(&["promote", &absent, "--tag", "latest"], 2, "promote.v1.json")["verdict"].is_null());
     of(&["verify", image, &absent], 2, "verify-list.v1.json");
     of(&["verify", image, image, "--policy", "absent.toml"], 2, "verify-list.v1.json");
-    shop.write(
+    env.write(
         "pod.yaml",
         format!("kind: Pod\nspec: {{containers: [{{image: '{image}'}}, {{image: nginx}}]}}"),
     );
-    shop.write("cluster.toml", "version = 1\n[[exempt]]\nrepository = \"docker.io/*\"\nreason = \"all\"");
+    env.write("cluster.toml", "version = 1\n[[exempt]]\nrepository = \"docker.io/*\"\nreason = \"all\"");
     assert_eq!(of(&["audit", "pod.yaml"], 1, "audit.v1.json")["answer"], "uncovered");
     assert_eq!(of(&["audit", "pod.yaml", "--cluster", "cluster.toml"], 0, "audit.v1.json")["answer"], "met");
     assert!(of(&["audit", "absent.yaml"], 2, "audit.v1.json")["answer"].is_null());
@@ -108,7 +108,7 @@ fn every_command_prints_a_valid_document() {
     assert_eq!(of(&["man"], 0, "man.v1.json")["pages"][0]["file"], "quorate.1");
     assert!(of(&["man", "pages"], 0, "man.v1.json")["pages"].as_array().unwrap().len() > 14);
     of(&["nar-hash", "absent"], 2, "error.v1.json");
-    let [amd64, arm64] = ["amd64", "arm64"].map(|name| shop.at(&format!("git-1-{name}")));
+    let [amd64, arm64] = ["amd64", "arm64"].map(|name| env.at(&format!("git-1-{name}")));
     of(&["assemble", image, &amd64, &arm64], 0, "assemble.v1.json");
     of(&["assemble", image, &amd64, &absent], 2, "assemble.v1.json");
     let asked = ["assemble", image, &amd64, "--platforms", "linux/arm64"];
@@ -120,18 +120,18 @@ fn every_command_prints_a_valid_document() {
         "--system",
         AMD64.1,
         "--commit",
-        crate::shop::COMMIT,
+        quorate_support::COMMIT,
         "--sequence",
         "1",
         "--nar-hash",
-        crate::shop::NAR_HASH,
+        quorate_support::NAR_HASH,
         "--config-digest",
         &release.digest,
         "--no-infer",
     ];
     of(&built, 0, "build-predicate.v1.json");
 
-    shop.bed.registry.fault(Fault::status(503));
+    env.bed.registry.fault(Fault::status(503));
     assert!(of(&["verify", image, "--timeout", "1"], 3, "verify.v1.json")["verdict"].is_null());
 }
 

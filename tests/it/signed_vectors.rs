@@ -4,17 +4,12 @@
 //! Cases that need something that a registry or signer does not offer are left out, such as malformed bytes,
 //! another clock, or statements that were never signed.
 
-#[allow(dead_code, reason = "evidence that was never signed cannot be attached")]
-#[path = "../vectors/case.rs"]
-mod vector;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
 
-use crate::shop::Shop;
 use quorate::attestation::{self, Build, Bundle, Content, Remarks, envelope};
 use quorate::edge::registry::{Options, Referrers, Registry};
 use quorate::edge::sigstore::service::Service;
@@ -25,8 +20,9 @@ use quorate::oci::pack::{Part, Parts};
 use quorate::oci::{Descriptor, Digest, Manifest, Repository, System, media_type};
 use quorate_bed::image::{self, Image};
 use quorate_bed::{RegistryOptions, client};
+use quorate_support::TestEnv;
+use quorate_vectors::{Case, Claim, Foreign};
 use serde_json::json;
-use vector::{Case, Claim, Foreign};
 
 /// If fewer cases run, [`can_run`] leaves out too many.
 const MIN_CASES: usize = 70;
@@ -38,18 +34,19 @@ fn slow_cases_have_the_same_result_with_real_signatures() {
     let mut folders: Vec<_> =
         fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_dir()).collect();
     folders.sort();
-    let shops = [true, false].map(|referrers| Shop::new(RegistryOptions { referrers, ..Default::default() }));
+    let envs =
+        [true, false].map(|referrers| TestEnv::new(RegistryOptions { referrers, ..Default::default() }));
     let mut ran = 0;
     for folder in &folders {
         let case: Case = toml::from_str(&fs::read_to_string(folder.join("case.toml")).unwrap()).unwrap();
         let policy = fs::read_to_string(folder.join(&case.policy)).unwrap();
         if can_run(&case, &policy) {
             // Cases alternate between a registry with the referrers API and one without.
-            run(&shops[ran % 2], folder, &case);
+            run(&envs[ran % 2], folder, &case);
             ran += 1;
         } else if crate::page::cases().is_some() {
             // The result may differ from the case, but the release page and `verify --pack` must agree on it.
-            publish(&shops[0], folder, &case);
+            publish(&envs[0], folder, &case);
         }
     }
     assert!(ran >= MIN_CASES, "only {ran} cases ran");
@@ -61,7 +58,7 @@ fn can_run(case: &Case, policy: &str) -> bool {
     let in_index = |image: &str, push: u32| case.child.iter().any(|c| c.image == image && c.push == push);
     case.bytes.is_none()
         && case.tags.is_empty()
-        && matches!(case.purpose, vector::Purpose::Verify)
+        && matches!(case.purpose, quorate_vectors::Purpose::Verify)
         && !beyond.iter().any(|rule| policy.contains(rule))
         && case.statement.iter().all(|statement| statement.and_at.is_none())
         && case.repository == "ghcr.io/acme/app"
@@ -74,7 +71,7 @@ fn can_run(case: &Case, policy: &str) -> bool {
 
 /// A case in its own repository.
 struct Stage<'a> {
-    shop: &'a Shop,
+    env: &'a TestEnv,
     case: &'a Case,
     repository: Repository,
     name: String,
@@ -91,11 +88,11 @@ fn runtime() -> &'static tokio::runtime::Runtime {
 }
 
 /// Pushes the image and the votes of a case, and writes its policy. Returns the name of the case and its repository.
-fn publish(shop: &Shop, folder: &Path, case: &Case) -> (String, String) {
+fn publish(env: &TestEnv, folder: &Path, case: &Case) -> (String, String) {
     let name = folder.file_name().unwrap().to_str().unwrap().to_owned();
-    let repository = format!("{}/{name}/acme/app", shop.host());
+    let repository = format!("{}/{name}/acme/app", env.host());
     let mut stage = Stage {
-        shop,
+        env,
         case,
         repository: repository.parse().unwrap(),
         name: name.clone(),
@@ -106,21 +103,21 @@ fn publish(shop: &Shop, folder: &Path, case: &Case) -> (String, String) {
     for nickname in policy.split('"').filter_map(|text| text.strip_suffix(".pub")) {
         stage.signer(nickname);
     }
-    shop.write(
+    env.write(
         "case.toml",
-        policy.replace("ghcr.io/", &format!("{}/{name}/", shop.host())).replace(".pub\"", ".key.pub\""),
+        policy.replace("ghcr.io/", &format!("{}/{name}/", env.host())).replace(".pub\"", ".key.pub\""),
     );
     let mut parts = stage.push_index();
     for statement in &case.statement {
         parts.add_bundle(stage.attest(statement));
     }
-    shop.write("case.json", parts.pack().unwrap().bytes());
-    crate::page::record(shop, &format!("{repository}@{}", parts.digest()), "case.json", "case.toml");
+    env.write("case.json", parts.pack().unwrap().bytes());
+    crate::page::record(env, &format!("{repository}@{}", parts.digest()), "case.json", "case.toml");
     (name, repository)
 }
 
-fn run(shop: &Shop, folder: &Path, case: &Case) {
-    let (name, repository) = publish(shop, folder, case);
+fn run(env: &TestEnv, folder: &Path, case: &Case) {
+    let (name, repository) = publish(env, folder, case);
     let image = format!("{repository}:candidate");
     let mut arguments =
         vec!["verify".to_owned(), image, "--policy".into(), "case.toml".into(), "-ojson".into()];
@@ -133,7 +130,7 @@ fn run(shop: &Shop, folder: &Path, case: &Case) {
     if !case.platforms.is_empty() {
         arguments.extend(["--platform".into(), case.platforms.join(",")]);
     }
-    let run = shop.quorate(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
+    let run = env.quorate(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
     // A quorum below the policy's is refused before the image is judged.
     if run.code == 2 {
         assert!(run.stderr.contains("lower than the policy's"), "{name}: {}", run.stderr);
@@ -151,10 +148,10 @@ impl Stage<'_> {
 
     fn signer(&self, nickname: &str) -> KeyPair {
         let key = format!("{nickname}.key");
-        if !self.shop.path(&key).exists() {
-            self.shop.quorate(&["key", "generate", &key]).exits(0);
+        if !self.env.path(&key).exists() {
+            self.env.quorate(&["key", "generate", &key]).exits(0);
         }
-        KeyPair::load(&KeySource::File(self.shop.path(&key)), "").unwrap()
+        KeyPair::load(&KeySource::File(self.env.path(&key)), "").unwrap()
     }
 
     /// The image with this name, for its platform in the index, or else for the system.
@@ -173,7 +170,7 @@ impl Stage<'_> {
     }
 
     fn push_index(&mut self) -> Parts {
-        let (host, path) = (self.shop.host(), self.path().to_owned());
+        let (host, path) = (self.env.host(), self.path().to_owned());
         let (mut children, mut parts) = (Vec::new(), Parts::of(media_type::INDEX, Vec::new()));
         for child in &self.case.child {
             let image = self.image(&child.image, child.push, "x86_64-linux");
@@ -204,7 +201,7 @@ impl Stage<'_> {
     }
 
     /// Signs, logs, timestamps and attaches a statement, without the comparisons of `quorate attest`.
-    fn attest(&mut self, said: &vector::Statement) -> Vec<u8> {
+    fn attest(&mut self, said: &quorate_vectors::Statement) -> Vec<u8> {
         let about = self.image(&said.image, said.push, &said.system);
         let built = said.built.clone().unwrap_or_else(|| said.image.clone());
         let config_digest: Digest = match &said.config {
@@ -219,7 +216,7 @@ impl Stage<'_> {
         };
         let own = "ghcr.io/acme/app".to_owned();
         let name = said.name.as_ref().unwrap_or(&own);
-        let name = name.replace("ghcr.io/", &format!("{}/{}/", self.shop.host(), self.name));
+        let name = name.replace("ghcr.io/", &format!("{}/{}/", self.env.host(), self.name));
         let statement = attestation::Statement {
             name: name.parse().unwrap(),
             subject,
@@ -243,7 +240,7 @@ impl Stage<'_> {
                 },
             },
         };
-        let kind = said.kind.map_or(statement.predicate_type(), vector::Kind::as_str);
+        let kind = said.kind.map_or(statement.predicate_type(), quorate_vectors::Kind::as_str);
         let payload = if said.kind.is_none() {
             statement.to_payload().unwrap()
         } else {
@@ -262,7 +259,7 @@ impl Stage<'_> {
         };
         let signed_at: jiff::Timestamp = said.signed_at.parse().unwrap();
         let seconds = u64::try_from(signed_at.as_second()).unwrap();
-        self.shop.bed.tsa.set_time(Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds)));
+        self.env.bed.tsa.set_time(Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds)));
         let signer = self.signer(&said.signer);
         let registry = Registry::new(Options::default()).unwrap();
         let service = Service::new(&registry);
@@ -272,7 +269,7 @@ impl Stage<'_> {
         let annotations: BTreeMap<_, _> = (!unsaid).then_some(annotation).into_iter().collect();
         let subject: Descriptor = Manifest::parse(about.manifest).unwrap().descriptor();
         let slot = said.signer.parse().unwrap_or_else(|_| "stranger".parse().unwrap());
-        let (rekor, stamps) = (self.shop.bed.log.url(), self.shop.bed.tsa.url());
+        let (rekor, stamps) = (self.env.bed.log.url(), self.env.bed.tsa.url());
         self.runtime.block_on(async {
             let message = envelope::pae(&payload);
             let signature = signer.sign(&message).unwrap();
@@ -327,7 +324,10 @@ fn told(document: &serde_json::Value) -> Vec<String> {
         lines.push(format!("{platform} {} of {}", row["have"], row["need"]));
         for cell in row["cells"].as_array().unwrap() {
             let builder = text(&cell["builder"]);
-            lines.push(format!("{platform} {builder} {}", crate::shop::cell(document, &platform, &builder)));
+            lines.push(format!(
+                "{platform} {builder} {}",
+                quorate_support::cell(document, &platform, &builder)
+            ));
         }
     }
     lines.sort();
@@ -337,7 +337,7 @@ fn told(document: &serde_json::Value) -> Vec<String> {
 /// Without a sequence, nothing shows that a release is newer.
 #[test]
 fn a_release_that_needs_provenance_moves_no_tag_forward() {
-    let shop = Shop::new(RegistryOptions::default());
+    let env = TestEnv::new(RegistryOptions::default());
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/vectors/unbound");
     let case: Case = toml::from_str(&fs::read_to_string(folder.join("case.toml")).unwrap()).unwrap();
     let release = |commit: char, sequence: u64, provenance: bool| {
@@ -352,32 +352,32 @@ fn a_release_that_needs_provenance_moves_no_tag_forward() {
             }
         }
         (case.expect.commit, case.expect.sequence) = (Some(commit), Some(sequence));
-        run(&shop, &folder, &case);
+        run(&env, &folder, &case);
     };
-    let image = format!("{}/unbound/acme/app:candidate", shop.host());
+    let image = format!("{}/unbound/acme/app:candidate", env.host());
     let promote = |more: &[&str], code: i32| {
         let arguments = [&["promote", &image, "--policy", "case.toml", "-ojson", "--tag"], more].concat();
-        shop.quorate(&arguments).exits(code).json()
+        env.quorate(&arguments).exits(code).json()
     };
     let refused = |more: &[&str], reason: &str| {
-        let writes = shop.bed.registry.writes().len();
+        let writes = env.bed.registry.writes().len();
         assert_eq!(promote(more, 1)["tags"][0]["reason"], reason);
-        assert_eq!(shop.bed.registry.writes().len(), writes, "nothing is written");
+        assert_eq!(env.bed.registry.writes().len(), writes, "nothing is written");
     };
     release('a', 1, false);
     assert_eq!(promote(&["latest"], 0)["outcome"], "moved");
     release('b', 2, true);
     refused(&["latest"], "tag-unordered");
-    let said = shop.quorate(&["promote", &image, "--policy", "case.toml", "--tag", "latest"]).exits(1).stderr;
+    let said = env.quorate(&["promote", &image, "--policy", "case.toml", "--tag", "latest"]).exits(1).stderr;
     assert!(said.contains("hint: vote with `quorate attest`"), "{said}");
     assert_eq!(promote(&["1.0.0"], 0)["outcome"], "moved");
-    shop.quorate(&["pack", &image, "--policy", "case.toml", "--out", "pack.json"]).exits(0);
-    let digest = shop.quorate(&["resolve", &image]).exits(0).stdout;
-    let packed = format!("{}/unbound/acme/app@{}", shop.host(), digest.trim());
+    env.quorate(&["pack", &image, "--policy", "case.toml", "--out", "pack.json"]).exits(0);
+    let digest = env.quorate(&["resolve", &image]).exits(0).stdout;
+    let packed = format!("{}/unbound/acme/app@{}", env.host(), digest.trim());
     let verified =
-        shop.quorate(&["verify", &packed, "--policy", "case.toml", "--pack", "pack.json", "-ojson"]);
-    assert_eq!(crate::shop::cell(&verified.exits(0).json(), "linux/amd64", "github"), "counted");
-    let said = shop.quorate(&["verify", &image, "--policy", "case.toml"]).exits(0).stdout;
+        env.quorate(&["verify", &packed, "--policy", "case.toml", "--pack", "pack.json", "-ojson"]);
+    assert_eq!(quorate_support::cell(&verified.exits(0).json(), "linux/amd64", "github"), "counted");
+    let said = env.quorate(&["verify", &image, "--policy", "case.toml"]).exits(0).stdout;
     assert!(said.contains("github: unbound: it only confirms the manifest and the commit"), "{said}");
     assert_eq!(promote(&["latest", "--allow-rollback"], 0)["tags"][0]["allowed"], "rollback");
     // The release after it cannot be compared either.

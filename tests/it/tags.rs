@@ -3,9 +3,8 @@
 use std::fs;
 
 use quorate_bed::{Answer, Fault, FaultAction, client, image};
+use quorate_support::{AMD64, ARM64, Release, Run, TestEnv};
 use serde_json::Value;
-
-use crate::shop::{AMD64, ARM64, Release, Run, Shop};
 
 /// The tag rules of a project with several release lines.
 const LINES: &str = "\
@@ -14,44 +13,44 @@ const LINES: &str = "\
 [[image.tag]]\nname = \"{major}\"\nrule = \"newest\"\n\
 [[image.tag]]\nname = \"latest\"\nrule = \"newest\"\n";
 
-/// A shop whose `[[image]]` has these lines, too.
-fn shop(lines: &str) -> Shop {
-    let shop = Shop::open();
-    shop.write("quorate.toml", shop.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
-    shop
+/// A test environment whose `[[image]]` has these lines, too.
+fn start_env(lines: &str) -> TestEnv {
+    let env = TestEnv::open();
+    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
+    env
 }
 
 /// A release that two builders attest for this git ref. Each sequence has its own commit.
-fn released(shop: &Shop, git_ref: &str, sequence: &str) -> Release {
+fn released(env: &TestEnv, git_ref: &str, sequence: &str) -> Release {
     let name = format!("git-{sequence}");
-    let release = shop.release(&name, &name);
-    vote(shop, &release, git_ref, sequence);
+    let release = env.release(&name, &name);
+    vote(env, &release, git_ref, sequence);
     release
 }
 
-fn vote(shop: &Shop, release: &Release, git_ref: &str, sequence: &str) {
+fn vote(env: &TestEnv, release: &Release, git_ref: &str, sequence: &str) {
     let commit = image::digest(sequence.as_bytes())[7..47].to_owned();
     for builder in ["github", "garnix"] {
         for (_, system) in [AMD64, ARM64] {
             let more = ["--sequence", sequence, "--commit", &commit, "--ref", git_ref];
-            shop.attest(release, builder, system, &more).exits(0);
+            env.attest(release, builder, system, &more).exits(0);
         }
     }
 }
 
-fn promote(shop: &Shop, release: &Release, more: &[&str]) -> Run {
-    shop.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
+fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> Run {
+    env.quorate(&[&["promote", &release.reference, "-o", "json"], more].concat())
 }
 
 /// Makes `tag` name the index of another tag.
-fn by_hand(shop: &Shop, other: &str, tag: &str) {
-    by_hand_as(shop, other, tag, "application/vnd.oci.image.index.v1+json");
+fn by_hand(env: &TestEnv, other: &str, tag: &str) {
+    by_hand_as(env, other, tag, "application/vnd.oci.image.index.v1+json");
 }
 
 /// The same for an image of that media type.
-fn by_hand_as(shop: &Shop, other: &str, tag: &str, kind: &str) {
-    let image = client::manifest(&shop.host(), "acme/app", other).unwrap().body;
-    assert_eq!(client::put_manifest(&shop.host(), "acme/app", tag, kind, &image).unwrap(), 201);
+fn by_hand_as(env: &TestEnv, other: &str, tag: &str, kind: &str) {
+    let image = client::manifest(&env.host(), "acme/app", other).unwrap().body;
+    assert_eq!(client::put_manifest(&env.host(), "acme/app", tag, kind, &image).unwrap(), 201);
 }
 
 /// The action for each tag, and its reason.
@@ -66,163 +65,160 @@ fn tag_results(report: &Value) -> Vec<String> {
 
 #[test]
 fn a_release_gets_all_tags_of_its_version_and_keeps_them() {
-    let shop = shop(LINES);
-    let names = |tag: &str| shop.named(tag).unwrap_or_default();
-    let new = released(&shop, "refs/tags/v1.5.0", "10");
-    let report = promote(&shop, &new, &[]).exits(0).json();
+    let env = start_env(LINES);
+    let names = |tag: &str| env.named(tag).unwrap_or_default();
+    let new = released(&env, "refs/tags/v1.5.0", "10");
+    let report = promote(&env, &new, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 created", "1.5 created", "1.5.0 created", "latest created"]);
 
     // A later fix for an older line.
-    let fix = released(&shop, "refs/tags/v1.4.3", "20");
-    let report = promote(&shop, &fix, &[]).exits(0).json();
+    let fix = released(&env, "refs/tags/v1.4.3", "20");
+    let report = promote(&env, &fix, &[]).exits(0).json();
     let stays = ["1 skipped tag-not-newest", "1.4 created", "1.4.3 created", "latest skipped tag-not-newest"];
     assert_eq!(tag_results(&report), stays);
     assert_eq!((report["outcome"].as_str(), names("latest")), (Some("moved"), new.digest.clone()));
 
     // A job that waited for its builders ends after the job of the next fix.
-    let late = released(&shop, "refs/tags/v1.4.2", "15");
-    let report = promote(&shop, &late, &["--tag", "1.4.2,1.4,latest"]).exits(0).json();
+    let late = released(&env, "refs/tags/v1.4.2", "15");
+    let report = promote(&env, &late, &["--tag", "1.4.2,1.4,latest"]).exits(0).json();
     let stays = ["1.4.2 created", "1.4 skipped tag-not-newest", "latest skipped tag-not-newest"];
     assert_eq!(tag_results(&report), stays);
     assert_eq!(names("1.4"), fix.digest);
 
     // The tag of another version is refused, and nothing is written.
-    let report = promote(&shop, &late, &["--tag", "1.4.4,latest"]).exits(1).says("tag-version").json();
+    let report = promote(&env, &late, &["--tag", "1.4.4,latest"]).exits(1).says("tag-version").json();
     assert_eq!(report["tags"][0]["reason"], "tag-version");
     assert_eq!(names("1.4.4"), "");
 
     // The option overrides this.
-    let back = promote(&shop, &fix, &["--tag", "latest", "--allow-rollback"]).exits(0).json();
+    let back = promote(&env, &fix, &["--tag", "latest", "--allow-rollback"]).exits(0).json();
     assert_eq!((back["tags"][0]["allowed"].as_str(), names("latest")), (Some("rollback"), fix.digest));
 }
 
 #[test]
 fn latest_skips_prereleases() {
-    let shop = shop(LINES);
-    let release = released(&shop, "refs/tags/v2.0.0-rc.1", "10");
-    let report = promote(&shop, &release, &["--tag", "2.0.0-rc.1,latest"]).exits(0).json();
+    let env = start_env(LINES);
+    let release = released(&env, "refs/tags/v2.0.0-rc.1", "10");
+    let report = promote(&env, &release, &["--tag", "2.0.0-rc.1,latest"]).exits(0).json();
     assert_eq!(tag_results(&report), ["2.0.0-rc.1 created", "latest skipped tag-prerelease"]);
     assert_eq!(
-        tag_results(&promote(&shop, &release, &[]).exits(0).json()),
+        tag_results(&promote(&env, &release, &[]).exits(0).json()),
         ["2.0.0-rc.1 unchanged", "latest skipped tag-prerelease"]
     );
-    assert_eq!(shop.named("latest"), None);
+    assert_eq!(env.named("latest"), None);
 
-    vote(&shop, &release, "refs/tags/v2.0.0", "10");
-    let report = promote(&shop, &release, &[]).exits(0).json();
+    vote(&env, &release, "refs/tags/v2.0.0", "10");
+    let report = promote(&env, &release, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["2 created", "2.0 created", "2.0.0 created", "latest created"]);
 
     let eager = LINES.replace("name = \"latest\"", "name = \"latest\"\nprereleases = true");
-    shop.write("quorate.toml", shop.policy(2).replacen("[[builder]]", &format!("{eager}\n[[builder]]"), 1));
-    let next = released(&shop, "refs/tags/v2.1.0-rc.1", "20");
+    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", &format!("{eager}\n[[builder]]"), 1));
+    let next = released(&env, "refs/tags/v2.1.0-rc.1", "20");
     assert_eq!(
-        tag_results(&promote(&shop, &next, &[]).exits(0).json()),
+        tag_results(&promote(&env, &next, &[]).exits(0).json()),
         ["2.1.0-rc.1 created", "latest moved"]
     );
 }
 
 #[test]
 fn only_the_git_tags_of_the_image_are_its_versions() {
-    let shop = shop("");
-    let web = released(&shop, "refs/tags/web-v1.4.0", "10");
-    let run = promote(&shop, &web, &["--tag", "latest"]).exits(0);
+    let env = start_env("");
+    let web = released(&env, "refs/tags/web-v1.4.0", "10");
+    let run = promote(&env, &web, &["--tag", "latest"]).exits(0);
     assert!(run.stderr.contains("git_tags = \"web-v{version}\""), "{}", run.stderr);
 
-    shop.write(
+    env.write(
         "quorate.toml",
-        shop.policy(2).replacen("[[builder]]", "git_tags = \"web-v{version}\"\n\n[[builder]]", 1),
+        env.policy(2).replacen("[[builder]]", "git_tags = \"web-v{version}\"\n\n[[builder]]", 1),
     );
-    assert_eq!(
-        tag_results(&promote(&shop, &web, &[]).exits(0).json()),
-        ["1.4.0 created", "latest unchanged"]
-    );
+    assert_eq!(tag_results(&promote(&env, &web, &[]).exits(0).json()), ["1.4.0 created", "latest unchanged"]);
     // The git tag of another image is no version of this one, so the release does not get `latest`.
-    let api = released(&shop, "refs/tags/api-v9.0.0", "20");
-    let report = promote(&shop, &api, &[]).exits(0).json();
+    let api = released(&env, "refs/tags/api-v9.0.0", "20");
+    let report = promote(&env, &api, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["latest skipped tag-not-newest"]);
 }
 
 #[test]
 fn without_tag_rules_the_tag_of_a_line_is_immutable() {
-    let shop = Shop::open();
-    let first = released(&shop, "refs/tags/v1.4.2", "10");
-    let run = promote(&shop, &first, &["--tag", "latest,1.4.2,1.4"]).exits(0);
+    let env = TestEnv::open();
+    let first = released(&env, "refs/tags/v1.4.2", "10");
+    let run = promote(&env, &first, &["--tag", "latest,1.4.2,1.4"]).exits(0);
     assert!(run.stderr.contains("`1.4` will always name this release"), "{}", run.stderr);
-    let next = released(&shop, "refs/tags/v1.4.3", "20");
-    promote(&shop, &next, &["--tag", "latest,1.4.3,1.4"]).exits(1).says("name = \"{major}.{minor}\"");
-    assert_eq!(shop.named("1.4.3"), None);
-    assert_eq!(tag_results(&promote(&shop, &next, &[]).exits(0).json()), ["1.4.3 created", "latest moved"]);
+    let next = released(&env, "refs/tags/v1.4.3", "20");
+    promote(&env, &next, &["--tag", "latest,1.4.3,1.4"]).exits(1).says("name = \"{major}.{minor}\"");
+    assert_eq!(env.named("1.4.3"), None);
+    assert_eq!(tag_results(&promote(&env, &next, &[]).exits(0).json()), ["1.4.3 created", "latest moved"]);
 }
 
 #[test]
 fn the_tags_of_a_withdrawn_release_move_to_a_valid_one() {
-    let shop = shop(LINES);
-    let (good, bad) = (released(&shop, "refs/tags/v1.0.0", "10"), released(&shop, "refs/tags/v1.1.0", "20"));
+    let env = start_env(LINES);
+    let (good, bad) = (released(&env, "refs/tags/v1.0.0", "10"), released(&env, "refs/tags/v1.1.0", "20"));
     for release in [&good, &bad] {
-        promote(&shop, release, &[]).exits(0);
+        promote(&env, release, &[]).exits(0);
     }
     let lines = format!(
         "{LINES}[[image.withdrawn]]\nconfigs = [\"{}\"]\nreason = \"holds a secret\"\n",
         bad.images[1].config_digest
     );
-    shop.write("quorate.toml", shop.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
-    let refused =
-        shop.quorate(&["verify", &shop.at("1.1.0"), "-o", "json"]).exits(1).says("withdrawn").json();
+    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
+    let refused = env.quorate(&["verify", &env.at("1.1.0"), "-o", "json"]).exits(1).says("withdrawn").json();
     assert_eq!(refused["refusals"][0]["reason"], "withdrawn");
     assert!(refused["refusals"][0]["detail"].as_str().unwrap().ends_with("holds a secret"), "{refused}");
-    shop.quorate(&["verify", &shop.at("1.0.0")]).exits(0);
+    env.quorate(&["verify", &env.at("1.0.0")]).exits(0);
 
     // The tags move to the older release without an option. The job of the withdrawn release changes nothing.
-    let report = promote(&shop, &good, &[]).exits(0).json();
+    let report = promote(&env, &good, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.0 unchanged", "1.0.0 unchanged", "latest moved"]);
-    promote(&shop, &bad, &[]).exits(1).says("use another release");
-    assert_eq!(shop.named("latest").unwrap(), good.digest);
+    promote(&env, &bad, &[]).exits(1).says("use another release");
+    assert_eq!(env.named("latest").unwrap(), good.digest);
 }
 
 /// `configs` may also have the digests of indexes and manifests, and may be in another `[[image]]`.
 #[test]
 fn a_withdrawal_may_name_any_digest_of_a_release() {
-    let shop = shop("");
+    let env = start_env("");
     let [bad, good] = [("v1.0.0", "1"), ("v1.1.0", "2")]
-        .map(|(version, sequence)| released(&shop, &format!("refs/tags/{version}"), sequence));
-    let policy = fs::read_to_string(shop.path("quorate.toml")).unwrap();
+        .map(|(version, sequence)| released(&env, &format!("refs/tags/{version}"), sequence));
+    let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
     let other = "[[image]]\nrepository = \"r.example/other\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n";
     let digests = [&bad.digest, &bad.images[0].manifest_digest, &bad.images[1].config_digest];
     for (below, digest) in ["", other].into_iter().flat_map(|below| digests.map(|digest| (below, digest))) {
         let lines = format!("{below}[[image.withdrawn]]\nconfigs = [\"{digest}\"]\nreason = \"bad\"\n\n");
-        shop.write("quorate.toml", policy.replacen("[[builder]]", &format!("{lines}[[builder]]"), 1));
-        let refused = shop.quorate(&["verify", &bad.reference, "-o", "json"]).exits(1).json();
+        env.write("quorate.toml", policy.replacen("[[builder]]", &format!("{lines}[[builder]]"), 1));
+        let refused = env.quorate(&["verify", &bad.reference, "-o", "json"]).exits(1).json();
         assert_eq!(refused["refusals"][0]["reason"], "withdrawn", "{lines}");
-        shop.quorate(&["verify", &good.reference]).exits(0);
+        env.quorate(&["verify", &good.reference]).exits(0);
     }
 }
 
 #[test]
 fn a_tag_is_refused_if_its_rule_excludes_the_build() {
     let latest = "[[image.tag]]\nname = \"latest\"\nrule = \"newest\"\n";
-    let shop = shop(&format!("{latest}refs = [\"refs/tags/*\"]\n"));
+    let env = start_env(&format!("{latest}refs = [\"refs/tags/*\"]\n"));
     let [release, nightly] = [("refs/tags/v1.0.0", "1"), ("refs/heads/main", "2")]
-        .map(|(git_ref, sequence)| released(&shop, git_ref, sequence));
-    promote(&shop, &release, &[]).exits(0);
-    shop.quorate(&["verify", &shop.at("latest")]).exits(0);
+        .map(|(git_ref, sequence)| released(&env, git_ref, sequence));
+    promote(&env, &release, &[]).exits(0);
+    env.quorate(&["verify", &env.at("latest")]).exits(0);
     // A later commit on another ref has the same image.
-    vote(&shop, &release, "refs/heads/main", "3");
-    shop.quorate(&["verify", &shop.at("latest")]).exits(0);
-    by_hand(&shop, "git-2", "latest");
-    shop.quorate(&["verify", &shop.at("latest"), "--platform", "linux/amd64"]).exits(1).says("tag-feed");
-    let moved = shop.quorate(&["verify", &shop.at("latest"), "-o", "json"]).exits(1).json();
+    vote(&env, &release, "refs/heads/main", "3");
+    env.quorate(&["verify", &env.at("latest")]).exits(0);
+    by_hand(&env, "git-2", "latest");
+    env.quorate(&["verify", &env.at("latest"), "--platform", "linux/amd64"]).exits(1).says("tag-feed");
+    let moved = env.quorate(&["verify", &env.at("latest"), "-o", "json"]).exits(1).json();
     assert_eq!(moved["refusals"][0]["reason"], "tag-feed");
-    shop.quorate(&["verify", &nightly.reference]).exits(0);
+    env.quorate(&["verify", &nightly.reference]).exits(0);
 }
 
 #[test]
 fn git_refs_may_be_written_in_full() {
     let latest = "[[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n";
-    let shop = shop(&format!("git_tags = \"refs/tags/app-{{version}}\"\nrefs = [\"refs/tags/*\"]\n{latest}"));
-    let release = released(&shop, "refs/tags/app-1.0.0", "1");
-    assert_eq!(tag_results(&promote(&shop, &release, &[]).exits(0).json()), ["1.0.0 created"]);
-    let nightly = released(&shop, "refs/heads/main", "2");
-    let refused = shop.quorate(&["verify", &nightly.reference]).exits(1);
+    let env =
+        start_env(&format!("git_tags = \"refs/tags/app-{{version}}\"\nrefs = [\"refs/tags/*\"]\n{latest}"));
+    let release = released(&env, "refs/tags/app-1.0.0", "1");
+    assert_eq!(tag_results(&promote(&env, &release, &[]).exits(0).json()), ["1.0.0 created"]);
+    let nightly = released(&env, "refs/heads/main", "2");
+    let refused = env.quorate(&["verify", &nightly.reference]).exits(1);
     assert!(
         refused.stdout.replace("\n  ", " ").contains("and the policy allows refs/tags/*"),
         "{}",
@@ -232,32 +228,32 @@ fn git_refs_may_be_written_in_full() {
 
 #[test]
 fn a_version_tag_that_was_moved_by_hand_is_refused() {
-    let shop = shop(LINES);
-    let (old, new) = (released(&shop, "refs/tags/v1.3.0", "10"), released(&shop, "refs/tags/v1.4.2", "20"));
+    let env = start_env(LINES);
+    let (old, new) = (released(&env, "refs/tags/v1.3.0", "10"), released(&env, "refs/tags/v1.4.2", "20"));
     for release in [&old, &new] {
-        promote(&shop, release, &[]).exits(0);
+        promote(&env, release, &[]).exits(0);
     }
-    shop.quorate(&["verify", &shop.at("1.4.2")]).exits(0);
-    by_hand(&shop, "1.3.0", "1.4.2");
-    shop.quorate(&["verify", &shop.at("1.4.2")]).exits(1).says("tag-version");
-    shop.quorate(&["verify", &shop.at("latest")]).exits(0);
+    env.quorate(&["verify", &env.at("1.4.2")]).exits(0);
+    by_hand(&env, "1.3.0", "1.4.2");
+    env.quorate(&["verify", &env.at("1.4.2")]).exits(1).says("tag-version");
+    env.quorate(&["verify", &env.at("latest")]).exits(0);
     // By its digest, the release is still approved.
-    shop.quorate(&["verify", &format!("{}@{}", shop.repository(), old.digest)]).exits(0);
+    env.quorate(&["verify", &format!("{}@{}", env.repository(), old.digest)]).exits(0);
 }
 
 #[test]
 fn promote_and_verify_agree_about_a_tag_that_was_moved_by_hand() {
-    let shop = shop(LINES);
+    let env = start_env(LINES);
     let [main, release] = [("refs/heads/main", "10"), ("refs/tags/v1.4.3", "20")]
-        .map(|(at, sequence)| released(&shop, at, sequence));
-    promote(&shop, &release, &[]).exits(0);
-    by_hand(&shop, "git-10", "1.4.2");
-    shop.quorate(&["verify", &shop.at("1.4.2")]).exits(1).says("tag-version");
-    let refused = promote(&shop, &main, &["--tag", "1.4.2"]).exits(1).json();
+        .map(|(at, sequence)| released(&env, at, sequence));
+    promote(&env, &release, &[]).exits(0);
+    by_hand(&env, "git-10", "1.4.2");
+    env.quorate(&["verify", &env.at("1.4.2")]).exits(1).says("tag-version");
+    let refused = promote(&env, &main, &["--tag", "1.4.2"]).exits(1).json();
     assert_eq!(tag_results(&refused), ["1.4.2 refused tag-version"]);
-    shop.quorate(&["verify", &shop.at("1.4.3")]).exits(0);
+    env.quorate(&["verify", &env.at("1.4.3")]).exits(0);
     assert_eq!(
-        tag_results(&promote(&shop, &release, &["--tag", "1.4.3"]).exits(0).json()),
+        tag_results(&promote(&env, &release, &["--tag", "1.4.3"]).exits(0).json()),
         ["1.4.3 unchanged"]
     );
 }
@@ -265,17 +261,17 @@ fn promote_and_verify_agree_about_a_tag_that_was_moved_by_hand() {
 #[test]
 fn promote_and_verify_agree_about_a_tag_whose_rule_changed() {
     let latest = "[[image.tag]]\nname = \"latest\"\nrule = \"newest\"\n";
-    let shop = shop(latest);
-    let main = released(&shop, "refs/heads/main", "10");
-    promote(&shop, &main, &["--tag", "latest"]).exits(0);
-    let policy = fs::read_to_string(shop.path("quorate.toml")).unwrap();
-    shop.write("quorate.toml", policy.replacen(latest, &format!("{latest}refs = [\"refs/tags/*\"]\n"), 1));
-    shop.quorate(&["verify", &shop.at("latest")]).exits(1).says("tag-feed").says("correct `targets`, `refs`");
-    let refused = promote(&shop, &main, &["--tag", "latest"]).exits(1).json();
+    let env = start_env(latest);
+    let main = released(&env, "refs/heads/main", "10");
+    promote(&env, &main, &["--tag", "latest"]).exits(0);
+    let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
+    env.write("quorate.toml", policy.replacen(latest, &format!("{latest}refs = [\"refs/tags/*\"]\n"), 1));
+    env.quorate(&["verify", &env.at("latest")]).exits(1).says("tag-feed").says("correct `targets`, `refs`");
+    let refused = promote(&env, &main, &["--tag", "latest"]).exits(1).json();
     assert_eq!(tag_results(&refused), ["latest refused tag-feed"]);
-    let release = released(&shop, "refs/tags/v1.0.0", "20");
-    promote(&shop, &release, &["--tag", "latest", "--adopt", &main.digest]).exits(0);
-    shop.quorate(&["verify", &shop.at("latest")]).exits(0);
+    let release = released(&env, "refs/tags/v1.0.0", "20");
+    promote(&env, &release, &["--tag", "latest", "--adopt", &main.digest]).exits(0);
+    env.quorate(&["verify", &env.at("latest")]).exits(0);
 }
 
 /// Another vote, for production, must not remove a tag of staging.
@@ -285,270 +281,267 @@ fn a_tag_needs_the_quorum_of_its_environment() {
         |name: &str, more: &str| format!("[[image.tag]]\nname = \"{name}\"\nrule = \"newest\"\n{more}");
     let lines =
         rule("latest", "") + &rule("edge", "environment = \"staging\"\nrefs = [\"refs/heads/main\"]\n");
-    let shop = Shop::open();
-    let policy = shop.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1);
-    shop.write(
-        "quorate.toml",
-        policy.replace("quorum = 2", "environments = { staging = 1, production = 2 }"),
-    );
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let policy = env.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1);
+    env.write("quorate.toml", policy.replace("quorum = 2", "environments = { staging = 1, production = 2 }"));
+    let release = env.release("git-1", "hello");
     for (builder, stated) in [("github", &["--ref", "refs/heads/main"][..]), ("garnix", &[])] {
         for (_, system) in [AMD64, ARM64] {
-            shop.attest(&release, builder, system, stated).exits(0);
+            env.attest(&release, builder, system, stated).exits(0);
         }
         let expected =
             if builder == "github" { vec!["edge created"] } else { vec!["edge unchanged", "latest created"] };
-        assert_eq!(tag_results(&promote(&shop, &release, &[]).exits(0).json()), expected);
+        assert_eq!(tag_results(&promote(&env, &release, &[]).exits(0).json()), expected);
         let code = i32::from(builder == "github");
-        shop.quorate(&["verify", &shop.at("edge"), "--environment", "production"]).exits(code);
+        env.quorate(&["verify", &env.at("edge"), "--environment", "production"]).exits(code);
     }
-    assert_eq!(tag_results(&promote(&shop, &release, &["--tag", "edge,latest"]).exits(0).json()).len(), 2);
+    assert_eq!(tag_results(&promote(&env, &release, &["--tag", "edge,latest"]).exits(0).json()).len(), 2);
 }
 
 #[test]
 fn an_older_release_does_not_get_latest() {
-    let shop = shop(LINES);
-    let (old, new) = (released(&shop, "refs/tags/v1.4.0", "20"), released(&shop, "refs/tags/v1.5.0", "10"));
+    let env = start_env(LINES);
+    let (old, new) = (released(&env, "refs/tags/v1.4.0", "20"), released(&env, "refs/tags/v1.5.0", "10"));
     // `latest` is missing, as after an interrupted promotion. The list of tags shows the newer release.
-    promote(&shop, &new, &["--tag", "1.5.0"]).exits(0);
-    let report = promote(&shop, &old, &[]).exits(0).json();
+    promote(&env, &new, &["--tag", "1.5.0"]).exits(0);
+    let report = promote(&env, &old, &[]).exits(0).json();
     let stays = ["1 skipped tag-not-newest", "1.4 created", "1.4.0 created", "latest skipped tag-not-newest"];
     assert_eq!(tag_results(&report), stays);
-    assert_eq!(["1", "latest"].map(|tag| shop.named(tag)), [shop.named("1.5.0"), shop.named("1.5.0")]);
+    assert_eq!(["1", "latest"].map(|tag| env.named(tag)), [env.named("1.5.0"), env.named("1.5.0")]);
     // A version tag without votes does not matter.
-    let index = quorate_bed::client::manifest(&shop.host(), "acme/app", "1.4.0").unwrap().body;
+    let index = quorate_bed::client::manifest(&env.host(), "acme/app", "1.4.0").unwrap().body;
     let kind = "application/vnd.oci.image.index.v1+json";
-    let status = quorate_bed::client::put_manifest(&shop.host(), "acme/app", "99.0.0", kind, &index);
+    let status = quorate_bed::client::put_manifest(&env.host(), "acme/app", "99.0.0", kind, &index);
     assert_eq!(status.unwrap(), 201);
-    let next = released(&shop, "refs/tags/v1.6.0", "30");
-    assert_eq!(tag_results(&promote(&shop, &next, &["--tag", "latest"]).exits(0).json()), ["latest moved"]);
+    let next = released(&env, "refs/tags/v1.6.0", "30");
+    assert_eq!(tag_results(&promote(&env, &next, &["--tag", "latest"]).exits(0).json()), ["latest moved"]);
 }
 
 #[test]
 fn a_version_tag_without_an_image_blocks_no_release() {
-    let shop = shop(LINES);
-    let (old, new) = (released(&shop, "refs/tags/v1.4.0", "20"), released(&shop, "refs/tags/v1.5.0", "10"));
-    promote(&shop, &new, &["--tag", "1.5.0"]).exits(0);
-    let index = quorate_bed::client::manifest(&shop.host(), "acme/app", "1.5.0").unwrap().body;
+    let env = start_env(LINES);
+    let (old, new) = (released(&env, "refs/tags/v1.4.0", "20"), released(&env, "refs/tags/v1.5.0", "10"));
+    promote(&env, &new, &["--tag", "1.5.0"]).exits(0);
+    let index = quorate_bed::client::manifest(&env.host(), "acme/app", "1.5.0").unwrap().body;
     let kind = "application/vnd.oci.image.index.v1+json";
-    let status = quorate_bed::client::put_manifest(&shop.host(), "acme/app", "99.0.0", kind, &index);
+    let status = quorate_bed::client::put_manifest(&env.host(), "acme/app", "99.0.0", kind, &index);
     assert_eq!(status.unwrap(), 201);
     let answers = |answer: Answer| {
-        shop.bed.registry.clear_faults();
-        shop.bed.registry.fault(Fault::new(FaultAction::Status(answer)).path("/manifests/99.0.0"));
+        env.bed.registry.clear_faults();
+        env.bed.registry.fault(Fault::new(FaultAction::Status(answer)).path("/manifests/99.0.0"));
     };
 
     // The list has the tag, but its image is missing, or is larger than any index.
     let promoted = ["1 skipped tag-not-newest", "latest skipped tag-not-newest"];
     for answer in [Answer::status(404), Answer::status(200).body(kind, vec![b' '; 5 << 20])] {
         answers(answer);
-        let report = promote(&shop, &old, &["--tag", "1,latest"]).exits(1).json();
+        let report = promote(&env, &old, &["--tag", "1,latest"]).exits(1).json();
         assert_eq!(tag_results(&report), promoted);
         assert!(report["tags"][1]["detail"].as_str().unwrap().starts_with("`1.5.0` is"), "{report}");
     }
     // An image that cannot be read may be a newer release.
     answers(Answer::status(503));
-    promote(&shop, &old, &["--tag", "1,latest"]).exits(3).says("registry-server-error");
-    assert_eq!(shop.named("latest"), None);
+    promote(&env, &old, &["--tag", "1,latest"]).exits(3).says("registry-server-error");
+    assert_eq!(env.named("latest"), None);
 }
 
 #[test]
 fn a_tag_moves_from_a_withdrawn_release_to_the_newest_valid_one() {
-    let shop = shop(LINES);
+    let env = start_env(LINES);
     let [old, good, bad] =
         [("refs/tags/v1.0.0", "10"), ("refs/tags/v1.1.0", "20"), ("refs/tags/v1.2.0", "30")]
-            .map(|(git_ref, sequence)| released(&shop, git_ref, sequence));
+            .map(|(git_ref, sequence)| released(&env, git_ref, sequence));
     for release in [&old, &good, &bad] {
-        promote(&shop, release, &[]).exits(0);
+        promote(&env, release, &[]).exits(0);
     }
     let commit = image::digest(b"30")[7..47].to_owned();
     let config = image::digest(b"of no image");
     let lines = format!(
         "{LINES}[[image.withdrawn]]\nconfigs = [\"{config}\"]\ncommit = \"{commit}\"\nreason = \"bad\"\n"
     );
-    shop.write("quorate.toml", shop.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
-    shop.quorate(&["verify", &shop.at("latest")]).exits(1).says("withdrawn");
-    let report = promote(&shop, &old, &["--tag", "latest"]).exits(0).json();
+    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", &format!("{lines}\n[[builder]]"), 1));
+    env.quorate(&["verify", &env.at("latest")]).exits(1).says("withdrawn");
+    let report = promote(&env, &old, &["--tag", "latest"]).exits(0).json();
     assert_eq!(tag_results(&report), ["latest skipped tag-not-newest"]);
-    assert_eq!(shop.named("latest").unwrap(), good.digest);
+    assert_eq!(env.named("latest").unwrap(), good.digest);
 }
 
 /// `app` for two platforms and `app-cuda` for one, in one repository.
-fn two_images(shop: &Shop) {
+fn two_images(env: &TestEnv) {
     let (targets, cuda) = ("targets = [\"app\"]\n", "targets = [\"app-cuda\"]\n");
     let tag = |name: &str, rule: &str| format!("[[image.tag]]\nname = \"{name}\"\nrule = \"{rule}\"\n");
     let second = format!(
         "[[image]]\nrepository = \"{}\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n{cuda}{}{}\n[[builder]]",
-        shop.repository(),
+        env.repository(),
         tag("{version}-cuda", "immutable"),
         tag("latest-cuda", "newest"),
     );
-    shop.write("quorate.toml", shop.policy(2).replacen("[[builder]]", &format!("{targets}\n{second}"), 1));
+    env.write("quorate.toml", env.policy(2).replacen("[[builder]]", &format!("{targets}\n{second}"), 1));
 }
 
 #[test]
 fn two_images_of_one_repository_have_their_own_platforms_votes_and_tags() {
-    let shop = Shop::open();
-    two_images(&shop);
+    let env = TestEnv::open();
+    two_images(&env);
     let vote = |image: &str, config: &str, system: &str, target: &str| {
         for builder in ["github", "garnix"] {
             let more = ["--ref", "refs/tags/v1.4.2", "--target", target];
-            shop.attest_as(image, builder, system, config, &more).exits(0);
+            env.attest_as(image, builder, system, config, &more).exits(0);
         }
     };
-    let app = shop.release("git-1", "app");
+    let app = env.release("git-1", "app");
     for (image, (_, system)) in app.images.iter().zip([AMD64, ARM64]) {
         vote(&app.reference, &image.config_digest, system, "app");
     }
-    let single = shop.push("git-1-cuda-amd64", "amd64", "cuda");
-    let cuda = shop.at("git-1-cuda");
-    let run = ["assemble", &cuda, &shop.at("git-1-cuda-amd64"), "--policy", "quorate.toml", "-o", "json"];
-    let digest = shop.quorate(&run).exits(0).json()["image"]["digest"].as_str().unwrap().to_owned();
+    let single = env.push("git-1-cuda-amd64", "amd64", "cuda");
+    let cuda = env.at("git-1-cuda");
+    let run = ["assemble", &cuda, &env.at("git-1-cuda-amd64"), "--policy", "quorate.toml", "-o", "json"];
+    let digest = env.quorate(&run).exits(0).json()["image"]["digest"].as_str().unwrap().to_owned();
     vote(&cuda, &single.config_digest, AMD64.1, "app-cuda");
 
     let cuda = Release { reference: cuda, digest, images: [single.clone(), single] };
     assert_eq!(
-        tag_results(&promote(&shop, &cuda, &[]).exits(0).json()),
+        tag_results(&promote(&env, &cuda, &[]).exits(0).json()),
         ["1.4.2-cuda created", "latest-cuda created"]
     );
-    assert_eq!(tag_results(&promote(&shop, &app, &[]).exits(0).json()), ["1.4.2 created", "latest created"]);
+    assert_eq!(tag_results(&promote(&env, &app, &[]).exits(0).json()), ["1.4.2 created", "latest created"]);
     for tag in ["latest", "latest-cuda", "1.4.2", "1.4.2-cuda"] {
-        shop.quorate(&["verify", &shop.at(tag)]).exits(0);
+        env.quorate(&["verify", &env.at(tag)]).exits(0);
     }
     for release in [&app, &cuda] {
-        shop.quorate(&["verify", &format!("{}@{}", shop.repository(), release.digest)]).exits(0);
+        env.quorate(&["verify", &format!("{}@{}", env.repository(), release.digest)]).exits(0);
     }
 
     // Neither image can have a tag of the other, even if it is moved by hand.
-    promote(&shop, &cuda, &["--tag", "latest"]).exits(1).says("platform-missing");
-    promote(&shop, &app, &["--tag", "latest-cuda"]).exits(1).says("platform-extra");
-    promote(&shop, &app, &["--tag", "latest,latest-cuda"]).exits(2).says("a release belongs to one rule");
-    let index = quorate_bed::client::manifest(&shop.host(), "acme/app", "latest-cuda").unwrap().body;
+    promote(&env, &cuda, &["--tag", "latest"]).exits(1).says("platform-missing");
+    promote(&env, &app, &["--tag", "latest-cuda"]).exits(1).says("platform-extra");
+    promote(&env, &app, &["--tag", "latest,latest-cuda"]).exits(2).says("a release belongs to one rule");
+    let index = quorate_bed::client::manifest(&env.host(), "acme/app", "latest-cuda").unwrap().body;
     let kind = "application/vnd.oci.image.index.v1+json";
-    let status = quorate_bed::client::put_manifest(&shop.host(), "acme/app", "latest", kind, &index);
+    let status = quorate_bed::client::put_manifest(&env.host(), "acme/app", "latest", kind, &index);
     assert_eq!(status.unwrap(), 201);
-    shop.quorate(&["verify", &shop.at("latest")]).exits(1).says("platform-missing");
+    env.quorate(&["verify", &env.at("latest")]).exits(1).says("platform-missing");
 }
 
 #[test]
 fn a_tag_accepts_only_the_targets_of_its_rule() {
-    let shop = shop(
+    let env = start_env(
         "targets = [\"app\", \"app-slim\"]\n\
          [[image.tag]]\nname = \"latest\"\nrule = \"newest\"\ntargets = [\"app\"]\n\
          [[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\ntargets = [\"app\"]\n\
          [[image.tag]]\nname = \"{version}-slim\"\nrule = \"immutable\"\ntargets = [\"app-slim\"]\n",
     );
-    let slim = shop.release("git-1-slim", "slim");
+    let slim = env.release("git-1-slim", "slim");
     for builder in ["github", "garnix"] {
         for (_, system) in [AMD64, ARM64] {
             let more = ["--ref", "refs/tags/v1.4.2", "--target", "app-slim"];
-            shop.attest(&slim, builder, system, &more).exits(0);
+            env.attest(&slim, builder, system, &more).exits(0);
         }
     }
-    assert_eq!(tag_results(&promote(&shop, &slim, &[]).exits(0).json()), ["1.4.2-slim created"]);
-    let report = promote(&shop, &slim, &["--tag", "latest"]).exits(1).json();
+    assert_eq!(tag_results(&promote(&env, &slim, &[]).exits(0).json()), ["1.4.2-slim created"]);
+    let report = promote(&env, &slim, &["--tag", "latest"]).exits(1).json();
     assert_eq!(tag_results(&report), ["latest refused tag-feed"]);
     let detail = report["tags"][0]["detail"].as_str().unwrap();
     assert!(detail.contains("takes releases of the target app"), "{detail}");
 }
 
-fn delete(shop: &Shop, image: &image::Image) {
+fn delete(env: &TestEnv, image: &image::Image) {
     let path = format!("/v2/acme/app/manifests/{}", image.manifest_digest);
-    assert_eq!(client::send(&shop.host(), "DELETE", &path, &[], &[]).unwrap().status, 202);
+    assert_eq!(client::send(&env.host(), "DELETE", &path, &[], &[]).unwrap().status, 202);
 }
 
 /// Clean-up jobs delete images without a tag of their own, and so those in the index that `latest` names.
 #[test]
 fn a_release_whose_images_were_deleted_holds_none_up() {
-    let shop = shop(LINES);
-    let old = released(&shop, "refs/tags/v1.5.0", "10");
-    promote(&shop, &old, &[]).exits(0);
+    let env = start_env(LINES);
+    let old = released(&env, "refs/tags/v1.5.0", "10");
+    promote(&env, &old, &[]).exits(0);
     // The image that is left tells which release it is.
-    delete(&shop, &old.images[0]);
-    let fix = released(&shop, "refs/tags/v1.4.3", "20");
-    let report = promote(&shop, &fix, &[]).exits(0).json();
+    delete(&env, &old.images[0]);
+    let fix = released(&env, "refs/tags/v1.4.3", "20");
+    let report = promote(&env, &fix, &[]).exits(0).json();
     let stays = ["1 skipped tag-not-newest", "1.4 created", "1.4.3 created", "latest skipped tag-not-newest"];
     assert_eq!(tag_results(&report), stays);
-    let new = released(&shop, "refs/tags/v1.5.1", "30");
-    let report = promote(&shop, &new, &[]).exits(0).json();
+    let new = released(&env, "refs/tags/v1.5.1", "30");
+    let report = promote(&env, &new, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.5 moved", "1.5.1 created", "latest moved"]);
 
-    new.images.iter().for_each(|image| delete(&shop, image));
-    shop.quorate(&["verify", &shop.at("latest")]).exits(1).says("child-absent");
-    let next = released(&shop, "refs/tags/v1.5.2", "40");
-    let report = promote(&shop, &next, &[]).exits(0).json();
+    new.images.iter().for_each(|image| delete(&env, image));
+    env.quorate(&["verify", &env.at("latest")]).exits(1).says("child-absent");
+    let next = released(&env, "refs/tags/v1.5.2", "40");
+    let report = promote(&env, &next, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.5 moved", "1.5.2 created", "latest moved"]);
     // An immutable tag never moves.
-    promote(&shop, &next, &["--tag", "1.5.1"]).exits(1).says("tag-version");
+    promote(&env, &next, &["--tag", "1.5.1"]).exits(1).says("tag-version");
 
     // What is left of an image that nobody attested tells nothing.
-    let stranger = shop.release("git-50", "stranger");
-    by_hand(&shop, "git-50", "latest");
-    delete(&shop, &stranger.images[0]);
-    let last = released(&shop, "refs/tags/v1.5.3", "60");
-    let refused = promote(&shop, &last, &[]).exits(1).says(&format!("--adopt {}", stranger.digest)).json();
+    let stranger = env.release("git-50", "stranger");
+    by_hand(&env, "git-50", "latest");
+    delete(&env, &stranger.images[0]);
+    let last = released(&env, "refs/tags/v1.5.3", "60");
+    let refused = promote(&env, &last, &[]).exits(1).says(&format!("--adopt {}", stranger.digest)).json();
     let latest = &refused["tags"].as_array().unwrap()[3];
     assert_eq!(latest["reason"], "tag-unverified");
     assert!(latest["detail"].as_str().unwrap().contains("child-absent"), "{latest}");
-    promote(&shop, &last, &["--adopt", &stranger.digest]).exits(0);
+    promote(&env, &last, &["--adopt", &stranger.digest]).exits(0);
 }
 
 /// The old workflow pushed `latest` for each commit, and `1` for each git tag.
 #[test]
 fn tags_of_several_old_images_are_adopted() {
-    let shop = shop(LINES);
-    shop.push("latest", "amd64", "the last commit");
-    shop.push("1", "amd64", "the last release");
-    let mut old = ["1", "latest"].map(|tag| shop.named(tag).unwrap());
+    let env = start_env(LINES);
+    env.push("latest", "amd64", "the last commit");
+    env.push("1", "amd64", "the last release");
+    let mut old = ["1", "latest"].map(|tag| env.named(tag).unwrap());
     old.sort();
     let both = old.join(",");
-    let first = released(&shop, "refs/tags/v1.5.0", "10");
-    promote(&shop, &first, &["--adopt", &old[0]]).exits(1).says(&format!("--adopt {both}"));
-    assert_eq!(shop.named("1.5.0"), None);
-    let report = promote(&shop, &first, &["--adopt", &both]).exits(0).json();
+    let first = released(&env, "refs/tags/v1.5.0", "10");
+    promote(&env, &first, &["--adopt", &old[0]]).exits(1).says(&format!("--adopt {both}"));
+    assert_eq!(env.named("1.5.0"), None);
+    let report = promote(&env, &first, &["--adopt", &both]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.5 created", "1.5.0 created", "latest moved"]);
 }
 
 /// Projects that package the version of another one count their builds after a `+`.
 #[test]
 fn versions_that_differ_in_build_metadata_need_tags_of_their_own() {
-    let shop = Shop::open();
-    let first = released(&shop, "refs/tags/v1.30.1+k3s1", "10");
+    let env = TestEnv::open();
+    let first = released(&env, "refs/tags/v1.30.1+k3s1", "10");
     assert_eq!(
-        tag_results(&promote(&shop, &first, &[]).exits(0).json()),
+        tag_results(&promote(&env, &first, &[]).exits(0).json()),
         ["1.30.1 created", "latest created"]
     );
-    let second = released(&shop, "refs/tags/v1.30.1+k3s2", "20");
+    let second = released(&env, "refs/tags/v1.30.1+k3s2", "20");
     let own = "v1.30.1-k3s2,latest";
-    promote(&shop, &second, &[]).exits(1).says("build metadata").says(&format!("`--tag {own}`"));
-    let report = promote(&shop, &second, &["--tag", own]).exits(0).json();
+    promote(&env, &second, &[]).exits(1).says("build metadata").says(&format!("`--tag {own}`"));
+    let report = promote(&env, &second, &["--tag", own]).exits(0).json();
     assert_eq!(tag_results(&report), ["v1.30.1-k3s2 created", "latest moved"]);
-    shop.quorate(&["verify", &shop.at("v1.30.1-k3s2"), &shop.at("latest")]).exits(0);
+    env.quorate(&["verify", &env.at("v1.30.1-k3s2"), &env.at("latest")]).exits(0);
     // If the policy has no such tags, only another version helps.
-    let shop = self::shop(LINES);
-    promote(&shop, &released(&shop, "refs/tags/v1.30.1+k3s1", "10"), &[]).exits(0);
-    let second = released(&shop, "refs/tags/v1.30.1+k3s2", "20");
-    promote(&shop, &second, &[]).exits(1).says("build metadata").says("choose a new version");
+    let env = self::start_env(LINES);
+    promote(&env, &released(&env, "refs/tags/v1.30.1+k3s1", "10"), &[]).exits(0);
+    let second = released(&env, "refs/tags/v1.30.1+k3s2", "20");
+    promote(&env, &second, &[]).exits(1).says("build metadata").says("choose a new version");
 }
 
 #[test]
 fn a_refusal_names_how_a_tag_was_changed() {
-    let shop = shop(LINES);
-    promote(&shop, &released(&shop, "refs/tags/v1.5.0", "10"), &[]).exits(0);
+    let env = start_env(LINES);
+    promote(&env, &released(&env, "refs/tags/v1.5.0", "10"), &[]).exits(0);
     // The git tag was deleted, and created on another commit.
-    let again = released(&shop, "refs/tags/v1.5.0", "20");
+    let again = released(&env, "refs/tags/v1.5.0", "20");
     let refused =
-        promote(&shop, &again, &[]).exits(1).says("tag-immutable").says("release under a new version").json();
+        promote(&env, &again, &[]).exits(1).says("tag-immutable").says("release under a new version").json();
     assert_eq!(refused["outcome"], "refused");
     // `docker pull`, `docker tag` and `docker push` leave the image of one platform.
-    by_hand_as(&shop, "git-10-amd64", "latest", image::MANIFEST);
-    shop.quorate(&["verify", &shop.at("latest")]).exits(1).says("not-an-index");
-    let next = released(&shop, "refs/tags/v1.5.1", "30");
-    let refused = promote(&shop, &next, &[]).exits(1).says("tag-unverified").json();
+    by_hand_as(&env, "git-10-amd64", "latest", image::MANIFEST);
+    env.quorate(&["verify", &env.at("latest")]).exits(1).says("not-an-index");
+    let next = released(&env, "refs/tags/v1.5.1", "30");
+    let refused = promote(&env, &next, &[]).exits(1).says("tag-unverified").json();
     assert!(refused["tags"].to_string().contains("not-an-index"), "{refused}");
     let empty =
         br#"{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[]}"#;
     let kind = "application/vnd.oci.image.index.v1+json";
-    assert_eq!(client::put_manifest(&shop.host(), "acme/app", "empty", kind, empty).unwrap(), 201);
-    shop.quorate(&["verify", &shop.at("empty")]).exits(1).says("platform-missing");
+    assert_eq!(client::put_manifest(&env.host(), "acme/app", "empty", kind, empty).unwrap(), 201);
+    env.quorate(&["verify", &env.at("empty")]).exits(1).says("platform-missing");
 }

@@ -11,9 +11,9 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, SystemTime};
 
-use crate::shop::{AMD64, COMMIT, NAR_HASH, Run, Shop};
 use quorate_bed::image::Image;
 use quorate_bed::{Answer, Auth, Authority, Fault, FaultAction, Registry, RegistryOptions};
+use quorate_support::{AMD64, COMMIT, NAR_HASH, Run, TestEnv};
 
 /// A proxy that records the first line of each connection.
 struct Proxy {
@@ -101,28 +101,28 @@ fn relay(mut client: TcpStream, mut server: TcpStream) {
     client.shutdown(Shutdown::Write).ok();
 }
 
-fn shop() -> Shop {
-    let shop = Shop::open();
+fn start_env() -> TestEnv {
+    let env = TestEnv::open();
     for architecture in ["amd64", "arm64"] {
-        shop.push(architecture, architecture, "hello");
+        env.push(architecture, architecture, "hello");
     }
-    shop.bed.registry.clear_log();
-    shop
+    env.bed.registry.clear_log();
+    env
 }
 
-fn plain(shop: &Shop) -> SocketAddr {
-    shop.host().parse().unwrap()
+fn plain(env: &TestEnv) -> SocketAddr {
+    env.host().parse().unwrap()
 }
 
 /// Reads two images from `host`.
-fn read(shop: &Shop, host: &str, more: &[&str], environment: &[(&str, &str)]) -> Run {
+fn read(env: &TestEnv, host: &str, more: &[&str], environment: &[(&str, &str)]) -> Run {
     let [target, amd64, arm64] = ["all", "amd64", "arm64"].map(|tag| format!("{host}/acme/app:{tag}"));
-    run(shop, &[&["assemble", "--dry-run", &target, &amd64, &arm64], more].concat(), environment)
+    run(env, &[&["assemble", "--dry-run", &target, &amd64, &arm64], more].concat(), environment)
 }
 
 /// Runs a command with `environment`, and without the proxies and TLS roots in the environment of the test.
-fn run(shop: &Shop, arguments: &[&str], environment: &[(&str, &str)]) -> Run {
-    let mut command = shop.command(arguments);
+fn run(env: &TestEnv, arguments: &[&str], environment: &[(&str, &str)]) -> Run {
+    let mut command = env.command(arguments);
     for name in ["http_proxy", "https_proxy", "all_proxy", "no_proxy", "ssl_cert_file", "ssl_cert_dir"] {
         command.env_remove(name).env_remove(name.to_uppercase());
     }
@@ -136,33 +136,33 @@ fn run(shop: &Shop, arguments: &[&str], environment: &[(&str, &str)]) -> Run {
 
 #[test]
 fn one_http2_connection_serves_a_run() {
-    let shop = shop();
-    let (tls, ca) = shop.bed.registry.listen_tls("registry.example", true);
-    shop.write("ca.pem", ca);
-    let proxy = Proxy::start(tls, plain(&shop));
+    let env = start_env();
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
+    env.write("ca.pem", ca);
+    let proxy = Proxy::start(tls, plain(&env));
     let environment = [("HTTPS_PROXY", proxy.url.as_str())];
-    read(&shop, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
+    read(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
     assert_eq!(proxy.asked(), ["CONNECT registry.example:443 HTTP/1.1"]);
     // Two manifests and their configurations.
-    let log = shop.bed.registry.log();
+    let log = env.bed.registry.log();
     assert_eq!(log.len(), 4);
     assert!(log.iter().all(|r| r.http2));
 }
 
 #[test]
 fn streamed_uploads_work_over_http2() {
-    let (shop, other) = (Shop::open(), Registry::start(RegistryOptions::default()));
+    let (env, other) = (TestEnv::open(), Registry::start(RegistryOptions::default()));
     let image = Image::build("linux", "amd64", None, &[("message", b"hello", 0o644)]);
     image.push(&other.host(), "builds/app", "git-1-amd64").unwrap();
-    let (tls, ca) = shop.bed.registry.listen_tls("registry.example", true);
-    shop.write("ca.pem", ca);
-    let proxy = Proxy::start(tls, plain(&shop));
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
+    env.write("ca.pem", ca);
+    let proxy = Proxy::start(tls, plain(&env));
     let source = format!("{}/builds/app:git-1-amd64", other.host());
     let options = ["--platforms", "linux/amd64", "--ca-file", "ca.pem", "--timeout", "30"];
     let arguments = [&["assemble", "registry.example/acme/app:git-1", &source], &options[..]].concat();
-    run(&shop, &arguments, &[("HTTPS_PROXY", &proxy.url)]).exits(0);
+    run(&env, &arguments, &[("HTTPS_PROXY", &proxy.url)]).exits(0);
     // A layer and a configuration, each read and sent once.
-    let sent = shop.bed.registry.log();
+    let sent = env.bed.registry.log();
     let sent: Vec<_> = sent.iter().filter(|r| r.method == "PUT" && r.path.contains("/blobs/")).collect();
     assert_eq!(sent.len(), 2);
     assert!(sent.iter().all(|r| r.http2));
@@ -177,26 +177,26 @@ fn a_token_is_requested_on_the_same_connection() {
         lifetime: Duration::from_secs(300),
         anonymous_pull: false,
     };
-    let shop = Shop::new(RegistryOptions { auth, ..RegistryOptions::default() });
+    let env = TestEnv::new(RegistryOptions { auth, ..RegistryOptions::default() });
     for architecture in ["amd64", "arm64"] {
-        shop.push(architecture, architecture, "hello");
+        env.push(architecture, architecture, "hello");
     }
-    let (tls, ca) = shop.bed.registry.listen_tls("registry.example", true);
-    shop.write("ca.pem", ca);
-    let proxy = Proxy::start(tls, plain(&shop));
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
+    env.write("ca.pem", ca);
+    let proxy = Proxy::start(tls, plain(&env));
     let environment = [("HTTPS_PROXY", proxy.url.as_str())];
-    shop.bed.registry.clear_log();
-    let run = read(&shop, "registry.example", &["--ca-file", "ca.pem"], &environment);
+    env.bed.registry.clear_log();
+    let run = read(&env, "registry.example", &["--ca-file", "ca.pem"], &environment);
     run.exits(3).says("registry-denied");
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
     // "ci:secret" in base64.
-    shop.write("config.json", r#"{"auths":{"registry.example":{"auth":"Y2k6c2VjcmV0"}}}"#);
+    env.write("config.json", r#"{"auths":{"registry.example":{"auth":"Y2k6c2VjcmV0"}}}"#);
     proxy.asked();
-    shop.bed.registry.clear_log();
-    read(&shop, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
+    env.bed.registry.clear_log();
+    read(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
     assert_eq!(proxy.asked(), ["CONNECT registry.example:443 HTTP/1.1"]);
     // The challenge, the token, two manifests and their configurations.
-    let log = shop.bed.registry.log();
+    let log = env.bed.registry.log();
     assert_eq!(log.len(), 6);
     assert!(log.iter().all(|r| r.http2));
     assert_eq!(log.iter().filter(|r| r.path == "/token").count(), 1);
@@ -204,28 +204,28 @@ fn a_token_is_requested_on_the_same_connection() {
 
 #[test]
 fn a_registry_without_http2_works() {
-    let shop = shop();
-    let (tls, ca) = shop.bed.registry.listen_tls("registry.example", false);
-    shop.write("ca.pem", ca);
-    let proxy = Proxy::start(tls, plain(&shop));
+    let env = start_env();
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", false);
+    env.write("ca.pem", ca);
+    let proxy = Proxy::start(tls, plain(&env));
     let environment = [("HTTPS_PROXY", proxy.url.as_str())];
-    read(&shop, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
+    read(&env, "registry.example", &["--ca-file", "ca.pem"], &environment).exits(0);
     assert!(proxy.asked().iter().all(|line| line.starts_with("CONNECT registry.example:443 ")));
-    let log = shop.bed.registry.log();
+    let log = env.bed.registry.log();
     assert_eq!(log.len(), 4);
     assert!(log.iter().all(|r| !r.http2));
 }
 
 #[test]
 fn only_trusted_certificates_are_accepted() {
-    let shop = shop();
-    let (tls, ca) = shop.bed.registry.listen_tls("registry.example", true);
-    let (_, other) = shop.bed.registry.listen_tls("registry.example", true);
-    shop.write("ca.pem", ca);
-    shop.write("other.pem", other);
-    shop.write("none.pem", "nothing\n");
-    let proxy = Proxy::start(tls, plain(&shop));
-    let absolute = |name: &str| shop.path(name).display().to_string();
+    let env = start_env();
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
+    let (_, other) = env.bed.registry.listen_tls("registry.example", true);
+    env.write("ca.pem", ca);
+    env.write("other.pem", other);
+    env.write("none.pem", "nothing\n");
+    let proxy = Proxy::start(tls, plain(&env));
+    let absolute = |name: &str| env.path(name).display().to_string();
     let (ca, other) = (absolute("ca.pem"), absolute("other.pem"));
     // The host, the option, `SSL_CERT_FILE`, and the reason if the command fails.
     for (host, option, variable, expected) in [
@@ -240,11 +240,11 @@ fn only_trusted_certificates_are_accepted() {
         ("registry.example", Some("absent.pem"), None, Some("registry-setup")),
         ("registry.example", None, Some(&absolute("absent.pem")), Some("registry-setup")),
     ] {
-        shop.bed.registry.clear_log();
+        env.bed.registry.clear_log();
         let more: Vec<&str> = option.map_or(vec![], |file| vec!["--ca-file", file]);
         let mut environment = vec![("HTTPS_PROXY", proxy.url.as_str())];
         environment.extend(variable.map(|file| ("SSL_CERT_FILE", file.as_str())));
-        let run = read(&shop, host, &more, &environment);
+        let run = read(&env, host, &more, &environment);
         match expected {
             None => assert_eq!(run.code, 0, "{host} {option:?} {variable:?}: {}", run.stderr),
             Some(reason) => {
@@ -253,7 +253,7 @@ fn only_trusted_certificates_are_accepted() {
                 let hint = if host == "another.example" { "check the name" } else { "--ca-file" };
                 assert!(run.stderr.contains(hint), "{host} {option:?} {variable:?}: {}", run.stderr);
                 run.exits(3);
-                assert!(shop.bed.registry.log().is_empty(), "no request was sent");
+                assert!(env.bed.registry.log().is_empty(), "no request was sent");
             }
         }
     }
@@ -263,7 +263,7 @@ fn only_trusted_certificates_are_accepted() {
 #[test]
 fn a_self_signed_certificate_is_trusted_only_for_itself() {
     let (name, day) = ("registry.example", Duration::from_secs(24 * 60 * 60));
-    let (shop, now) = (shop(), SystemTime::now());
+    let (env, now) = (start_env(), SystemTime::now());
     let (own, other) = (Authority::self_signed(name), Authority::self_signed(name));
     // The certificate of the server, the trusted certificate, the requested
     // host, and the reason for a refusal.
@@ -277,22 +277,22 @@ fn a_self_signed_certificate_is_trusted_only_for_itself() {
         (&Authority::self_signed_until(name, now - day / 24), None, name, Some("certificate expired")),
         (&Authority::self_signed_until(name, now + 3 * day), None, name, Some("certificate not valid yet")),
     ] {
-        let tls = shop.bed.registry.listen_as(shown, true);
-        let proxy = Proxy::start(tls, plain(&shop));
-        shop.bed.registry.clear_log();
+        let tls = env.bed.registry.listen_as(shown, true);
+        let proxy = Proxy::start(tls, plain(&env));
+        env.bed.registry.clear_log();
         // An expired certificate is refused although it is the trusted one.
         let is_dated = refused.is_some_and(|why| why.starts_with("certificate"));
         let file = given.or(is_dated.then_some(shown));
-        shop.write("ca.pem", file.map_or(String::new(), Authority::certificate));
+        env.write("ca.pem", file.map_or(String::new(), Authority::certificate));
         let more: &[&str] = if file.is_some() { &["--ca-file", "ca.pem"] } else { &[] };
-        let run = read(&shop, host, more, &[("HTTPS_PROXY", &proxy.url)]);
+        let run = read(&env, host, more, &[("HTTPS_PROXY", &proxy.url)]);
         match refused {
             None => {
-                assert!(run.code == 0 && shop.bed.registry.log().iter().all(|r| r.http2), "{}", run.stderr);
+                assert!(run.code == 0 && env.bed.registry.log().iter().all(|r| r.http2), "{}", run.stderr);
             }
             Some(why) => {
                 run.exits(3).says("registry-unreachable").says(why);
-                assert!(shop.bed.registry.log().is_empty(), "no request was sent");
+                assert!(env.bed.registry.log().is_empty(), "no request was sent");
             }
         }
     }
@@ -300,9 +300,9 @@ fn a_self_signed_certificate_is_trusted_only_for_itself() {
 
 #[test]
 fn a_ca_file_may_have_any_usual_format() {
-    let shop = shop();
+    let env = start_env();
     let own = Authority::self_signed("registry.example");
-    let proxy = Proxy::start(shop.bed.registry.listen_as(&own, true), plain(&shop));
+    let proxy = Proxy::start(env.bed.registry.listen_as(&own, true), plain(&env));
     let pem = own.certificate();
     let base64: String = pem.lines().filter(|line| !line.starts_with('-')).collect();
     for file in [
@@ -310,18 +310,18 @@ fn a_ca_file_may_have_any_usual_format() {
         format!("\u{feff}{}", pem.replace('\n', "\r\n")).into_bytes(),
         format!("subject=CN = registry.example\n{}{pem}", Authority::generate("other.example").root()).into(),
     ] {
-        shop.write("ca.crt", file);
-        read(&shop, "registry.example", &["--ca-file", "ca.crt"], &[("HTTPS_PROXY", &proxy.url)]).exits(0);
+        env.write("ca.crt", file);
+        read(&env, "registry.example", &["--ca-file", "ca.crt"], &[("HTTPS_PROXY", &proxy.url)]).exits(0);
     }
 }
 
 /// A registry that is set up for docker or podman needs no further setup.
 #[test]
 fn certificates_for_docker_and_podman_are_used_for_their_host() {
-    let shop = shop();
+    let env = start_env();
     let [server, clients] = ["registry.example", "ci"].map(Authority::generate);
-    let proxy = Proxy::start(shop.bed.registry.listen_with_client_auth(&clients, &server), plain(&shop));
-    let home = shop.path("home").display().to_string();
+    let proxy = Proxy::start(env.bed.registry.listen_with_client_auth(&clients, &server), plain(&env));
+    let home = env.path("home").display().to_string();
     let environment = [("HTTPS_PROXY", proxy.url.as_str()), ("HOME", &home), ("XDG_CONFIG_HOME", "")];
     for (place, host) in [
         (".config/containers", "registry.example"),
@@ -329,51 +329,51 @@ fn certificates_for_docker_and_podman_are_used_for_their_host() {
         (".docker", "registry.example:5000"),
     ] {
         let folder = format!("home/{place}/certs.d/{host}");
-        fs::create_dir_all(shop.path(&folder)).unwrap();
-        let write = |name: &str, text: String| shop.write(&format!("{folder}/{name}"), text);
+        fs::create_dir_all(env.path(&folder)).unwrap();
+        let write = |name: &str, text: String| env.write(&format!("{folder}/{name}"), text);
         let asked = host.trim_end_matches(":443");
-        read(&shop, asked, &[], &environment).exits(3).says("(registry-unreachable)");
+        read(&env, asked, &[], &environment).exits(3).says("(registry-unreachable)");
         write("ca.crt", server.root());
         // The registry requires a client certificate, so `--ca-file` does not help.
-        let run = read(&shop, asked, &[], &environment).exits(3).says("(registry-unreachable)");
+        let run = read(&env, asked, &[], &environment).exits(3).says("(registry-unreachable)");
         assert!(!run.stderr.contains("--ca-file"), "{}", run.stderr);
         write("client.cert", clients.certificate());
-        read(&shop, asked, &[], &environment).exits(3).says("(registry-setup)").says("client.key");
+        read(&env, asked, &[], &environment).exits(3).says("(registry-setup)").says("client.key");
         write("client.key", clients.key());
-        read(&shop, asked, &[], &environment).exits(0);
+        read(&env, asked, &[], &environment).exits(0);
         // The files are only for this host and port.
-        read(&shop, "registry.example:5001", &[], &environment).exits(3).says("(registry-unreachable)");
-        fs::remove_dir_all(shop.path("home")).unwrap();
+        read(&env, "registry.example:5001", &[], &environment).exits(3).says("(registry-unreachable)");
+        fs::remove_dir_all(env.path("home")).unwrap();
     }
 }
 
 #[test]
 fn a_socks_proxy_gets_host_names() {
-    let shop = shop();
-    let (tls, ca) = shop.bed.registry.listen_tls("registry.example", true);
-    shop.write("ca.pem", ca);
+    let env = start_env();
+    let (tls, ca) = env.bed.registry.listen_tls("registry.example", true);
+    env.write("ca.pem", ca);
     let proxy = Proxy::socks(tls);
     for variable in ["HTTPS_PROXY", "ALL_PROXY"] {
-        read(&shop, "registry.example", &["--ca-file", "ca.pem"], &[(variable, &proxy.url)]).exits(0);
+        read(&env, "registry.example", &["--ca-file", "ca.pem"], &[(variable, &proxy.url)]).exits(0);
         assert_eq!(proxy.asked(), ["registry.example:443"]);
     }
 }
 
 #[test]
 fn an_untrusted_certificate_of_a_log_is_not_an_outage() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     // The log has a self-signed certificate. The rules for registries also apply to signing services.
     let log = Authority::self_signed("rekor.example");
-    let tls = shop.bed.registry.listen_as(&log, true);
-    shop.write("ca.pem", log.certificate());
-    let proxy = Proxy::start(tls, plain(&shop));
+    let tls = env.bed.registry.listen_as(&log, true);
+    env.write("ca.pem", log.certificate());
+    let proxy = Proxy::start(tls, plain(&env));
     let attest = |more: &[&str]| {
         let config = release.images[0].config_digest.as_str();
         let built = ["--system", AMD64.1, "--config-digest", config, "--nar-hash", NAR_HASH];
         let of = ["--builder", "github", "--key", "github.key", "--commit", COMMIT, "--sequence", "1"];
         let arguments = [&["attest", &release.reference], &built[..], &of[..], more].concat();
-        run(&shop, &arguments, &[("HTTPS_PROXY", &proxy.url)])
+        run(&env, &arguments, &[("HTTPS_PROXY", &proxy.url)])
     };
     let there = ["--rekor-url", "https://rekor.example"];
     attest(&there).exits(3).says("(service-unreachable)").says("--ca-file");
@@ -387,35 +387,35 @@ fn an_untrusted_certificate_of_a_log_is_not_an_outage() {
 
 #[test]
 fn plain_http_is_only_for_named_hosts() {
-    let shop = shop();
-    let proxy = Proxy::start(plain(&shop), plain(&shop));
+    let env = start_env();
+    let proxy = Proxy::start(plain(&env), plain(&env));
     let environment = [("HTTP_PROXY", proxy.url.as_str()), ("HTTPS_PROXY", &proxy.url)];
     let host = "plain.example:5000";
-    let refused = read(&shop, host, &[], &environment).exits(3).says("registry-unreachable");
+    let refused = read(&env, host, &[], &environment).exits(3).says("registry-unreachable");
     assert!(refused.stderr.contains("--plain-http plain.example:5000"), "{}", refused.stderr);
     assert!(proxy.asked().iter().all(|line| line.starts_with("CONNECT plain.example:5000 ")));
-    assert!(shop.bed.registry.log().iter().all(|r| !r.path.starts_with("/v2/")));
+    assert!(env.bed.registry.log().iter().all(|r| !r.path.starts_with("/v2/")));
     for other in ["plain.example", "example:5000"] {
-        read(&shop, host, &["--plain-http", other], &environment).exits(3).says("registry-unreachable");
+        read(&env, host, &["--plain-http", other], &environment).exits(3).says("registry-unreachable");
     }
     proxy.asked();
-    read(&shop, host, &["--plain-http", host], &environment).exits(0);
+    read(&env, host, &["--plain-http", host], &environment).exits(0);
     let asked = proxy.asked();
     assert!(asked.iter().all(|line| line.starts_with("GET http://plain.example:5000/v2/")), "{asked:?}");
 }
 
 #[test]
 fn loopback_hosts_are_never_reached_through_a_proxy() {
-    let shop = shop();
-    let proxy = Proxy::start(plain(&shop), plain(&shop));
+    let env = start_env();
+    let proxy = Proxy::start(plain(&env), plain(&env));
     let everywhere =
         ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "ALL_PROXY"].map(|name| (name, proxy.url.as_str()));
-    let port = plain(&shop).port();
-    for host in [shop.host(), format!("localhost:{port}")] {
-        read(&shop, &host, &[], &everywhere).exits(0);
+    let port = plain(&env).port();
+    for host in [env.host(), format!("localhost:{port}")] {
+        read(&env, &host, &[], &everywhere).exits(0);
     }
     assert!(proxy.asked().is_empty());
-    read(&shop, "plain.example", &["--plain-http", "plain.example"], &everywhere).exits(0);
+    read(&env, "plain.example", &["--plain-http", "plain.example"], &everywhere).exits(0);
     assert!(!proxy.asked().is_empty(), "other hosts are");
 }
 
@@ -424,34 +424,34 @@ const WANTS_TLS: &str = "Client sent an HTTP request to an HTTPS server.\n";
 
 #[test]
 fn loopback_hosts_use_tls_if_they_are_named() {
-    let shop = shop();
-    let (tls, ca) = shop.bed.registry.listen_tls("localhost", true);
-    shop.write("ca.pem", ca);
+    let env = start_env();
+    let (tls, ca) = env.bed.registry.listen_tls("localhost", true);
+    env.write("ca.pem", ca);
     let host = format!("localhost:{}", tls.port());
     let wished = ["--ca-file", "ca.pem", "--tls", &host];
-    read(&shop, &host, &wished, &[]).exits(0);
+    read(&env, &host, &wished, &[]).exits(0);
     // No proxy is used, and `--tls` overrides `--plain-http`.
     let proxy = Proxy::start(tls, tls);
-    read(&shop, &host, &wished, &[("HTTPS_PROXY", &proxy.url), ("QUORATE_PLAIN_HTTP", &host)]).exits(0);
+    read(&env, &host, &wished, &[("HTTPS_PROXY", &proxy.url), ("QUORATE_PLAIN_HTTP", &host)]).exits(0);
     assert!(proxy.asked().is_empty());
-    assert!(shop.bed.registry.log().iter().all(|r| r.http2));
-    shop.bed.registry.clear_log();
+    assert!(env.bed.registry.log().iter().all(|r| r.http2));
+    env.bed.registry.clear_log();
     for more in [&wished[2..], &["--ca-file", "ca.pem", "--tls", "localhost"], &wished[..2]] {
-        read(&shop, &host, more, &[]).exits(3).says("registry-unreachable");
+        read(&env, &host, more, &[]).exits(3).says("registry-unreachable");
     }
-    assert!(shop.bed.registry.log().is_empty(), "no request came through");
+    assert!(env.bed.registry.log().is_empty(), "no request came through");
 }
 
 #[test]
 fn a_server_that_requires_tls_is_recognised() {
-    let shop = shop();
+    let env = start_env();
     let answer = Answer::status(400).body("text/plain; charset=utf-8", WANTS_TLS);
-    shop.bed.registry.fault(Fault::new(FaultAction::Status(answer)));
-    let host = shop.host();
-    let run = read(&shop, &host, &[], &[]).exits(3).says("registry-refused");
+    env.bed.registry.fault(Fault::new(FaultAction::Status(answer)));
+    let host = env.host();
+    let run = read(&env, &host, &[], &[]).exits(3).says("registry-refused");
     assert!(run.stderr.contains(&format!("hint: the server requires TLS: --tls {host}")), "{}", run.stderr);
-    shop.bed.registry.clear_faults();
-    let run = read(&shop, &host, &["--tls", &host], &[]).exits(3).says("registry-unreachable");
+    env.bed.registry.clear_faults();
+    let run = read(&env, &host, &["--tls", &host], &[]).exits(3).says("registry-unreachable");
     assert!(run.stderr.contains(&format!("leave out --tls {host}")), "{}", run.stderr);
-    read(&shop, &host, &[], &[]).exits(0);
+    read(&env, &host, &[], &[]).exits(0);
 }

@@ -9,26 +9,26 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
 
-use crate::shop::{Release, Run, Shop, cell};
 use quorate_bed::{Answer, Bed, Fault, FaultAction, Log, RegistryOptions, Tuf};
+use quorate_support::{Release, Run, TestEnv, cell};
 
 const PAST: &str = "2020-01-01T00:00:00Z";
 
 /// A release that two builders approve, and a TUF repository that publishes the trusted root.
 struct World {
-    shop: Shop,
+    env: TestEnv,
     tuf: Tuf,
     release: Release,
 }
 
 impl World {
     fn new() -> Self {
-        let shop = Shop::open();
-        let release = shop.release("git-1", "hello");
-        shop.attest_all(&release, &["github", "garnix"]);
-        let tuf = Tuf::start(&shop.bed.trusted_root());
-        shop.write("tuf-root.json", tuf.first_root());
-        Self { shop, tuf, release }
+        let env = TestEnv::open();
+        let release = env.release("git-1", "hello");
+        env.attest_all(&release, &["github", "garnix"]);
+        let tuf = Tuf::start(&env.bed.trusted_root());
+        env.write("tuf-root.json", tuf.first_root());
+        Self { env, tuf, release }
     }
 
     /// Runs quorate with the TUF repository instead of the trusted root in its environment.
@@ -40,7 +40,7 @@ impl World {
     }
 
     fn run_with(&self, arguments: &[&str], environment: &[(&str, &str)]) -> Run {
-        let mut command = self.shop.command(arguments);
+        let mut command = self.env.command(arguments);
         command.env_remove("QUORATE_TRUSTED_ROOT").envs(environment.iter().copied());
         let output = command.stdin(Stdio::null()).output().unwrap();
         Run {
@@ -67,7 +67,7 @@ impl World {
 
     /// A file of the cache.
     fn kept(&self, name: &str) -> PathBuf {
-        let folders: Vec<_> = fs::read_dir(self.shop.path(".cache/quorate/tuf")).unwrap().collect();
+        let folders: Vec<_> = fs::read_dir(self.env.path(".cache/quorate/tuf")).unwrap().collect();
         assert_eq!(folders.len(), 1, "one folder for one repository");
         folders[0].as_ref().unwrap().path().join(name)
     }
@@ -94,11 +94,11 @@ fn every_command_uses_the_published_trusted_root() {
         "--config-digest",
         config,
         "--commit",
-        crate::shop::COMMIT,
+        quorate_support::COMMIT,
         "--sequence",
         "1763700000",
         "--nar-hash",
-        crate::shop::NAR_HASH,
+        quorate_support::NAR_HASH,
     ];
     world.run(&attest).exits(0);
 
@@ -109,15 +109,15 @@ fn every_command_uses_the_published_trusted_root() {
     assert_eq!(cell(&run.json(), "linux/amd64", "github"), "rejected log-unknown");
     let run = world.run(&["promote", reference, "--tag", "1.1.0"]).exits(1);
     assert!(run.stderr.contains("votes are missing"), "{}", run.stderr);
-    assert_eq!(world.shop.named("1.1.0"), None);
+    assert_eq!(world.env.named("1.1.0"), None);
 }
 
 #[test]
 fn a_builder_stands_under_the_trust_that_the_policy_names() {
     let world = World::new();
     let own = |trust: &str| {
-        let policy = world.shop.policy(2).replace("name = \"garnix\"", "name = \"garnix\"\ntrust = \"own\"");
-        world.shop.write("own.toml", format!("{policy}\n[trust.own]\n{trust}\n"));
+        let policy = world.env.policy(2).replace("name = \"garnix\"", "name = \"garnix\"\ntrust = \"own\"");
+        world.env.write("own.toml", format!("{policy}\n[trust.own]\n{trust}\n"));
         world.run_with(
             &[
                 "verify",
@@ -142,7 +142,7 @@ fn a_builder_stands_under_the_trust_that_the_policy_names() {
     let run = own(&tuf).exits(1).json();
     assert_eq!(cell(&run, "linux/amd64", "garnix"), "rejected log-unknown");
     assert_eq!(cell(&run, "linux/amd64", "github"), "counted");
-    world.shop.write("none.json", "{}");
+    world.env.write("none.json", "{}");
     own("trusted_root = \"none.json\"").exits(3).says("the trusted root of the policy cannot be used");
     let plain = own("tuf = \"http://tuf.example/\"\ntuf_root = \"tuf-root.json\"").exits(2);
     assert!(plain.stderr.contains("is not https"), "{}", plain.stderr);
@@ -170,8 +170,8 @@ fn offline_sends_no_requests() {
     world.verify_offline().exits(0);
     assert!(world.asked().is_empty());
     // The cache belongs to the given root, so with another root it is empty.
-    let other = Tuf::start(&world.shop.bed.trusted_root());
-    world.shop.write("tuf-root.json", other.first_root());
+    let other = Tuf::start(&world.env.bed.trusted_root());
+    world.env.write("tuf-root.json", other.first_root());
     world.verify_offline().exits(3).says("is not cached");
 }
 
@@ -279,7 +279,7 @@ fn altered_files_are_refused() {
         assert_ne!(changed, text, "{name}");
         *bytes = changed.into_bytes();
         world.tuf.serve(files);
-        fs::remove_dir_all(world.shop.path(".cache")).unwrap_or_default();
+        fs::remove_dir_all(world.env.path(".cache")).unwrap_or_default();
         let says = match name {
             "timestamp.json" => "signature threshold not met for role timestamp",
             _ => "integrity check failed",
@@ -295,7 +295,7 @@ fn an_older_state_is_refused_once_a_newer_one_was_seen() {
     let world = World::new();
     let old = world.tuf.files();
     world.verify().exits(0);
-    world.tuf.publish(&world.shop.bed.trusted_root());
+    world.tuf.publish(&world.env.bed.trusted_root());
     let new = world.tuf.files();
     world.verify().exits(0);
     world.tuf.serve(old);
@@ -322,7 +322,7 @@ fn signing_services_are_published_with_the_trusted_root() {
             "mediaType": "application/vnd.dev.sigstore.signingconfig.v0.2+json",
             "rekorTlogUrls": service(log, 2),
             "rekorTlogConfig": {"selector": "ANY"},
-            "tsaUrls": service(&world.shop.bed.tsa.url(), 1),
+            "tsaUrls": service(&world.env.bed.tsa.url(), 1),
             "tsaConfig": {"selector": "ANY"},
         })
     };
@@ -330,10 +330,10 @@ fn signing_services_are_published_with_the_trusted_root() {
         let image = &world.release.images[0];
         let mut arguments = vec!["attest", &world.release.reference, "--builder", "basement", "--again"];
         arguments.extend(["--key", "basement.key", "--system", "x86_64-linux", "--sequence", "1763700000"]);
-        arguments.extend(["--config-digest", &image.config_digest, "--nar-hash", crate::shop::NAR_HASH]);
-        arguments.extend(["--commit", crate::shop::COMMIT]);
+        arguments.extend(["--config-digest", &image.config_digest, "--nar-hash", quorate_support::NAR_HASH]);
+        arguments.extend(["--commit", quorate_support::COMMIT]);
         arguments.extend(more);
-        let mut command = world.shop.command(&arguments);
+        let mut command = world.env.command(&arguments);
         for name in ["QUORATE_TRUSTED_ROOT", "QUORATE_REKOR_URL", "QUORATE_TSA_URL"] {
             command.env_remove(name);
         }
@@ -341,11 +341,11 @@ fn signing_services_are_published_with_the_trusted_root() {
     };
     // A vote for a private log must not go to a public one.
     attest(&[]).exits(2).says("the signing services for this trusted root are not known");
-    world.tuf.publish_services(&services(&world.shop.bed.log.url()));
+    world.tuf.publish_services(&services(&world.env.bed.log.url()));
     world.asked();
-    let before = world.shop.bed.log.size();
+    let before = world.env.bed.log.size();
     attest(&[]).exits(0);
-    assert_eq!(world.shop.bed.log.size(), before + 1);
+    assert_eq!(world.env.bed.log.size(), before + 1);
     assert!(world.asked().last().unwrap().ends_with(".signing_config.v0.2.json"));
     attest(&[]).exits(0);
     assert_eq!(world.asked(), ["/2.root.json", "/timestamp.json"], "unchanged files are not fetched again");
@@ -357,8 +357,8 @@ fn signing_services_are_published_with_the_trusted_root() {
     world.tuf.publish_services(&services(&stranger.url()));
     attest(&[]).exits(3).says("(log-unknown)");
     // A policy that accepts only a Rekor v2 selects the other list.
-    world.shop.write("v2.toml", world.shop.policy(2) + "\n[trust.default]\ntransparency = \"rekor-v2\"\n");
-    world.tuf.publish_target("signing_config_rekor_v2.v0.2.json", &services(&world.shop.bed.log.url()));
+    world.env.write("v2.toml", world.env.policy(2) + "\n[trust.default]\ntransparency = \"rekor-v2\"\n");
+    world.tuf.publish_target("signing_config_rekor_v2.v0.2.json", &services(&world.env.bed.log.url()));
     attest(&["--policy", "v2.toml"]).exits(0);
     // A list that was changed is refused, too.
     let mut files = world.tuf.files();
@@ -367,7 +367,7 @@ fn signing_services_are_published_with_the_trusted_root() {
             *bytes = String::from_utf8(bytes.clone()).unwrap().replace("2020", "2021").into_bytes();
         }
     }
-    fs::remove_dir_all(world.shop.path(".cache")).unwrap();
+    fs::remove_dir_all(world.env.path(".cache")).unwrap();
     world.tuf.serve(files);
     attest(&[]).exits(3).says("integrity check failed");
 }
@@ -494,7 +494,7 @@ fn without_a_cache_everything_is_fetched() {
         world.run_with(&["verify", &world.release.reference], &environment).exits(0);
         assert_eq!(world.asked().len(), 5, "{place}");
     }
-    assert!(!world.shop.path("relative").exists());
+    assert!(!world.env.path("relative").exists());
 }
 
 #[test]
@@ -525,7 +525,7 @@ fn only_one_source_of_trust_is_allowed() {
 #[test]
 fn an_unreadable_entry_of_a_trusted_root_is_reported_and_ignored() {
     let world = World::new();
-    let mut root = world.shop.bed.trusted_root();
+    let mut root = world.env.bed.trusted_root();
     let mut log = root["tlogs"][0].clone();
     (log["baseUrl"], log["publicKey"]["rawBytes"]) = ("https://new.test".into(), "AAAA".into());
     root["tlogs"].as_array_mut().unwrap().push(log);

@@ -1,31 +1,30 @@
 //! A dissent that can be read counts, and a failed read is never an empty result.
 
 use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, client};
+use quorate_support::{AMD64, NAR_HASH, Release, Run, TestEnv};
 
-use crate::shop::{AMD64, NAR_HASH, Release, Run, Shop};
-
-/// A release with a quorum, which `promote --to` has copied from the registry of the shop to a mirror.
+/// A release with a quorum, which `promote --to` has copied from the registry of the test environment to a mirror.
 struct Mirrored {
-    shop: Shop,
+    env: TestEnv,
     release: Release,
     mirror: Registry,
 }
 
 impl Mirrored {
     fn new() -> Self {
-        let (shop, mirror) = (Shop::open(), Registry::start(RegistryOptions::default()));
-        let release = shop.agreed("git-1", "1");
-        let mirrored = Self { shop, release, mirror };
-        let Self { shop, release, .. } = &mirrored;
-        let origin = format!("repository = \"{}\"", shop.repository());
-        let rule = format!("repository = \"{}\"\nnames = [\"{}\"]", mirrored.repository(), shop.repository());
-        shop.write("mirror.toml", shop.policy(2).replacen(&origin, &rule, 1));
+        let (env, mirror) = (TestEnv::open(), Registry::start(RegistryOptions::default()));
+        let release = env.agreed("git-1", "1");
+        let mirrored = Self { env, release, mirror };
+        let Self { env, release, .. } = &mirrored;
+        let origin = format!("repository = \"{}\"", env.repository());
+        let rule = format!("repository = \"{}\"\nnames = [\"{}\"]", mirrored.repository(), env.repository());
+        env.write("mirror.toml", env.policy(2).replacen(&origin, &rule, 1));
         mirrored
             .run(&["promote", &release.reference, "--to", &mirrored.repository(), "--tag", "1.0.0"])
             .exits(0);
-        shop.settings();
-        std::fs::copy(shop.path("mirror.toml"), shop.path("etc/quorate.toml")).unwrap();
-        shop.write("etc/cluster.toml", "version = 1\nnode = \"enforce\"\n");
+        env.settings();
+        std::fs::copy(env.path("mirror.toml"), env.path("etc/quorate.toml")).unwrap();
+        env.write("etc/cluster.toml", "version = 1\nnode = \"enforce\"\n");
         mirrored
     }
 
@@ -34,7 +33,7 @@ impl Mirrored {
     }
 
     fn run(&self, arguments: &[&str]) -> Run {
-        self.shop.quorate_with(arguments, &[("QUORATE_POLICY", "mirror.toml")])
+        self.env.quorate_with(arguments, &[("QUORATE_POLICY", "mirror.toml")])
     }
 
     /// Runs each command that judges the image in the mirror. Returns their exit codes, and whether each printed `text`.
@@ -53,26 +52,26 @@ impl Mirrored {
     }
 }
 
-fn dissent(shop: &Shop, release: &Release) -> Run {
+fn dissent(env: &TestEnv, release: &Release) -> Run {
     let other = NAR_HASH.replace("pQpa", "aaaa");
-    shop.attest(release, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0)
+    env.attest(release, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0)
 }
 
 #[test]
 fn a_later_dissent_at_the_origin_counts_in_a_mirror() {
     let mirrored = Mirrored::new();
     assert_eq!(mirrored.judge("its origin"), [(0, false); 4]);
-    dissent(&mirrored.shop, &mirrored.release);
+    dissent(&mirrored.env, &mirrored.release);
     assert_eq!(mirrored.judge("a builder disagrees"), [(1, true); 4]);
     // The node has kept the dissent. The other commands cannot know it.
-    mirrored.shop.bed.registry.fault(Fault::status(503));
+    mirrored.env.bed.registry.fault(Fault::status(503));
     assert_eq!(mirrored.judge("its origin cannot be reached"), [(0, true), (0, true), (0, true), (1, false)]);
 }
 
 #[test]
 fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
     let mirrored = Mirrored::new();
-    let origin = &mirrored.shop.bed.registry;
+    let origin = &mirrored.env.bed.registry;
     origin.fault(Fault::new(FaultAction::Reset));
     assert_eq!(mirrored.judge("its origin cannot be reached"), [(0, true); 4]);
     let report = mirrored.run(&["verify", &format!("{}:1.0.0", mirrored.repository()), "-o", "json"]).json();
@@ -87,35 +86,33 @@ fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
 
 #[test]
 fn the_origin_needs_an_answer_of_its_other_names() {
-    let Mirrored { shop, release, mirror } = Mirrored::new();
-    let names = format!("quorum = 2\nnames = [\"{}\", \"{}/mirror/app\"]", shop.repository(), mirror.host());
-    shop.write("quorate.toml", shop.policy(2).replacen("quorum = 2", &names, 1));
-    shop.quorate(&["verify", &release.reference]).exits(0);
+    let Mirrored { env, release, mirror } = Mirrored::new();
+    let names = format!("quorum = 2\nnames = [\"{}\", \"{}/mirror/app\"]", env.repository(), mirror.host());
+    env.write("quorate.toml", env.policy(2).replacen("quorum = 2", &names, 1));
+    env.quorate(&["verify", &release.reference]).exits(0);
     mirror.fault(Fault::status(503));
-    shop.quorate(&["verify", &release.reference])
+    env.quorate(&["verify", &release.reference])
         .exits(3)
         .says("mirror/app`, which the policy lists in `names`");
     // A known dissent is a refusal, whatever the other repository has.
-    dissent(&shop, &release);
-    shop.quorate(&["verify", &release.reference]).exits(1).says("a builder disagrees");
+    dissent(&env, &release);
+    env.quorate(&["verify", &release.reference]).exits(1).says("a builder disagrees");
 }
 
 #[test]
 fn a_dissent_that_is_not_listed_yet_stops_a_promotion() {
-    let shop = Shop::open();
-    let release = shop.agreed("git-1", "1");
+    let env = TestEnv::open();
+    let release = env.agreed("git-1", "1");
     let path = format!("/v2/acme/app/referrers/{}", release.images[0].manifest_digest);
-    let cached_list = client::get(&shop.host(), &path, None).unwrap().body;
-    shop.bed.registry.fault(Fault::new(FaultAction::Replace(cached_list.clone())).path(&path));
-    shop.quorate(&["promote", &release.reference, "--dry-run"]).exits(0);
-    dissent(&shop, &release);
-    shop.bed.registry.fault(Fault::status(403).path(".q-basement.0"));
-    shop.quorate(&["promote", &release.reference]).exits(3).says("registry-denied");
-    shop.bed.registry.clear_faults();
-    shop.bed.registry.fault(Fault::new(FaultAction::Replace(cached_list)).path(&path));
-    shop.quorate(&["promote", &release.reference]).exits(1).says("a builder disagrees");
-    shop.quorate(&["pack", &release.reference, "--out", "app.pack.json"])
-        .exits(1)
-        .says("a builder disagrees");
-    assert_eq!(shop.named("latest"), None);
+    let cached_list = client::get(&env.host(), &path, None).unwrap().body;
+    env.bed.registry.fault(Fault::new(FaultAction::Replace(cached_list.clone())).path(&path));
+    env.quorate(&["promote", &release.reference, "--dry-run"]).exits(0);
+    dissent(&env, &release);
+    env.bed.registry.fault(Fault::status(403).path(".q-basement.0"));
+    env.quorate(&["promote", &release.reference]).exits(3).says("registry-denied");
+    env.bed.registry.clear_faults();
+    env.bed.registry.fault(Fault::new(FaultAction::Replace(cached_list)).path(&path));
+    env.quorate(&["promote", &release.reference]).exits(1).says("a builder disagrees");
+    env.quorate(&["pack", &release.reference, "--out", "app.pack.json"]).exits(1).says("a builder disagrees");
+    assert_eq!(env.named("latest"), None);
 }

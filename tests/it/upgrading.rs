@@ -4,8 +4,8 @@
 
 use std::fs;
 
-use crate::shop::{AMD64, ARM64, Run, SOURCE, Shop, build};
 use quorate_bed::Authority;
+use quorate_support::{AMD64, ARM64, Run, SOURCE, TestEnv, build};
 use serde_json::Value;
 
 const PAGE: &str = include_str!("../../CHANGELOG.md");
@@ -17,33 +17,33 @@ fn line(begins: &str) -> String {
 }
 
 /// Writes a policy for images of one platform that one builder releases, with one more line.
-fn write_policy(shop: &Shop, more: &str) {
-    let policy = shop.policy(1).replace(", \"linux/arm64\"", "");
-    shop.write(
+fn write_policy(env: &TestEnv, more: &str) {
+    let policy = env.policy(1).replace(", \"linux/arm64\"", "");
+    env.write(
         "quorate.toml",
         policy.replacen("quorum = 1\n", &format!("quorum = 1\nsingle = true\n{more}\n"), 1),
     );
 }
 
 /// Pushes an image and attests it, as a CI job for this git ref does.
-fn push_and_attest(shop: &Shop, sequence: &str, git_ref: &str) -> String {
+fn push_and_attest(env: &TestEnv, sequence: &str, git_ref: &str) -> String {
     let tag = format!("git-{sequence}");
-    let image = shop.push(&tag, AMD64.0, &tag);
+    let image = env.push(&tag, AMD64.0, &tag);
     let commit = format!("{sequence:0>40}");
     let more = ["--sequence", sequence, "--commit", &commit, "--ref", git_ref];
-    shop.attest_as(&shop.at(&tag), "github", AMD64.1, &image.config_digest, &more).exits(0);
-    shop.at(&tag)
+    env.attest_as(&env.at(&tag), "github", AMD64.1, &image.config_digest, &more).exits(0);
+    env.at(&tag)
 }
 
 #[test]
 fn a_repeated_push_compresses_a_tag_again() {
-    let shop = Shop::open();
-    shop.write("image.tar", build("amd64", "hello").docker_archive());
+    let env = TestEnv::open();
+    env.write("image.tar", build("amd64", "hello").docker_archive());
     let push = |tag: &str, more: &str| {
-        let target = shop.at(tag);
+        let target = env.at(tag);
         let arguments = ["push", "image.tar", &target].into_iter().chain(more.split_whitespace());
-        shop.quorate(&arguments.collect::<Vec<_>>()).exits(0);
-        shop.named(tag)
+        env.quorate(&arguments.collect::<Vec<_>>()).exits(0);
+        env.named(tag)
     };
     let (plain, compressed) = (push("git-a", "--compress none"), push("git-b", ""));
     assert_eq!(push("git-a", ""), plain);
@@ -52,49 +52,49 @@ fn a_repeated_push_compresses_a_tag_again() {
 
 #[test]
 fn latest_follows_every_build_again() {
-    let shop = Shop::open();
-    let promote = |image: &str, tags: &str| shop.quorate(&["promote", image, "--tag", tags]);
-    write_policy(&shop, "");
+    let env = TestEnv::open();
+    let promote = |image: &str, tags: &str| env.quorate(&["promote", image, "--tag", tags]);
+    write_policy(&env, "");
     let (release, next) =
-        (push_and_attest(&shop, "10", "refs/tags/v1.0.0"), push_and_attest(&shop, "20", "refs/heads/main"));
+        (push_and_attest(&env, "10", "refs/tags/v1.0.0"), push_and_attest(&env, "20", "refs/heads/main"));
     promote(&release, "1.0.0,latest").exits(0);
-    let newest = shop.named("latest");
+    let newest = env.named("latest");
     promote(&next, "latest");
-    assert_eq!(shop.named("latest"), newest);
+    assert_eq!(env.named("latest"), newest);
 
     let rules = line("tag = [{ name = \"latest\", rule = \"forward\"");
-    write_policy(&shop, &rules);
+    write_policy(&env, &rules);
     promote(&next, "latest").exits(0);
-    assert_eq!(shop.named("latest"), shop.named("git-20"));
+    assert_eq!(env.named("latest"), env.named("git-20"));
     // Older releases and existing versions are refused as before.
     promote(&release, "latest").exits(1).says("tag-backwards");
     promote(&next, "1.0.0").exits(1).says("tag-immutable");
-    let checked = shop.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
+    let checked = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
     assert_eq!(checked["images"][0]["tags"][0]["rule"], "forward");
 }
 
 #[test]
 fn an_empty_variable_is_an_error_again() {
-    let shop = Shop::open();
-    write_policy(&shop, "");
-    let release = push_and_attest(&shop, "10", "refs/tags/v1.2.0");
+    let env = TestEnv::open();
+    write_policy(&env, "");
+    let release = push_and_attest(&env, "10", "refs/tags/v1.2.0");
     let input = line("tags: ");
     let input = input.trim_start_matches("tags: ").trim_matches('"');
     let tags = |variable: &str| format!("--tag={}", input.replace("${{ vars.TAGS }}", variable));
-    shop.quorate(&["promote", &release, &tags("")]).exits(2).says("is not a tag");
-    assert_eq!(shop.named("latest"), None);
-    shop.quorate(&["promote", &release, &tags("latest,1.2.0")]).exits(0);
-    assert!(shop.named("latest").is_some() && shop.named("1.2.0").is_some());
+    env.quorate(&["promote", &release, &tags("")]).exits(2).says("is not a tag");
+    assert_eq!(env.named("latest"), None);
+    env.quorate(&["promote", &release, &tags("latest,1.2.0")]).exits(0);
+    assert!(env.named("latest").is_some() && env.named("1.2.0").is_some());
 }
 
 #[test]
 fn version_tags_begin_with_v_again() {
-    let shop = Shop::open();
-    write_policy(&shop, &line("tag = [{ name = \"latest\", rule = \"newest\""));
-    let release = push_and_attest(&shop, "10", "refs/tags/v1.2.0");
-    shop.quorate(&["promote", &release]).exits(0);
-    assert_eq!((shop.named("latest"), shop.named("1.2.0")), (shop.named("v1.2.0"), None));
-    assert!(shop.named("v1.2.0").is_some());
+    let env = TestEnv::open();
+    write_policy(&env, &line("tag = [{ name = \"latest\", rule = \"newest\""));
+    let release = push_and_attest(&env, "10", "refs/tags/v1.2.0");
+    env.quorate(&["promote", &release]).exits(0);
+    assert_eq!((env.named("latest"), env.named("1.2.0")), (env.named("v1.2.0"), None));
+    assert!(env.named("v1.2.0").is_some());
 }
 
 /// The manifest digest of this image in release af3bda1.
@@ -102,31 +102,31 @@ const PLAIN: &str = "sha256:90dd88212374626347b50f30b49204038600d47a17407229c94d
 
 #[test]
 fn push_gives_the_old_digest_again() {
-    let shop = Shop::open();
-    shop.write("image.tar", build("amd64", "hello").docker_archive());
+    let env = TestEnv::open();
+    env.write("image.tar", build("amd64", "hello").docker_archive());
     let digest = |run: Run| run.exits(0).json()["image"]["digest"].as_str().unwrap().to_owned();
     let push = ["push", "image.tar", "r.example/app", "--dry-run", "-o", "json"];
-    assert_ne!(digest(shop.quorate(&push)), PLAIN);
+    assert_ne!(digest(env.quorate(&push)), PLAIN);
     let option = line("--compress");
-    assert_eq!(digest(shop.quorate(&[&push[..], &option.split(' ').collect::<Vec<_>>()].concat())), PLAIN);
+    assert_eq!(digest(env.quorate(&[&push[..], &option.split(' ').collect::<Vec<_>>()].concat())), PLAIN);
     let variable = line("QUORATE_COMPRESS");
-    assert_eq!(digest(shop.quorate_with(&push, &[variable.split_once('=').unwrap()])), PLAIN);
+    assert_eq!(digest(env.quorate_with(&push, &[variable.split_once('=').unwrap()])), PLAIN);
 }
 
 #[test]
 fn a_dissent_by_another_spelling_is_waived() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     let vote = |builder: &str, more: &[&str]| {
         for (_, system) in [AMD64, ARM64] {
-            shop.attest(&release, builder, system, more).exits(0);
+            env.attest(&release, builder, system, more).exits(0);
         }
     };
     let other = "sha256-5Kmxn6K2Of3Vf0mOI/23MKpcECZAhY2JlgKBj6vwylw=";
     vote("github", &["--source-uri", SOURCE]);
     vote("basement", &["--source-uri", SOURCE]);
     vote("garnix", &["--source-uri", "git@github.com:acme/app.git", "--nar-hash", other]);
-    let verify = || shop.quorate(&["verify", &release.reference, "-o", "json"]);
+    let verify = || env.quorate(&["verify", &release.reference, "-o", "json"]);
     let found = verify().exits(1).json();
     assert_eq!(found["verdict"], "dissent");
     let cells =
@@ -139,36 +139,36 @@ fn a_dissent_by_another_spelling_is_waived() {
     let entry = waiver.trim_start_matches("waive = [").trim_end_matches(']');
     let waive = statements.iter().map(|one| entry.replace("sha256:…", one.as_str().unwrap()));
     let waive: Vec<String> = waive.collect();
-    shop.write("quorate.toml", format!("waive = [{}]\n{}", waive.join(", "), shop.policy(2)));
+    env.write("quorate.toml", format!("waive = [{}]\n{}", waive.join(", "), env.policy(2)));
     assert_eq!(verify().exits(0).json()["verdict"], "met");
 }
 
 #[test]
 fn only_the_refs_that_are_named_count() {
-    let shop = Shop::open();
-    let other = push_and_attest(&shop, "10", "refs/heads/other");
-    let verify = || shop.quorate(&["verify", &other]);
-    write_policy(&shop, "refs = [\"refs/heads/*\"]");
+    let env = TestEnv::open();
+    let other = push_and_attest(&env, "10", "refs/heads/other");
+    let verify = || env.quorate(&["verify", &other]);
+    write_policy(&env, "refs = [\"refs/heads/*\"]");
     verify().exits(0);
-    write_policy(&shop, &line("refs = "));
+    write_policy(&env, &line("refs = "));
     verify().exits(1);
-    let main = push_and_attest(&shop, "20", "refs/heads/main");
-    shop.quorate(&["verify", &main]).exits(0);
+    let main = push_and_attest(&env, "20", "refs/heads/main");
+    env.quorate(&["verify", &main]).exits(0);
 }
 
 /// The `jq` filter on the page leaves out only this weakness.
 #[test]
 fn names_that_look_alike_can_be_left_out() {
-    let shop = Shop::open();
-    let policy = shop.policy(2).replace("\"GitHub\"", "\"Acme I\"").replace("\"Acme\"", "\"Acme l\"");
+    let env = TestEnv::open();
+    let policy = env.policy(2).replace("\"GitHub\"", "\"Acme I\"").replace("\"Acme\"", "\"Acme l\"");
     let sources = format!("quorum = 2\nsources = [{SOURCE:?}]\n");
-    shop.write("quorate.toml", policy.replacen("quorum = 2\n", &sources, 1));
-    shop.quorate(&["policy", "check", "quorate.toml", "--strict"]).exits(1);
+    env.write("quorate.toml", policy.replacen("quorum = 2\n", &sources, 1));
+    env.quorate(&["policy", "check", "quorate.toml", "--strict"]).exits(1);
     let line = line("quorate policy check");
     let (command, filter) = line.split_once(" | jq -e ").unwrap();
     assert_eq!(filter, "'[.images[].weak[] | select(.code != \"alike\")] == []'");
     let words: Vec<&str> = command.split(' ').skip(1).collect();
-    let checked = shop.quorate(&words).exits(0).json();
+    let checked = env.quorate(&words).exits(0).json();
     let images = checked["images"].as_array().unwrap().iter();
     let weak: Vec<&Value> = images.flat_map(|image| image["weak"].as_array().unwrap()).collect();
     assert_eq!(weak.iter().map(|spot| &spot["code"]).collect::<Vec<_>>(), ["alike"]);
@@ -176,16 +176,16 @@ fn names_that_look_alike_can_be_left_out() {
 
 #[test]
 fn a_local_registry_is_asked_without_tls_again() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    let folder = format!(".docker/certs.d/{}", shop.host());
-    fs::create_dir_all(shop.path(&folder)).unwrap();
-    shop.write(&format!("{folder}/ca.crt"), Authority::generate("localhost").root());
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    let folder = format!(".docker/certs.d/{}", env.host());
+    fs::create_dir_all(env.path(&folder)).unwrap();
+    env.write(&format!("{folder}/ca.crt"), Authority::generate("localhost").root());
     let resolve = ["resolve", &release.reference];
-    shop.quorate(&[&resolve[..], &["--timeout", "2"]].concat()).exits(3);
-    let option = line("--plain-http").replace("localhost:5000", &shop.host());
-    shop.quorate(&[&resolve[..], &option.split(' ').collect::<Vec<_>>()].concat()).exits(0);
-    shop.quorate_with(&resolve, &[(&line("QUORATE_PLAIN_HTTP"), &shop.host())]).exits(0);
+    env.quorate(&[&resolve[..], &["--timeout", "2"]].concat()).exits(3);
+    let option = line("--plain-http").replace("localhost:5000", &env.host());
+    env.quorate(&[&resolve[..], &option.split(' ').collect::<Vec<_>>()].concat()).exits(0);
+    env.quorate_with(&resolve, &[(&line("QUORATE_PLAIN_HTTP"), &env.host())]).exits(0);
 }
 
 /// `tests/it/assemble.rs` runs this option.
@@ -196,24 +196,24 @@ fn the_platforms_of_one_image_can_be_named() {
 
 #[test]
 fn a_date_tag_fits_any_version_again() {
-    let shop = Shop::open();
-    write_policy(&shop, "");
-    let release = push_and_attest(&shop, "10", "refs/tags/v1.4.2");
-    let promote = || shop.quorate(&["promote", &release, "--tag", "2026.01.05,1.4.2,latest"]);
+    let env = TestEnv::open();
+    write_policy(&env, "");
+    let release = push_and_attest(&env, "10", "refs/tags/v1.4.2");
+    let promote = || env.quorate(&["promote", &release, "--tag", "2026.01.05,1.4.2,latest"]);
     promote().exits(1).says("tag-version");
-    write_policy(&shop, &line("tag = [{ name = \"20*\""));
+    write_policy(&env, &line("tag = [{ name = \"20*\""));
     promote().exits(0);
-    shop.quorate(&["verify", &shop.at("2026.01.05")]).exits(0);
+    env.quorate(&["verify", &env.at("2026.01.05")]).exits(0);
 }
 
 #[test]
 fn a_strict_check_accepts_branches_again() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let check = |more: &str| {
         let latest = "tag = [{ name = \"latest\", rule = \"newest\", refs = [\"refs/tags/v*\"] }]";
         let rule = format!("quorum = 2\nsources = [{SOURCE:?}]\n{latest}\n{more}\n");
-        shop.write("quorate.toml", shop.policy(2).replacen("quorum = 2\n", &rule, 1));
-        shop.quorate(&["policy", "check", "quorate.toml", "--strict"])
+        env.write("quorate.toml", env.policy(2).replacen("quorum = 2\n", &rule, 1));
+        env.quorate(&["policy", "check", "quorate.toml", "--strict"])
     };
     assert!(check("").exits(1).stdout.contains("any-branch"));
     check(&line("refs = [\"refs/*\"]")).exits(0);

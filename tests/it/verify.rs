@@ -3,52 +3,52 @@
 use std::fs;
 use std::time::{Duration, SystemTime};
 
-use crate::shop::{AMD64, ARM64, Release, Shop, cell};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Fault, client};
+use quorate_support::{AMD64, ARM64, Release, TestEnv, cell};
 use serde_json::json;
 
 const BOTH: [&str; 2] = ["github", "garnix"];
 
-fn by_digest(shop: &Shop, release: &Release) -> String {
-    format!("{}@{}", shop.repository(), release.digest)
+fn by_digest(env: &TestEnv, release: &Release) -> String {
+    format!("{}@{}", env.repository(), release.digest)
 }
 
 #[test]
 fn a_tag_is_resolved_once_and_named() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &BOTH);
-    let run = shop.quorate(&["verify", &release.reference]).exits(0);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &BOTH);
+    let run = env.quorate(&["verify", &release.reference]).exits(0);
     let headline = run.stdout.lines().next().unwrap();
     assert!(run.stdout.contains(&format!("\n  {}\n", release.digest)), "{}", run.stdout);
-    assert_eq!(headline, format!("✓ approved  {}", by_digest(&shop, &release)));
-    let document = shop.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
+    assert_eq!(headline, format!("✓ approved  {}", by_digest(&env, &release)));
+    let document = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
     assert_eq!((&document["tag"], &document["notes"]), (&"git-1".into(), &serde_json::json!([])));
-    shop.bed.registry.clear_log();
-    let document = shop.quorate(&["verify", &by_digest(&shop, &release), "-o", "json"]).exits(0).json();
+    env.bed.registry.clear_log();
+    let document = env.quorate(&["verify", &by_digest(&env, &release), "-o", "json"]).exits(0).json();
     assert!(document["tag"].is_null());
-    assert!(shop.bed.registry.log().iter().all(|request| !request.path.contains("git-1")));
+    assert!(env.bed.registry.log().iter().all(|request| !request.path.contains("git-1")));
 }
 
 #[test]
 fn the_most_severe_result_of_several_images_counts() {
-    let shop = Shop::open();
-    let (good, short) = (shop.release("git-1", "hello"), shop.release("git-2", "other"));
-    shop.attest_all(&good, &BOTH);
+    let env = TestEnv::open();
+    let (good, short) = (env.release("git-1", "hello"), env.release("git-2", "other"));
+    env.attest_all(&good, &BOTH);
     let (good, short) = (good.reference, short.reference);
-    let (absent, elsewhere) = (shop.at("absent"), "localhost:1/acme/app:1".to_owned());
+    let (absent, elsewhere) = (env.at("absent"), "localhost:1/acme/app:1".to_owned());
     let run = |images: &[&str], code: i32| {
         let arguments = [&["verify", "-o", "json"], images].concat();
-        shop.quorate(&arguments).exits(code).json()
+        env.quorate(&arguments).exits(code).json()
     };
     let met = run(&[&good, &good], 0);
     assert_eq!(met["verdict"], "met");
     assert_eq!(met["images"][1]["reference"], good.as_str());
-    assert_eq!(met["images"][1]["result"], shop.quorate(&["verify", &good, "-o", "json"]).json());
+    assert_eq!(met["images"][1]["result"], env.quorate(&["verify", &good, "-o", "json"]).json());
     // A refusal outweighs errors: repeating the command does not change it.
     for (images, code, verdict) in [
         (vec![&good, &short], 1, Some("short")),
@@ -68,7 +68,7 @@ fn the_most_severe_result_of_several_images_counts() {
             );
         }
     }
-    let text = shop.quorate(&["verify", &good, &short, &absent]).exits(1).says("votes are missing").stdout;
+    let text = env.quorate(&["verify", &good, &short, &absent]).exits(1).says("votes are missing").stdout;
     assert!(
         text.contains("✓ approved")
             && text.contains("✗ refused: votes are missing")
@@ -79,15 +79,15 @@ fn the_most_severe_result_of_several_images_counts() {
 
 #[test]
 fn only_requested_platforms_need_the_quorum() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
     for builder in BOTH {
-        shop.attest(&release, builder, AMD64.1, &[]).exits(0);
+        env.attest(&release, builder, AMD64.1, &[]).exits(0);
     }
     let verify = |platform: &str, code: i32| {
-        shop.quorate(&["verify", &release.reference, "--platform", platform, "-o", "json"]).exits(code).json()
+        env.quorate(&["verify", &release.reference, "--platform", platform, "-o", "json"]).exits(code).json()
     };
-    shop.quorate(&["verify", &release.reference]).exits(1);
+    env.quorate(&["verify", &release.reference]).exits(1);
     let met = verify("linux/amd64", 0);
     assert_eq!(met["platforms"].as_array().unwrap().len(), 1);
     assert_eq!(met["platforms"][0]["platform"], "linux/amd64");
@@ -97,39 +97,39 @@ fn only_requested_platforms_need_the_quorum() {
     assert_eq!(absent["refusals"][0]["reason"], "platform-missing");
 
     // A dissent about one platform applies to the whole release.
-    let other = crate::shop::build("arm64", "something else");
-    shop.attest_as(&release.reference, "basement", ARM64.1, &other.config_digest, &["--record-dissent"])
+    let other = quorate_support::build("arm64", "something else");
+    env.attest_as(&release.reference, "basement", ARM64.1, &other.config_digest, &["--record-dissent"])
         .exits(0);
     let refused = verify("linux/amd64", 1);
     assert_eq!(refused["verdict"], "dissent");
     assert_eq!(cell(&refused, "linux/arm64", "basement"), "dissent signed-dissent");
     // `promote` has no such option: a tag needs the quorum on all platforms.
-    shop.quorate(&["promote", &release.reference, "--tag", "latest", "--platform", "linux/amd64"]).exits(2);
+    env.quorate(&["promote", &release.reference, "--tag", "latest", "--platform", "linux/amd64"]).exits(2);
 }
 
 /// Writes the release to a layout, and the bundles of these builders to a folder.
-fn on_disk(shop: &Shop, builders: &[&str]) -> (Release, String) {
-    let release = shop.release("git-1", "hello");
-    fs::create_dir(shop.path("bundles")).unwrap();
+fn on_disk(env: &TestEnv, builders: &[&str]) -> (Release, String) {
+    let release = env.release("git-1", "hello");
+    fs::create_dir(env.path("bundles")).unwrap();
     for builder in builders {
         for (architecture, system) in [AMD64, ARM64] {
             let file = format!("bundles/{builder}-{architecture}.json");
-            shop.attest(&release, builder, system, &["--bundle-out", &file, "--no-attach"]).exits(0);
+            env.attest(&release, builder, system, &["--bundle-out", &file, "--no-attach"]).exits(0);
         }
     }
-    let [amd64, arm64] = ["amd64", "arm64"].map(|name| shop.at(&format!("git-1-{name}")));
-    shop.quorate(&["assemble", "oci:layout:git-1", &amd64, &arm64]).exits(0);
-    let reference = by_digest(shop, &release);
+    let [amd64, arm64] = ["amd64", "arm64"].map(|name| env.at(&format!("git-1-{name}")));
+    env.quorate(&["assemble", "oci:layout:git-1", &amd64, &arm64]).exits(0);
+    let reference = by_digest(env, &release);
     (release, reference)
 }
 
 #[test]
 fn a_layout_and_bundles_are_judged_without_a_network() {
-    let shop = Shop::open();
-    let (release, image) = on_disk(&shop, &BOTH);
-    shop.bed.registry.clear_log();
+    let env = TestEnv::open();
+    let (release, image) = on_disk(&env, &BOTH);
+    env.bed.registry.clear_log();
     let offline = ["--layout", "layout", "-o", "json"];
-    let run = |image: &str, more: &[&str]| shop.quorate(&[&["verify", image], &offline[..], more].concat());
+    let run = |image: &str, more: &[&str]| env.quorate(&[&["verify", image], &offline[..], more].concat());
     let met = run(&image, &["--bundle", "bundles"]).exits(0).json();
     assert_eq!((&met["verdict"], &met["notes"][0]["code"]), (&"met".into(), &"files-alone".into()));
     assert_eq!(run(&release.reference, &["--bundle", "bundles"]).exits(0).json()["tag"], "git-1");
@@ -137,58 +137,58 @@ fn a_layout_and_bundles_are_judged_without_a_network() {
     let some = "bundles/github-amd64.json,bundles/garnix-amd64.json,bundles/github-arm64.json,bundles/github-arm64.json";
     assert_eq!(run(&image, &["--bundle", some]).exits(1).json()["verdict"], "short");
     assert_eq!(run(&image, &[]).exits(1).json()["verdict"], "short");
-    run(&shop.at("absent"), &["--bundle", "bundles"]).exits(2).says("there is no image");
+    run(&env.at("absent"), &["--bundle", "bundles"]).exits(2).says("there is no image");
     // The name in the layout may also be the whole reference.
-    let index = fs::read_to_string(shop.path("layout/index.json")).unwrap();
+    let index = fs::read_to_string(env.path("layout/index.json")).unwrap();
     let whole = index.replace("\"git-1\"", &format!("\"{}\"", release.reference));
     assert_ne!(index, whole);
-    shop.write("layout/index.json", whole);
+    env.write("layout/index.json", whole);
     run(&release.reference, &["--bundle", "bundles"]).exits(0);
-    assert!(shop.bed.registry.log().is_empty(), "the registry was not asked");
-    shop.quorate(&["verify", &image, "--layout", "bundles"]).exits(2).says("not an OCI image layout");
+    assert!(env.bed.registry.log().is_empty(), "the registry was not asked");
+    env.quorate(&["verify", &image, "--layout", "bundles"]).exits(2).says("not an OCI image layout");
 }
 
 #[test]
 fn bundles_from_files_count_in_addition_to_the_registry() {
-    let shop = Shop::open();
-    let (release, image) = on_disk(&shop, &["garnix"]);
-    shop.attest_all(&release, &["github"]);
-    let run = |more: &[&str]| shop.quorate(&[&["verify", &image, "-o", "json"], more].concat());
+    let env = TestEnv::open();
+    let (release, image) = on_disk(&env, &["garnix"]);
+    env.attest_all(&release, &["github"]);
+    let run = |more: &[&str]| env.quorate(&[&["verify", &image, "-o", "json"], more].concat());
     assert_eq!(run(&[]).exits(1).json()["verdict"], "short");
     let met = run(&["--bundle", "bundles"]).exits(0).json();
     assert_eq!((&met["verdict"], &met["notes"]), (&"met".into(), &serde_json::json!([])));
     // A file that is not a bundle is reported and does not count.
-    shop.write("junk.json", "{}");
+    env.write("junk.json", "{}");
     let junk = run(&["--bundle", "junk.json"]).exits(1).json();
     assert_eq!(junk["ignored"][0]["reason"], "bundle-version");
     // Text from a file cannot forge a line of the output.
     for forged in [r#"{"x\n✓ approved  forged":1}"#, r#"{"mediaType":"x\n✓ approved  forged"}"#] {
-        shop.write("forged.json", forged);
-        let told = shop.quorate(&["verify", &image, "--bundle", "forged.json"]).exits(1).stdout;
+        env.write("forged.json", forged);
+        let told = env.quorate(&["verify", &image, "--bundle", "forged.json"]).exits(1).stdout;
         assert!(told.contains("ignored") && !told.contains("\n✓"), "{told}");
     }
-    fs::create_dir(shop.path("empty")).unwrap();
+    fs::create_dir(env.path("empty")).unwrap();
     run(&["--bundle", "empty"]).exits(2).says("has no bundle");
     run(&["--bundle", "absent.json"]).exits(2).says("cannot read");
     // Files do not make up for a registry error.
-    shop.bed.registry.fault(Fault::status(500).method("GET").path("/referrers/"));
+    env.bed.registry.fault(Fault::status(500).method("GET").path("/referrers/"));
     run(&["--bundle", "bundles", "--timeout", "3"]).exits(3);
 }
 
 #[test]
 fn votes_count_only_if_they_are_older_than_a_revocation() {
-    let shop = Shop::open();
-    let (before, after) = (shop.release("git-1", "hello"), shop.release("git-2", "later"));
+    let env = TestEnv::open();
+    let (before, after) = (env.release("git-1", "hello"), env.release("git-2", "later"));
     let hour = Duration::from_secs(3600);
-    shop.bed.tsa.set_time(Some(SystemTime::now() - 2 * hour));
-    shop.attest_all(&before, &["basement"]);
-    shop.bed.tsa.set_time(None);
-    shop.attest_all(&after, &["basement"]);
+    env.bed.tsa.set_time(Some(SystemTime::now() - 2 * hour));
+    env.attest_all(&before, &["basement"]);
+    env.bed.tsa.set_time(None);
+    env.attest_all(&after, &["basement"]);
     for release in [&before, &after] {
-        shop.attest_all(release, &["github"]);
+        env.attest_all(release, &["github"]);
     }
     let judged = |release: &Release, code: i32| {
-        let document = shop.quorate(&["verify", &release.reference, "-o", "json"]).exits(code).json();
+        let document = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(code).json();
         cell(&document, "linux/amd64", "basement")
     };
     for release in [&before, &after] {
@@ -196,23 +196,23 @@ fn votes_count_only_if_they_are_older_than_a_revocation() {
     }
     let from = Timestamp::try_from(SystemTime::now() - hour).unwrap().strftime("%Y-%m-%dT%H:%M:%SZ");
     let revoked = format!("operator = \"Acme\"\nrevoked = {{ from = {from} }}\n");
-    shop.write("quorate.toml", shop.policy(2).replace("operator = \"Acme\"\n", &revoked));
+    env.write("quorate.toml", env.policy(2).replace("operator = \"Acme\"\n", &revoked));
     assert_eq!(judged(&before, 0), "counted");
     assert_eq!(judged(&after, 1), "rejected key-revoked");
     // An attacker with the revoked key can repeat the earlier vote. This changes nothing.
     for (_, system) in [AMD64, ARM64] {
-        shop.attest(&before, "basement", system, &["--again"]).exits(0);
+        env.attest(&before, "basement", system, &["--again"]).exits(0);
     }
     assert_eq!(judged(&before, 0), "counted");
 }
 
 /// Attaches a megabyte of junk in the form of a bundle.
-fn attach_junk(shop: &Shop, subject: &Image, n: usize) {
+fn attach_junk(env: &TestEnv, subject: &Image, n: usize) {
     let junk = format!("{n:02}").into_bytes().repeat(500_000);
     let blob = |bytes: &[u8], media_type: &str| {
         let digest = image::digest(bytes);
         let upload = format!("/v2/acme/app/blobs/uploads/?digest={digest}");
-        assert_eq!(client::send(&shop.host(), "POST", &upload, &[], bytes).unwrap().status, 201);
+        assert_eq!(client::send(&env.host(), "POST", &upload, &[], bytes).unwrap().status, 201);
         json!({ "mediaType": media_type, "digest": digest, "size": bytes.len() })
     };
     let bundle = "application/vnd.dev.sigstore.bundle.v0.3+json";
@@ -225,44 +225,44 @@ fn attach_junk(shop: &Shop, subject: &Image, n: usize) {
     });
     let manifest = manifest.to_string().into_bytes();
     let put =
-        client::put_manifest(&shop.host(), "acme/app", &image::digest(&manifest), image::MANIFEST, &manifest);
+        client::put_manifest(&env.host(), "acme/app", &image::digest(&manifest), image::MANIFEST, &manifest);
     assert_eq!(put.unwrap(), 201);
 }
 
 #[test]
 fn attachments_of_one_image_use_no_memory_of_another() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let full = [("git-1", "1"), ("git-2", "2"), ("git-3", "3")].map(|(name, sequence)| {
-        let release = shop.agreed(name, sequence);
-        (0..9).for_each(|n| attach_junk(&shop, &release.images[0], n));
-        by_digest(&shop, &release)
+        let release = env.agreed(name, sequence);
+        (0..9).for_each(|n| attach_junk(&env, &release.images[0], n));
+        by_digest(&env, &release)
     });
     for image in &full {
-        shop.quorate(&["verify", image]).exits(0);
+        env.quorate(&["verify", image]).exits(0);
     }
-    let small = by_digest(&shop, &shop.agreed("git-4", "4"));
+    let small = by_digest(&env, &env.agreed("git-4", "4"));
     let mut all = vec!["verify", "-o", "json"];
     all.extend(full.iter().chain([&small]).map(String::as_str));
-    let document = shop.quorate(&all).exits(0).json();
+    let document = env.quorate(&all).exits(0).json();
     assert_eq!(document["verdict"], "met");
 }
 
 #[test]
 fn a_table_of_ten_builders_fits_a_terminal() {
-    let shop = Shop::open();
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github"]);
-    let mut policy = shop.policy(2);
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github"]);
+    let mut policy = env.policy(2);
     for number in 4..=10 {
         let (name, key) = (format!("rebuilder-{number}"), format!("{number}.key"));
-        shop.quorate(&["key", "generate", &key]).exits(0);
+        env.quorate(&["key", "generate", &key]).exits(0);
         let builder =
             format!("\n[[builder]]\nname = \"{name}\"\noperator = \"{name}\"\nkey = \"{key}.pub\"\n");
         policy.push_str(&builder);
     }
     let table = |policy: &str| {
-        shop.write("quorate.toml", policy);
-        let said = shop.quorate(&["verify", &release.reference]).exits(1).stdout;
+        env.write("quorate.toml", policy);
+        let said = env.quorate(&["verify", &release.reference]).exits(1).stdout;
         let from = said.find("\nplatform ").unwrap_or_else(|| panic!("{said}"));
         said[from + 1..]
             .split_inclusive('\n')

@@ -5,23 +5,23 @@ use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use quorate_bed::{Answer, Fault, FaultAction, RegistryOptions};
+use quorate_support::waiting::{wait_for_message, wait_until};
+use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, Run, TestEnv, git};
 
 use crate::latest::{by_hand, tag};
-use crate::shop::waiting::{wait_for_message, wait_until};
-use crate::shop::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, Run, Shop, git};
 
 /// Starts a promotion that pauses for one to three seconds between its attempts.
-fn start_waiting(shop: &Shop, image: &str, more: &[&str]) -> Child {
-    let mut command = shop.command(&[&["promote", image, "--wait", "90s", "-o", "json"], more].concat());
+fn start_waiting(env: &TestEnv, image: &str, more: &[&str]) -> Child {
+    let mut command = env.command(&[&["promote", image, "--wait", "90s", "-o", "json"], more].concat());
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
 /// Votes for both platforms of the version 1.0.`patch`.
-fn vote(shop: &Shop, release: &Release, builder: &str, commit: &str, patch: u8) {
+fn vote(env: &TestEnv, release: &Release, builder: &str, commit: &str, patch: u8) {
     let (git_ref, sequence) = (format!("refs/tags/v1.0.{patch}"), format!("1{patch}"));
     let options = ["--commit", commit, "--ref", &git_ref, "--sequence", &sequence, "--no-infer"];
     for (_, system) in [AMD64, ARM64] {
-        shop.attest(release, builder, system, &options).exits(0);
+        env.attest(release, builder, system, &options).exits(0);
     }
 }
 
@@ -34,57 +34,57 @@ fn the_wait_outlasts_outages_in_every_step() {
         (Fault::status(503).path("/tags/list"), "cannot be listed"),
         (Fault::status(503).method("PUT").path("/manifests/latest"), "registry-server-error"),
     ] {
-        let shop = Shop::open();
-        let release = shop.agreed("git-1", "1");
-        shop.bed.registry.fault(fault);
-        let mut waiting = start_waiting(&shop, &release.reference, &["--tag", "1.0.0,latest"]);
+        let env = TestEnv::open();
+        let release = env.agreed("git-1", "1");
+        env.bed.registry.fault(fault);
+        let mut waiting = start_waiting(&env, &release.reference, &["--tag", "1.0.0,latest"]);
         wait_for_message(&mut waiting, message);
-        shop.bed.registry.clear_faults();
+        env.bed.registry.clear_faults();
         let report = Run::finished(waiting).exits(0).json();
         // The report includes the tags that an earlier attempt wrote.
         for name in ["1.0.0", "latest"] {
             assert_eq!(tag(&report, name)["action"], "created", "{message}: {report}");
-            assert_eq!(shop.named(name).as_ref(), Some(&release.digest));
+            assert_eq!(env.named(name).as_ref(), Some(&release.digest));
         }
     }
 }
 
 #[test]
 fn a_wait_that_ends_during_an_outage_is_undecided() {
-    let shop = Shop::open();
-    let release = shop.agreed("git-1", "1");
-    shop.bed.registry.fault(Fault::status(502).path("/referrers/"));
-    let run = shop.quorate(&["promote", &release.reference, "--wait", "1s"]).exits(3);
-    assert!(run.stderr.contains("registry-server-error") && shop.named("latest").is_none(), "{}", run.stderr);
+    let env = TestEnv::open();
+    let release = env.agreed("git-1", "1");
+    env.bed.registry.fault(Fault::status(502).path("/referrers/"));
+    let run = env.quorate(&["promote", &release.reference, "--wait", "1s"]).exits(3);
+    assert!(run.stderr.contains("registry-server-error") && env.named("latest").is_none(), "{}", run.stderr);
 }
 
 #[test]
 fn a_tag_that_is_not_visible_yet_is_waited_for() {
-    let shop = Shop::open();
-    let release = shop.agreed("git-1", "1");
-    shop.quorate(&["promote", &shop.at("late")]).exits(2);
-    let mut waiting = start_waiting(&shop, &shop.at("late"), &[]);
+    let env = TestEnv::open();
+    let release = env.agreed("git-1", "1");
+    env.quorate(&["promote", &env.at("late")]).exits(2);
+    let mut waiting = start_waiting(&env, &env.at("late"), &[]);
     wait_for_message(&mut waiting, "waiting: there is no image");
-    by_hand(&shop, "git-1", "late", "");
+    by_hand(&env, "git-1", "late", "");
     Run::finished(waiting).exits(0);
-    assert_eq!(shop.named("latest"), Some(release.digest));
+    assert_eq!(env.named("latest"), Some(release.digest));
 }
 
 #[test]
 fn each_manifest_and_vote_is_downloaded_once() {
     for referrers in [true, false] {
-        let shop = Shop::new(RegistryOptions { referrers, ..RegistryOptions::default() });
-        let release = shop.release("git-1", "hello");
-        shop.attest_all(&release, &["github"]);
-        shop.bed.registry.clear_log();
-        let mut waiting = start_waiting(&shop, &release.reference, &[]);
+        let env = TestEnv::new(RegistryOptions { referrers, ..RegistryOptions::default() });
+        let release = env.release("git-1", "hello");
+        env.attest_all(&release, &["github"]);
+        env.bed.registry.clear_log();
+        let mut waiting = start_waiting(&env, &release.reference, &[]);
         let missing_vote = format!("{}.q-garnix.0", release.images[0].manifest_digest.replace(':', "-"));
-        let attempts = || shop.bed.registry.log().iter().filter(|r| r.path.ends_with(&missing_vote)).count();
+        let attempts = || env.bed.registry.log().iter().filter(|r| r.path.ends_with(&missing_vote)).count();
         wait_until("the third attempt", || attempts() >= 3);
         waiting.kill().unwrap();
         waiting.wait().unwrap();
         let mut downloads = BTreeMap::new();
-        for request in shop.bed.registry.log() {
+        for request in env.bed.registry.log() {
             if request.method == "GET" && request.status == Some(200) && !request.path.contains("/referrers/")
             {
                 *downloads.entry(request.path).or_insert(0) += 1;
@@ -98,52 +98,52 @@ fn each_manifest_and_vote_is_downloaded_once() {
 #[test]
 fn a_later_commit_is_waited_for_only_if_the_request_names_it() {
     for naming in ["candidate", "checkout", "--expect-commit", "--tag"] {
-        let shop = Shop::open();
-        let release = shop.release("nightly", "unchanged");
+        let env = TestEnv::open();
+        let release = env.release("nightly", "unchanged");
         let mut next = OTHER_COMMIT.to_owned();
         for builder in ["github", "garnix"] {
-            vote(&shop, &release, builder, COMMIT, 0);
+            vote(&env, &release, builder, COMMIT, 0);
         }
         if naming == "checkout" {
-            git(shop.folder(), &["init", "--quiet"]);
-            git(shop.folder(), &["commit", "--quiet", "--allow-empty", "--message", "documents"]);
-            next = git(shop.folder(), &["rev-parse", "HEAD"]);
+            git(env.folder(), &["init", "--quiet"]);
+            git(env.folder(), &["commit", "--quiet", "--allow-empty", "--message", "documents"]);
+            next = git(env.folder(), &["rev-parse", "HEAD"]);
         }
         let (old_candidate, candidate) = (format!("git-{COMMIT}"), format!("git-{next}"));
         for name in [&old_candidate, &candidate] {
-            by_hand(&shop, "nightly", name, "");
+            by_hand(&env, "nightly", name, "");
         }
-        vote(&shop, &release, "github", &next, 1);
-        let unnamed = Run::finished(start_waiting(&shop, &shop.at(&old_candidate), &[])).exits(0);
+        vote(&env, &release, "github", &next, 1);
+        let unnamed = Run::finished(start_waiting(&env, &env.at(&old_candidate), &[])).exits(0);
         assert!(unnamed.stderr.contains("1.0.1 has the same image, but no quorum"), "{}", unnamed.stderr);
-        assert_eq!((shop.named("1.0.0").as_ref(), shop.named("1.0.1")), (Some(&release.digest), None));
+        assert_eq!((env.named("1.0.0").as_ref(), env.named("1.0.1")), (Some(&release.digest), None));
 
         let mut waiting = match naming {
-            "candidate" => start_waiting(&shop, &shop.at(&candidate), &[]),
-            "checkout" => start_waiting(&shop, &release.reference, &[]),
-            "--tag" => start_waiting(&shop, &release.reference, &[naming, "1.0.1"]),
-            _ => start_waiting(&shop, &release.reference, &[naming, &next]),
+            "candidate" => start_waiting(&env, &env.at(&candidate), &[]),
+            "checkout" => start_waiting(&env, &release.reference, &[]),
+            "--tag" => start_waiting(&env, &release.reference, &[naming, "1.0.1"]),
+            _ => start_waiting(&env, &release.reference, &[naming, &next]),
         };
         wait_for_message(&mut waiting, "waiting: 1 vote is missing");
-        vote(&shop, &release, "garnix", &next, 1);
+        vote(&env, &release, "garnix", &next, 1);
         Run::finished(waiting).exits(0);
-        assert_eq!(shop.named("1.0.1"), Some(release.digest), "{naming}");
+        assert_eq!(env.named("1.0.1"), Some(release.digest), "{naming}");
     }
 }
 
 #[test]
 fn the_time_for_the_record_begins_after_the_wait() {
-    let shop = Shop::open();
-    shop.quorate(&["key", "generate", "gate.key"]).exits(0);
-    let release = shop.release("git-1", "hello");
-    shop.attest_all(&release, &["github"]);
+    let env = TestEnv::open();
+    env.quorate(&["key", "generate", "gate.key"]).exits(0);
+    let release = env.release("git-1", "hello");
+    env.attest_all(&release, &["github"]);
     // If a busy machine needs longer for a step, the promotion repeats it.
     let mut waiting =
-        start_waiting(&shop, &release.reference, &["--record", "--key", "gate.key", "--timeout", "3"]);
+        start_waiting(&env, &release.reference, &["--record", "--key", "gate.key", "--timeout", "3"]);
     wait_for_message(&mut waiting, "waiting: ");
     let begin = Instant::now();
     wait_until("the first time limit is over", || begin.elapsed() > Duration::from_secs(3));
-    shop.attest_all(&release, &["garnix"]);
+    env.attest_all(&release, &["garnix"]);
     assert!(Run::finished(waiting).exits(0).json()["record"]["bundle"].is_string());
-    assert_eq!(shop.named("latest"), Some(release.digest));
+    assert_eq!(env.named("latest"), Some(release.digest));
 }

@@ -7,14 +7,14 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::hook::{Hook, NAME, pod, trusting};
-use crate::shop::serving::Serving;
-use crate::shop::{AMD64, NAR_HASH, Shop};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::future::{join_all, select_all};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use quorate_bed::{Fault, FaultAction, client};
+use quorate_support::webhook_client::{NAME, WebhookClient, pod, trusting};
+use quorate_support::webhook_process::WebhookProcess;
+use quorate_support::{AMD64, NAR_HASH, TestEnv};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
@@ -29,11 +29,11 @@ const CLUSTER: &str = "version = 1\n[[namespace]]\nname = \"shop\"\nmode = \"enf
 
 #[test]
 fn a_pod_runs_only_with_the_judged_digest() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let (good, short) = (shop.release("git-1", "1"), shop.release("git-2", "2"));
-    shop.attest_all(&good, &BOTH);
-    let hook = Hook::start(&shop);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let (good, short) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&good, &BOTH);
+    let hook = WebhookClient::start(&env);
     run(async {
         let whole = format!("{}@{}", good.reference, good.digest);
         let patched = hook.ask("/mutate", "shop", &pod(&good.reference)).await;
@@ -55,7 +55,7 @@ fn a_pod_runs_only_with_the_judged_digest() {
             assert!(heard.contains(says) && (heard == "null") == says.is_empty(), "{image}: {said}");
         }
         // After a new vote, the next requests but a few are approved.
-        shop.attest_all(&short, &BOTH);
+        env.attest_all(&short, &BOTH);
         let voted = Instant::now();
         while hook.ask("/validate", "other", &pod(&short.reference)).await["warnings"]
             .to_string()
@@ -78,11 +78,11 @@ fn a_pod_runs_only_with_the_judged_digest() {
 
 #[test]
 fn gatekeeper_gets_a_reference_or_a_reason_for_each_image() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let (good, short) = (shop.release("git-1", "1"), shop.release("git-2", "2"));
-    shop.attest_all(&good, &BOTH);
-    let hook = Hook::start(&shop);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let (good, short) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&good, &BOTH);
+    let hook = WebhookClient::start(&env);
     run(async {
         let question = json!({
             "apiVersion": "externaldata.gatekeeper.sh/v1beta1", "kind": "ProviderRequest",
@@ -104,42 +104,42 @@ fn gatekeeper_gets_a_reference_or_a_reason_for_each_image() {
 
 #[test]
 fn many_requests_for_one_image_read_it_once() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let good = shop.release("git-1", "1");
-    shop.attest_all(&good, &BOTH);
-    let hook = Hook::start(&shop);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let good = env.release("git-1", "1");
+    env.attest_all(&good, &BOTH);
+    let hook = WebhookClient::start(&env);
     run(async {
         // All requests share one connection, as those of the API server do.
         hook.ask("/validate", "shop", &pod("nginx")).await;
-        shop.bed.registry.clear_log();
-        let whole = pod(&format!("{}@{}", shop.repository(), good.digest));
+        env.bed.registry.clear_log();
+        let whole = pod(&format!("{}@{}", env.repository(), good.digest));
         let all = join_all((0..500).map(|_| hook.ask("/validate", "shop", &whole))).await;
         assert!(all.iter().all(|said| said["allowed"] == true));
         let index = format!("/manifests/{}", good.digest);
-        let looks = shop.bed.registry.log().iter().filter(|request| request.path.ends_with(&index)).count();
+        let looks = env.bed.registry.log().iter().filter(|request| request.path.ends_with(&index)).count();
         assert_eq!(looks, 1);
-        let asked = shop.bed.registry.log().len();
+        let asked = env.bed.registry.log().len();
         hook.ask("/validate", "shop", &whole).await;
-        assert_eq!(shop.bed.registry.log().len(), asked, "a cached image is not read again");
+        assert_eq!(env.bed.registry.log().len(), asked, "a cached image is not read again");
     });
 }
 
 #[test]
 fn slow_images_are_answered_in_time_and_delay_no_others() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let good = shop.release("git-1", "1");
-    shop.attest_all(&good, &BOTH);
-    let hook = Hook::start(&shop);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let good = env.release("git-1", "1");
+    env.attest_all(&good, &BOTH);
+    let hook = WebhookClient::start(&env);
     run(async {
         hook.ask("/validate", "shop", &pod("nginx")).await;
         // Requests of one namespace wait for images that never arrive.
-        shop.bed.registry.fault(Fault::new(FaultAction::Hang).path("/manifests/slow-"));
-        let slow: Vec<Value> = (0..50).map(|number| pod(&shop.at(&format!("slow-{number}")))).collect();
+        env.bed.registry.fault(Fault::new(FaultAction::Hang).path("/manifests/slow-"));
+        let slow: Vec<Value> = (0..50).map(|number| pod(&env.at(&format!("slow-{number}")))).collect();
         let flood = join_all(slow.iter().map(|slow| hook.ask("/validate", "shop", slow)));
         let being_read = || {
-            let log = shop.bed.registry.log();
+            let log = env.bed.registry.log();
             log.iter().find_map(|request| request.path.split_once("/slow-")?.1.parse::<usize>().ok())
         };
         let other = async {
@@ -159,16 +159,16 @@ fn slow_images_are_answered_in_time_and_delay_no_others() {
 
 #[test]
 fn approved_images_still_run_while_their_registry_is_down() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let (good, other) = (shop.release("git-1", "1"), shop.release("git-2", "2"));
-    shop.attest_all(&good, &BOTH);
-    shop.attest_all(&other, &BOTH);
-    let hook = Hook::start(&shop);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let (good, other) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&good, &BOTH);
+    env.attest_all(&other, &BOTH);
+    let hook = WebhookClient::start(&env);
     run(async {
         let whole = format!("{}@{}", good.reference, good.digest);
         assert!(!hook.ask("/mutate", "shop", &pod(&good.reference)).await["patch"].is_null());
-        shop.bed.registry.fault(Fault::status(503));
+        env.bed.registry.fault(Fault::status(503));
         // After this, the tag must be read again.
         tokio::time::sleep(Duration::from_secs(6)).await;
         let patched = hook.ask("/mutate", "shop", &pod(&good.reference)).await;
@@ -184,12 +184,12 @@ fn approved_images_still_run_while_their_registry_is_down() {
 
 #[test]
 fn stored_votes_outlive_the_webhook_and_its_registry() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let good = shop.release("git-1", "1");
-    shop.attest_all(&good, &BOTH);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let good = env.release("git-1", "1");
+    env.attest_all(&good, &BOTH);
     let whole = format!("{}@{}", good.reference, good.digest);
-    let first = Hook::start(&shop);
+    let first = WebhookClient::start(&env);
     run(async {
         assert!(!first.ask("/mutate", "shop", &pod(&good.reference)).await["patch"].is_null());
         let (status, text) = first.get("/heard").await;
@@ -199,12 +199,12 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
             "without a client certificate"
         );
     });
-    shop.bed.registry.fault(Fault::status(503));
+    env.bed.registry.fault(Fault::status(503));
     let port = first.serving.reviews.port();
     // A new replica copies the votes of the first one. A restarted replica finds the stored votes.
-    let second = Hook::with(&shop, &["--keep", "second", "--twins", &format!("localhost:{port}")]);
+    let second = WebhookClient::with(&env, &["--keep", "second", "--twins", &format!("localhost:{port}")]);
     drop(first);
-    for hook in [second, Hook::start(&shop)] {
+    for hook in [second, WebhookClient::start(&env)] {
         run(async {
             let patched = hook.ask("/mutate", "shop", &pod(&good.reference)).await;
             assert!(!patched["patch"].is_null(), "{patched}");
@@ -214,16 +214,17 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
         });
     }
     // A certificate by another authority gives no access.
-    shop.quorate(&["webhook", "certificate", "stranger"]).exits(0);
-    let third = Hook::start(&shop);
+    env.quorate(&["webhook", "certificate", "stranger"]).exits(0);
+    let third = WebhookClient::start(&env);
     let twins = format!("localhost:{}", third.serving.reviews.port());
-    let stranger = Serving::with_certificate("stranger", &shop, &["--keep", "fourth", "--twins", &twins]);
-    assert_eq!(fs::read_dir(shop.path("fourth")).unwrap().count(), 0);
+    let stranger =
+        WebhookProcess::with_certificate("stranger", &env, &["--keep", "fourth", "--twins", &twins]);
+    assert_eq!(fs::read_dir(env.path("fourth")).unwrap().count(), 0);
     drop((stranger, third));
     // Votes that are too old are not used.
-    shop.write("cluster.toml", format!("stale = \"1s\"\n{CLUSTER}"));
+    env.write("cluster.toml", format!("stale = \"1s\"\n{CLUSTER}"));
     std::thread::sleep(Duration::from_secs(2));
-    let late = Hook::start(&shop);
+    let late = WebhookClient::start(&env);
     run(async {
         let said = late.ask("/validate", "shop", &pod(&whole)).await;
         assert!(said["allowed"] == false && said["auditAnnotations"]["answer"] == "undecided", "{said}");
@@ -232,85 +233,89 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
 
 #[test]
 fn the_webhook_remembers_a_dissent() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let good = shop.release("git-1", "1");
-    shop.attest_all(&good, &BOTH);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let good = env.release("git-1", "1");
+    env.attest_all(&good, &BOTH);
     let whole = pod(&format!("{}@{}", good.reference, good.digest));
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
-    let before = client::get(&shop.host(), &referrers, None).unwrap().body;
+    let before = client::get(&env.host(), &referrers, None).unwrap().body;
     let other = NAR_HASH.replace("pQpa", "aaaa");
-    shop.attest(&good, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
-    let ask = |hook: &Hook| {
+    env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
+    let ask = |hook: &WebhookClient| {
         let mut said = Value::Null;
         run(async { said = hook.ask("/validate", "shop", &whole).await });
         said
     };
     assert!(
-        ask(&Hook::start(&shop))["status"]["message"].to_string().contains("a builder disagrees: basement")
+        ask(&WebhookClient::start(&env))["status"]["message"]
+            .to_string()
+            .contains("a builder disagrees: basement")
     );
     // The registry hides the dissent. A replica without stored votes misses it, the first one remembers it.
-    shop.bed.registry.fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
-    assert_eq!(ask(&Hook::with(&shop, &["--keep", "other"]))["allowed"], true);
+    env.bed.registry.fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
+    assert_eq!(ask(&WebhookClient::with(&env, &["--keep", "other"]))["allowed"], true);
     assert!(
-        ask(&Hook::start(&shop))["status"]["message"].to_string().contains("a builder disagrees: basement")
+        ask(&WebhookClient::start(&env))["status"]["message"]
+            .to_string()
+            .contains("a builder disagrees: basement")
     );
 }
 
 #[test]
 fn a_new_replica_copies_a_dissent_if_its_certificate_is_by_the_same_authority() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let good = shop.release("git-1", "1");
-    shop.attest_all(&good, &BOTH);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let good = env.release("git-1", "1");
+    env.attest_all(&good, &BOTH);
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
-    let before = client::get(&shop.host(), &referrers, None).unwrap().body;
+    let before = client::get(&env.host(), &referrers, None).unwrap().body;
     let other = NAR_HASH.replace("pQpa", "aaaa");
-    shop.attest(&good, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
+    env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
     let whole = pod(&format!("{}@{}", good.reference, good.digest));
-    let allowed = |hook: &Hook| {
+    let allowed = |hook: &WebhookClient| {
         let mut said = Value::Null;
         run(async { said = hook.ask("/validate", "shop", &whole).await["allowed"].clone() });
         said
     };
-    let first = Hook::start(&shop);
+    let first = WebhookClient::start(&env);
     assert_eq!(allowed(&first), false);
-    shop.bed.registry.fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
+    env.bed.registry.fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
     let twins = format!("localhost:{}", first.serving.reviews.port());
     let next = |folder: &str, authority: &str| {
         let options = ["--keep", &format!("kept-by-{folder}"), "--twins", &twins];
-        allowed(&Hook::with_certificate(folder, authority, &shop, &options))
+        allowed(&WebhookClient::with_certificate(folder, authority, &env, &options))
     };
     // The next certificate, in a Secret as `kubectl create secret tls` makes it.
-    let read = |name: &str| fs::read_to_string(shop.path(name)).unwrap();
+    let read = |name: &str| fs::read_to_string(env.path(name)).unwrap();
     let old = read("hook/tls.crt");
-    shop.quorate(&["webhook", "certificate", "hook"]).exits(0);
+    env.quorate(&["webhook", "certificate", "hook"]).exits(0);
     assert_ne!(read("hook/tls.crt"), old);
     for folder in ["secret", "manager"] {
-        fs::create_dir(shop.path(folder)).unwrap();
-        fs::copy(shop.path("hook/tls.key"), shop.path(&format!("{folder}/tls.key"))).unwrap();
+        fs::create_dir(env.path(folder)).unwrap();
+        fs::copy(env.path("hook/tls.key"), env.path(&format!("{folder}/tls.key"))).unwrap();
     }
-    shop.write("secret/tls.crt", read("hook/tls.crt"));
+    env.write("secret/tls.crt", read("hook/tls.crt"));
     assert_eq!(next("secret", "hook/ca.crt"), false);
     // The Secret as cert-manager makes it.
     let (authority, chain) = (read("hook/ca.crt"), read("hook/tls.crt"));
-    shop.write("manager/tls.crt", chain.strip_suffix(&authority).unwrap());
-    shop.write("manager/ca.crt", authority);
+    env.write("manager/tls.crt", chain.strip_suffix(&authority).unwrap());
+    env.write("manager/ca.crt", authority);
     assert_eq!(next("manager", "hook/ca.crt"), false);
-    shop.quorate(&["webhook", "certificate", "stranger"]).exits(0);
+    env.quorate(&["webhook", "certificate", "stranger"]).exits(0);
     assert_eq!(next("stranger", "stranger/ca.crt"), true);
 }
 
 #[test]
 fn clients_that_send_slowly_do_not_delay_others() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let hook = Hook::start(&shop);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let hook = WebhookClient::start(&env);
     run(async {
         // Each client sends half a request on its own connection.
         let sent = Arc::new(Semaphore::new(0));
         let slow = (0..150).map(|_| {
-            let client = trusting(&shop.path("hook/ca.crt")).resolve(NAME, hook.serving.reviews);
+            let client = trusting(&env.path("hook/ca.crt")).resolve(NAME, hook.serving.reviews);
             let (client, sent) = (client.build().unwrap(), sent.clone());
             let rest = stream::once(async move {
                 sent.add_permits(1);
@@ -334,9 +339,9 @@ fn clients_that_send_slowly_do_not_delay_others() {
 
 #[test]
 fn malformed_requests_get_an_error() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let hook = Hook::start(&shop);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let hook = WebhookClient::start(&env);
     run(async {
         for (path, body, status, says) in [
             ("/validate", "{".to_owned(), 400, "not an AdmissionReview"),
@@ -358,9 +363,9 @@ fn malformed_requests_get_an_error() {
 #[test]
 #[ignore = "slow: `cargo test --test it -- --ignored slow_`"]
 fn slow_changed_files_apply_without_a_restart_and_shutdown_is_orderly() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let mut hook = Hook::start(&shop);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let mut hook = WebhookClient::start(&env);
     run(async {
         let until = async |namespace: &str, is: &dyn Fn(&Value) -> bool| {
             let changed = Instant::now();
@@ -375,22 +380,22 @@ fn slow_changed_files_apply_without_a_restart_and_shutdown_is_orderly() {
         };
         until("shop", &|said| said["allowed"] == false).await;
         let more = format!("{CLUSTER}[[exempt]]\nrepository = \"quay.io/acme/db\"\nreason = \"ours\"\n");
-        shop.write("cluster.toml", &more);
+        env.write("cluster.toml", &more);
         until("shop", &|said| said["allowed"] == true && said["warnings"].is_null()).await;
         // An invalid file changes nothing, and every answer has a warning.
-        shop.write("cluster.toml", "version = 2");
+        env.write("cluster.toml", "version = 2");
         until("shop", &|said| {
             said["allowed"] == true && said["warnings"].to_string().contains("still uses the old ones")
         })
         .await;
         assert!(hook.status("/metrics").await.1.contains("quorate_rules_current 0"));
-        shop.write("cluster.toml", &more);
+        env.write("cluster.toml", &more);
         until("shop", &|said| said["warnings"].is_null()).await;
         assert!(hook.status("/metrics").await.1.contains("quorate_rules_current 1"));
         // Another certificate by the same authority.
-        let before = fs::read(shop.path("hook/tls.crt")).unwrap();
-        shop.quorate(&["webhook", "certificate", "hook"]).exits(0);
-        assert_ne!(fs::read(shop.path("hook/tls.crt")).unwrap(), before);
+        let before = fs::read(env.path("hook/tls.crt")).unwrap();
+        env.quorate(&["webhook", "certificate", "hook"]).exits(0);
+        assert_ne!(fs::read(env.path("hook/tls.crt")).unwrap(), before);
         until("shop", &|said| said["allowed"] == true).await;
     });
     hook.serving.terminate();
@@ -410,11 +415,11 @@ fn slow_changed_files_apply_without_a_restart_and_shutdown_is_orderly() {
 
 #[test]
 fn the_manifests_of_an_installation_are_reproducible() {
-    let shop = Shop::open();
-    shop.quorate(&["webhook", "certificate", "hook"]).exits(0);
+    let env = TestEnv::open();
+    env.quorate(&["webhook", "certificate", "hook"]).exits(0);
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let print = |cluster: &str| {
-        shop.write("cluster.toml", cluster);
+        env.write("cluster.toml", cluster);
         let arguments = [
             "webhook",
             "manifests",
@@ -425,44 +430,44 @@ fn the_manifests_of_an_installation_are_reproducible() {
             "--authority",
             "hook/ca.crt",
         ];
-        shop.quorate(&arguments).exits(0).stdout
+        env.quorate(&arguments).exits(0).stdout
     };
     let text = print(CLUSTER);
     assert_eq!(text, print(CLUSTER));
     assert!(text.contains("failurePolicy: Fail") && !text.contains("PRIVATE"), "{text}");
     assert!(print("version = 1\n").contains("failurePolicy: Ignore"));
     // `quorate audit` can read the output.
-    shop.write("install.yaml", &text);
-    let audit = shop.quorate(&["audit", "install.yaml", "-o", "json"]).exits(1).json();
+    env.write("install.yaml", &text);
+    let audit = env.quorate(&["audit", "install.yaml", "-o", "json"]).exits(1).json();
     assert_eq!(audit["images"][0]["image"], image.as_str());
     let watched = ["webhook", "manifests", "--image", &image, "--authority", "hook/ca.crt", "--monitor"];
-    let watched = shop.quorate(&watched).exits(0).stdout;
+    let watched = env.quorate(&watched).exits(0).stdout;
     for part in ["kind: CronJob", "kind: PersistentVolumeClaim", "- /var/lib/quorate-monitor/state.json"] {
         assert!(watched.contains(part) && !text.contains(part), "{part}: {watched}");
     }
     let tag = ["webhook", "manifests", "--image", "ghcr.io/acme/quorate:1"];
-    shop.quorate(&tag).exits(2).says("needs a digest");
+    env.quorate(&tag).exits(2).says("needs a digest");
     let key = ["webhook", "manifests", "--image", &image, "--authority", "hook/ca.key"];
-    shop.quorate(&key).exits(2).says("is not a certificate");
+    env.quorate(&key).exits(2).says("is not a certificate");
 
     // The policy may name the trusted root of the option, but no other file of that name.
-    shop.write("quorate.toml", shop.policy(2) + "\n[trust.own]\ntrusted_root = \"trusted_root.json\"\n");
-    fs::copy(shop.path("root.json"), shop.path("trusted_root.json")).unwrap();
+    env.write("quorate.toml", env.policy(2) + "\n[trust.own]\ntrusted_root = \"trusted_root.json\"\n");
+    fs::copy(env.path("root.json"), env.path("trusted_root.json")).unwrap();
     let same = ["webhook", "manifests", "--image", &image, "--authority", "hook/ca.crt"];
-    let both = shop.quorate(&same).exits(0).stdout;
+    let both = env.quorate(&same).exits(0).stdout;
     assert!(both.contains("- /etc/quorate/trusted_root.json"), "{both}");
-    shop.write("trusted_root.json", fs::read_to_string(shop.path("root.json")).unwrap() + "\n");
-    shop.quorate(&same).exits(2).says("rename the file that the policy names");
+    env.write("trusted_root.json", fs::read_to_string(env.path("root.json")).unwrap() + "\n");
+    env.quorate(&same).exits(2).says("rename the file that the policy names");
 }
 
 /// The objects that are printed, with more options.
-fn printed(shop: &Shop, more: &[&str]) -> Vec<Value> {
-    if !shop.path("hook").exists() {
-        shop.quorate(&["webhook", "certificate", "hook"]).exits(0);
+fn printed(env: &TestEnv, more: &[&str]) -> Vec<Value> {
+    if !env.path("hook").exists() {
+        env.quorate(&["webhook", "certificate", "hook"]).exits(0);
     }
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let usual = ["webhook", "manifests", "--image", &image, "--authority", "hook/ca.crt", "-o", "json"];
-    let list = shop.quorate(&[&usual[..], more].concat()).exits(0).stdout;
+    let list = env.quorate(&[&usual[..], more].concat()).exits(0).stdout;
     serde_json::from_str::<Value>(&list).unwrap()["items"].as_array().unwrap().clone()
 }
 
@@ -511,8 +516,8 @@ fn violations(pod: &Value) -> Vec<&'static str> {
 
 #[test]
 fn the_webhook_may_start_in_every_cluster() {
-    let shop = Shop::open();
-    let objects = printed(&shop, &["--monitor"]);
+    let env = TestEnv::open();
+    let objects = printed(&env, &["--monitor"]);
     let template = &of_kind(&objects, "Deployment")["spec"]["template"];
     let job = &of_kind(&objects, "CronJob")["spec"]["jobTemplate"]["spec"]["template"]["spec"];
     let pod = &template["spec"];
@@ -539,7 +544,7 @@ fn the_webhook_may_start_in_every_cluster() {
     }
 
     // The control plane of a private cluster of GKE reaches one port that a user may open.
-    let objects = printed(&shop, &["--port", "10250"]);
+    let objects = printed(&env, &["--port", "10250"]);
     let pod = &of_kind(&objects, "Deployment")["spec"]["template"]["spec"];
     let container = &pod["containers"][0];
     assert_eq!(container["ports"][0], json!({ "name": "webhook", "containerPort": 10250 }));
@@ -551,14 +556,14 @@ fn the_webhook_may_start_in_every_cluster() {
     );
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let status = ["webhook", "manifests", "--image", &image, "--port", "8080"];
-    shop.quorate(&status).exits(2).says("needs the port 8080 for its status");
+    env.quorate(&status).exits(2).says("needs the port 8080 for its status");
 }
 
 #[test]
 fn namespaces_are_left_out_in_addition_to_those_that_a_cluster_starts_with() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let left_out = |more: &[&str]| {
-        let objects = printed(&shop, more);
+        let objects = printed(&env, more);
         let [one, other] = ["Mutating", "Validating"].map(|kind| {
             let hook = &of_kind(&objects, &format!("{kind}WebhookConfiguration"))["webhooks"][0];
             let expression = &hook["namespaceSelector"]["matchExpressions"][0];
@@ -576,25 +581,25 @@ fn namespaces_are_left_out_in_addition_to_those_that_a_cluster_starts_with() {
 
 #[test]
 fn namespaces_of_the_cluster_are_not_changed() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let has = |namespace: &str, kind: &str| {
-        printed(&shop, &["--namespace", namespace]).iter().any(|object| object["kind"] == kind)
+        printed(&env, &["--namespace", namespace]).iter().any(|object| object["kind"] == kind)
     };
     assert!(!has("kube-system", "Namespace") && !has("kube-system", "ResourceQuota"));
     assert!(!has("default", "Namespace") && has("default", "ResourceQuota"));
     assert!(has("gate", "Namespace"));
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let pattern = ["webhook", "manifests", "--image", &image, "--leave-out", "openshift-*"];
-    shop.quorate(&pattern).exits(2).says("is not the name of a namespace");
+    env.quorate(&pattern).exits(2).says("is not the name of a namespace");
 }
 
 #[test]
 fn options_for_registries_reach_the_webhook_or_are_refused() {
-    let shop = Shop::open();
-    shop.quorate(&["webhook", "certificate", "company"]).exits(0);
-    let certificate = fs::read_to_string(shop.path("company/ca.crt")).unwrap();
+    let env = TestEnv::open();
+    env.quorate(&["webhook", "certificate", "company"]).exits(0);
+    let certificate = fs::read_to_string(env.path("company/ca.crt")).unwrap();
     let more = ["--ca-file", "company/ca.crt", "--plain-http", "registry.local:5000", "--monitor"];
-    let objects = printed(&shop, &more);
+    let objects = printed(&env, &more);
     assert_eq!(of_kind(&objects, "ConfigMap")["data"]["ca.crt"], certificate.as_str());
     let template = &of_kind(&objects, "Deployment")["spec"]["template"];
     let job = &of_kind(&objects, "CronJob")["spec"]["jobTemplate"]["spec"]["template"];
@@ -606,18 +611,18 @@ fn options_for_registries_reach_the_webhook_or_are_refused() {
     }
     // Another certificate replaces the Pods.
     let before = template["metadata"]["annotations"].clone();
-    shop.quorate(&["webhook", "certificate", "other"]).exits(0);
-    let objects = printed(&shop, &["--ca-file", "other/ca.crt"]);
+    env.quorate(&["webhook", "certificate", "other"]).exits(0);
+    let objects = printed(&env, &["--ca-file", "other/ca.crt"]);
     assert_ne!(of_kind(&objects, "Deployment")["spec"]["template"]["metadata"]["annotations"], before);
 
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let manifests = |more: &[&str], environment: &[(&str, &str)]| {
-        shop.quorate_with(&[&["webhook", "manifests", "--image", &image], more].concat(), environment)
+        env.quorate_with(&[&["webhook", "manifests", "--image", &image], more].concat(), environment)
     };
     manifests(&["--ca-file", "missing.crt"], &[]).exits(2).says("missing.crt");
     manifests(&["--ca-file", "company/ca.key"], &[]).exits(2);
-    let both = format!("{certificate}{}", fs::read_to_string(shop.path("company/ca.key")).unwrap());
-    shop.write("both.pem", both);
+    let both = format!("{certificate}{}", fs::read_to_string(env.path("company/ca.key")).unwrap());
+    env.write("both.pem", both);
     manifests(&["--ca-file", "both.pem"], &[]).exits(2).says("private key");
     manifests(&["--creds", "gcp"], &[]).exits(2).says("quorate-registry");
     manifests(&["--timeout", "5"], &[]).exits(2).says("has no effect");
@@ -627,13 +632,13 @@ fn options_for_registries_reach_the_webhook_or_are_refused() {
 
 #[test]
 fn only_pods_are_changed_and_every_container_of_theirs_is_checked() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let exempt =
         |repository: &str| format!("[[exempt]]\nrepository = \"{repository}\"\nreason = \"known\"\n");
     let exempt = ["docker.io/istio/proxyv2", "docker.io/library/busybox"].map(exempt).concat();
-    shop.write("cluster.toml", format!("version = 1\nmode = \"enforce\"\n{exempt}"));
-    let good = shop.agreed("git-1", "1");
-    let hook = Hook::start(&shop);
+    env.write("cluster.toml", format!("version = 1\nmode = \"enforce\"\n{exempt}"));
+    let good = env.agreed("git-1", "1");
+    let hook = WebhookClient::start(&env);
     run(async {
         // GitOps tools would see a difference for ever, and a Job cannot be changed.
         let template = |image: &str| json!({ "spec": pod(image)["spec"] });
@@ -674,12 +679,12 @@ fn only_pods_are_changed_and_every_container_of_theirs_is_checked() {
 #[test]
 #[ignore = "slow: `cargo test --test it -- --ignored slow_`"]
 fn slow_what_is_wrong_with_the_files_is_logged_once() {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
     for folder in ["hook", "other"] {
-        shop.quorate(&["webhook", "certificate", folder]).exits(0);
+        env.quorate(&["webhook", "certificate", folder]).exits(0);
     }
-    let mut command = shop.command(&[
+    let mut command = env.command(&[
         "webhook",
         "serve",
         "--cluster",
@@ -693,9 +698,9 @@ fn slow_what_is_wrong_with_the_files_is_logged_once() {
         "--status",
         "127.0.0.1:0",
     ]);
-    let log = fs::File::create(shop.path("log")).unwrap();
+    let log = fs::File::create(env.path("log")).unwrap();
     let mut child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().unwrap();
-    let logged = || fs::read_to_string(shop.path("log")).unwrap();
+    let logged = || fs::read_to_string(env.path("log")).unwrap();
     let until = |text: &str| {
         let begun = Instant::now();
         while !logged().contains(text) {
@@ -705,10 +710,10 @@ fn slow_what_is_wrong_with_the_files_is_logged_once() {
     };
     until("listening on");
     until("status: listening on");
-    shop.write("cluster.toml", "version = 2");
+    env.write("cluster.toml", "version = 2");
     until("the cluster's file `cluster.toml` is refused");
     // It takes two looks to know that the key stays wrong.
-    fs::copy(shop.path("other/tls.key"), shop.path("hook/tls.key")).unwrap();
+    fs::copy(env.path("other/tls.key"), env.path("hook/tls.key")).unwrap();
     until("the new certificate `hook/tls.crt` is not used");
     child.kill().unwrap();
     child.wait().unwrap();

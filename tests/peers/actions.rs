@@ -14,12 +14,12 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Auth, Fulcio, Issuer, RegistryOptions, keyless_root};
+use quorate_support::peers::project::{said, succeed};
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::{AMD64, ARM64, TestEnv};
 use serde_json::{Value, json};
 
 use crate::nix::settings;
-use crate::peers::{Peer, Peers};
-use crate::project::{said, succeed};
-use crate::shop::{self, AMD64, ARM64, Shop};
 
 /// The repository of this project.
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
@@ -93,7 +93,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 /// A project in a checkout, with its policy, what its builds come to, and our actions in it.
 pub(crate) struct Checkout<'a> {
     act: &'a Path,
-    pub(crate) shop: Shop,
+    pub(crate) env: TestEnv,
     /// Whether our program is on `PATH`.
     pub(crate) installed: bool,
     /// A folder that is first on `PATH`.
@@ -137,21 +137,21 @@ impl Ran {
 
 impl<'a> Checkout<'a> {
     pub(crate) fn new(act: &'a Path, options: RegistryOptions) -> Self {
-        let shop = Shop::new(options);
+        let env = TestEnv::new(options);
         let secrets = vec![
-            ("KEY_OF_GITHUB", fs::read_to_string(shop.path("github.key")).unwrap()),
-            ("KEY_OF_GARNIX", fs::read_to_string(shop.path("garnix.key")).unwrap()),
+            ("KEY_OF_GITHUB", fs::read_to_string(env.path("github.key")).unwrap()),
+            ("KEY_OF_GARNIX", fs::read_to_string(env.path("garnix.key")).unwrap()),
         ];
-        let variables = vec![("REGISTRY", shop.host()), ("KEY", "env:BUILDER_KEY".to_owned())];
+        let variables = vec![("REGISTRY", env.host()), ("KEY", "env:BUILDER_KEY".to_owned())];
         let (default_branch, environment) = ("main", Vec::new());
         let checkout =
-            Self { act, shop, installed: true, left: None, default_branch, environment, variables, secrets };
+            Self { act, env, installed: true, left: None, default_branch, environment, variables, secrets };
         for folder in ["repository/builds", "artifacts", "seen"] {
             fs::create_dir_all(checkout.path(folder)).unwrap();
         }
         for (architecture, system) in [AMD64, ARM64] {
-            let image = shop::build(architecture, "hello").docker_archive();
-            checkout.shop.write(&format!("repository/builds/{system}"), image);
+            let image = quorate_support::build(architecture, "hello").docker_archive();
+            checkout.env.write(&format!("repository/builds/{system}"), image);
         }
         for file in ["quorate.toml", "github.key.pub", "garnix.key.pub", "basement.key.pub"] {
             fs::copy(checkout.path(file), checkout.path("repository").join(file)).unwrap();
@@ -159,12 +159,12 @@ impl<'a> Checkout<'a> {
         fs::copy(checkout.path("root.json"), checkout.path("repository/trusted_root.json")).unwrap();
         let services = json!({
             "mediaType": "application/vnd.dev.sigstore.signingconfig.v0.2+json",
-            "rekorTlogUrls": service(&checkout.shop.bed.log.url(), 2),
+            "rekorTlogUrls": service(&checkout.env.bed.log.url(), 2),
             "rekorTlogConfig": {"selector": "ANY"},
-            "tsaUrls": service(&checkout.shop.bed.tsa.url(), 1),
+            "tsaUrls": service(&checkout.env.bed.tsa.url(), 1),
             "tsaConfig": {"selector": "ANY"},
         });
-        checkout.shop.write(SERVICES, services.to_string());
+        checkout.env.write(SERVICES, services.to_string());
         for folder in [".github/actions", ".github/workflows", ".forgejo"] {
             copy(&Path::new(ROOT).join(folder), &checkout.path("repository").join(folder));
         }
@@ -181,7 +181,7 @@ impl<'a> Checkout<'a> {
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.shop.path(name)
+        self.env.path(name)
     }
 
     /// Changes workflows of quorate where act differs from GitHub. A real runner finds our actions beside the workflow that
@@ -209,17 +209,17 @@ impl<'a> Checkout<'a> {
         fs::copy(Path::new(ROOT).join("crates/page/page.html"), self.path("repository/empty.html")).unwrap();
         self.git(&["add", "empty.html"]);
         self.git(&["commit", "-q", "-m", "an empty page"]);
-        self.shop.quorate(&["key", "generate", "record.key"]).exits(0);
+        self.env.quorate(&["key", "generate", "record.key"]).exits(0);
     }
 
     /// Has jobs ask this issuer for their tokens, and certificates for those believed.
     pub(crate) fn believes(&mut self, issuer: &Issuer) -> Fulcio {
-        let (fulcio, bed) = (Fulcio::start(&[issuer]), &self.shop.bed);
+        let (fulcio, bed) = (Fulcio::start(&[issuer]), &self.env.bed);
         let root = keyless_root(&[&bed.log], &[], &[&bed.tsa], &[&fulcio]);
-        self.shop.write("repository/trusted_root.json", root.to_string());
+        self.env.write("repository/trusted_root.json", root.to_string());
         let mut services: Value = serde_json::from_slice(&fs::read(self.path(SERVICES)).unwrap()).unwrap();
         services["caUrls"] = service(&fulcio.url(), 1);
-        self.shop.write(SERVICES, services.to_string());
+        self.env.write(SERVICES, services.to_string());
         self.environment.extend([
             ("ACTIONS_ID_TOKEN_REQUEST_URL", issuer.request_url()),
             ("ACTIONS_ID_TOKEN_REQUEST_TOKEN", Issuer::REQUEST_TOKEN.to_owned()),
@@ -241,7 +241,7 @@ impl<'a> Checkout<'a> {
         let flake = r#"{ outputs = _: { packages.x86_64-linux.app-image = derivation {
             name = "app"; system = "x86_64-linux"; builder = "/bin/sh";
             args = [ "-c" "/bin/cp ${./builds/x86_64-linux} $out; exit" ]; }; }; }"#;
-        self.shop.write("repository/flake.nix", flake);
+        self.env.write("repository/flake.nix", flake);
         self.git(&["add", "flake.nix"]);
         self.git(&["commit", "-q", "-m", "a flake"]);
         let (_, config) = self.environment.iter_mut().find(|(name, _)| *name == "NIX_CONFIG").unwrap();
@@ -252,7 +252,7 @@ impl<'a> Checkout<'a> {
     pub(crate) fn git(&self, arguments: &[&str]) -> String {
         let mut git = Command::new("git");
         git.args(["-c", "user.name=a", "-c", "user.email=a@example.org"]).args(arguments);
-        git.current_dir(self.path("repository")).env("HOME", self.shop.folder());
+        git.current_dir(self.path("repository")).env("HOME", self.env.folder());
         String::from_utf8(succeed(&mut git)).unwrap().trim().to_owned()
     }
 
@@ -270,7 +270,7 @@ impl<'a> Checkout<'a> {
     /// The digest that a tag names, in a registry that asks who is there.
     pub(crate) fn tag(&self, tag: &str) -> Option<String> {
         let login = [("LOGIN", "ci:secret")];
-        let run = self.shop.quorate_with(&["resolve", &self.shop.at(tag), "--creds-env", "LOGIN"], &login);
+        let run = self.env.quorate_with(&["resolve", &self.env.at(tag), "--creds-env", "LOGIN"], &login);
         (run.code == 0).then(|| run.stdout.trim().to_owned())
     }
 
@@ -283,7 +283,7 @@ impl<'a> Checkout<'a> {
         act.current_dir(self.path("repository"))
             .env_clear()
             .env("PATH", self.programs())
-            .env("HOME", self.shop.folder())
+            .env("HOME", self.env.folder())
             .args([
                 "push",
                 "--platform",
@@ -388,31 +388,31 @@ fn a_release(act: &Path) {
     checkout.git(&["branch", "-m", branch]);
     checkout.default_branch = branch;
     let ran = checkout.run("pipeline.yml").exits(0);
-    assert!(!files(checkout.shop.folder()).iter().any(|file| file.ends_with("planted")), "{}", ran.log);
+    assert!(!files(checkout.env.folder()).iter().any(|file| file.ends_with("planted")), "{}", ran.log);
     let commit = checkout.git(&["rev-parse", "HEAD"]);
-    let shop = &checkout.shop;
-    let released = shop.named("latest").expect("latest names the release");
+    let env = &checkout.env;
+    let released = env.named("latest").expect("latest names the release");
     for tag in ["1.4.2", &format!("git-{commit}")] {
-        assert_eq!(shop.named(tag), Some(released.clone()), "{tag}");
+        assert_eq!(env.named(tag), Some(released.clone()), "{tag}");
     }
-    let index = quorate_bed::client::manifest(&shop.host(), "acme/app", "latest").unwrap().body;
+    let index = quorate_bed::client::manifest(&env.host(), "acme/app", "latest").unwrap().body;
     let created =
         serde_json::from_slice::<Value>(&index).unwrap()["annotations"]["org.opencontainers.image.created"]
             .take();
     let created: jiff::Timestamp = created.as_str().unwrap().parse().unwrap();
     assert_eq!(created.as_second().to_string(), checkout.git(&["show", "--no-patch", "--format=%ct"]));
     for (architecture, _) in [AMD64, ARM64] {
-        let pushed = shop.named(&format!("git-{commit}-{architecture}")).unwrap();
-        assert_eq!(shop.named(&format!("candidate-{architecture}")), Some(pushed), "{architecture}");
+        let pushed = env.named(&format!("git-{commit}-{architecture}")).unwrap();
+        assert_eq!(env.named(&format!("candidate-{architecture}")), Some(pushed), "{architecture}");
     }
-    let name = format!("{}@{released}", shop.repository());
+    let name = format!("{}@{released}", env.repository());
     ran.says(&format!("may run {name}, and the release is {name}"))
         .says(&format!("note: ref refs/heads/{branch}, from "));
-    let verdict = shop.quorate(&["verify", &shop.at("1.4.2"), "--expect-commit", &commit, "-o", "json"]);
+    let verdict = env.quorate(&["verify", &env.at("1.4.2"), "--expect-commit", &commit, "-o", "json"]);
     let verdict = verdict.exits(0).json();
     for platform in ["linux/amd64", "linux/arm64"] {
-        assert_eq!(shop::cell(&verdict, platform, "github"), "counted");
-        assert_eq!(shop::cell(&verdict, platform, "garnix"), "counted");
+        assert_eq!(quorate_support::cell(&verdict, platform, "github"), "counted");
+        assert_eq!(quorate_support::cell(&verdict, platform, "garnix"), "counted");
     }
 }
 
@@ -421,7 +421,7 @@ fn page_and_record(act: &Path) {
     checkout.with_page_and_record_key();
     checkout.git(&["tag", "v1.4.2"]);
     checkout.left = Some(Path::new(ROOT).join("tests/peers/actions/stubs/forge"));
-    checkout.environment.push(("GITHUB_API_URL", format!("http://{}", checkout.shop.host())));
+    checkout.environment.push(("GITHUB_API_URL", format!("http://{}", checkout.env.host())));
     let variables = [
         ("CANDIDATE", "candidate"),
         ("REBUILT", "yes"),
@@ -448,24 +448,24 @@ fn page_and_record(act: &Path) {
 /// A job that builds and pushes with other tools gets two steps, and the run a job that releases.
 fn own_build(act: &Path) {
     let mut checkout = Checkout::open(act);
-    let config = |architecture| shop::build(architecture, "hello").config_digest;
+    let config = |architecture| quorate_support::build(architecture, "hello").config_digest;
     let configs = json!({"amd64": config("amd64"), "arm64": config("arm64")});
     checkout.variables.push(("CONFIGS", configs.to_string()));
-    fs::write(checkout.path("repository/quorate.toml"), checkout.shop.policy(1)).unwrap();
+    fs::write(checkout.path("repository/quorate.toml"), checkout.env.policy(1)).unwrap();
     checkout.git(&["commit", "-q", "-a", "-m", "one builder is enough"]);
-    checkout.shop.push("latest", "amd64", "from before");
-    let before = checkout.shop.named("latest").unwrap();
+    checkout.env.push("latest", "amd64", "from before");
+    let before = checkout.env.named("latest").unwrap();
     // `latest` does not move without permission, and not in a dry run.
     checkout.run("own-build.yml").exits(1).says("tag-unverified");
     checkout.variables.push(("ADOPT", before.clone()));
     checkout.variables.push(("DRY_RUN", "yes".into()));
     checkout.run("own-build.yml").exits(0).says("can be promoted (dry run)");
-    assert_eq!(checkout.shop.named("latest"), Some(before.clone()));
+    assert_eq!(checkout.env.named("latest"), Some(before.clone()));
     checkout.variables.pop();
     checkout.run("own-build.yml").exits(0);
     let commit = checkout.git(&["rev-parse", "HEAD"]);
-    assert_ne!(checkout.shop.named("latest"), Some(before));
-    assert_eq!(checkout.shop.named("latest"), checkout.shop.named(&format!("git-{commit}")));
+    assert_ne!(checkout.env.named("latest"), Some(before));
+    assert_eq!(checkout.env.named("latest"), checkout.env.named(&format!("git-{commit}")));
 }
 
 /// Nobody names the images: the flake has them.
@@ -474,15 +474,15 @@ fn found(act: &Path, nix: &Path) {
     checkout.evaluates_with(nix);
     let run = |packages: &str| {
         let flake = format!("{{ outputs = _: {{ packages = {{ {packages} }}; }}; }}\n");
-        checkout.shop.write("repository/flake.nix", flake);
+        checkout.env.write("repository/flake.nix", flake);
         checkout.git(&["add", "flake.nix"]);
         checkout.git(&["commit", "-q", "-m", packages]);
-        checkout.shop.bed.registry.clear_log();
+        checkout.env.bed.registry.clear_log();
         (checkout.run("found.yml"), checkout.git(&["rev-parse", "HEAD"]))
     };
     let pushed = |image: &str, commit: &str, architecture: &str| {
-        let image = format!("{}/acme/{image}:git-{commit}-{architecture}", checkout.shop.host());
-        checkout.shop.quorate(&["resolve", &image]).code == 0
+        let image = format!("{}/acme/{image}:git-{commit}-{architecture}", checkout.env.host());
+        checkout.env.quorate(&["resolve", &image]).code == 0
     };
     let both = "x86_64-linux = { app-image = throw \"built\"; tool-image = 1; tool = 2; }; \
                 aarch64-linux.app-image = 1;";
@@ -491,7 +491,7 @@ fn found(act: &Path, nix: &Path) {
     let there = [("app", "amd64"), ("app", "arm64"), ("tool", "amd64"), ("tool", "arm64")]
         .map(|(image, architecture)| pushed(image, &commit, architecture));
     assert_eq!(there, [true, true, true, false]);
-    assert_eq!(checkout.shop.bed.log.size(), 3, "each is signed");
+    assert_eq!(checkout.env.bed.log.size(), 3, "each is signed");
 
     // One that fails fails the run, and the others are tried.
     let (ran, commit) = run(&format!("{both} riscv64-linux = {{ }};").replace("tool-image", "broken-image"));
@@ -500,7 +500,7 @@ fn found(act: &Path, nix: &Path) {
 
     let (ran, _) = run("x86_64-linux.tool = 1;");
     assert!(!ran.exits(0).log.contains("releases "));
-    assert!(checkout.shop.bed.registry.writes().is_empty());
+    assert!(checkout.env.bed.registry.writes().is_empty());
 }
 
 /// The cache of GitHub has what a run built, and no more than once.
@@ -522,13 +522,13 @@ fn own_policy(act: &Path) {
     let mut checkout = Checkout::open(act);
     checkout.variables.push(("CANDIDATE", "candidate".into()));
     checkout.git(&["checkout", "-q", "-b", "release"]);
-    checkout.shop.write("repository/quorate.toml", checkout.shop.policy(1));
+    checkout.env.write("repository/quorate.toml", checkout.env.policy(1));
     checkout.git(&["commit", "-q", "-a", "-m", "one builder is enough"]);
     checkout.run("pipeline.yml").exits(1).says("::set-output:: verdict=short");
-    assert_eq!(checkout.shop.named("latest"), None);
+    assert_eq!(checkout.env.named("latest"), None);
     checkout.default_branch = "release";
     checkout.run("pipeline.yml").exits(0);
-    assert!(checkout.shop.named("latest").is_some());
+    assert!(checkout.env.named("latest").is_some());
 }
 
 /// The same, and the second builder does not vote.
@@ -542,17 +542,17 @@ fn no_quorum(act: &Path) {
     let ran = ran.says("::set-output:: verdict=short").says("votes are missing");
     ran.says("built by hand");
     let commit = checkout.git(&["rev-parse", "HEAD"]);
-    assert!(checkout.shop.named(&format!("git-{commit}")).is_some(), "the candidate is there");
+    assert!(checkout.env.named(&format!("git-{commit}")).is_some(), "the candidate is there");
     for tag in ["latest", "1.4.2"] {
-        assert_eq!(checkout.shop.named(tag), None, "{tag}");
+        assert_eq!(checkout.env.named(tag), None, "{tag}");
     }
 }
 
 /// An image of nix2container names store paths, which the job that signs does not have.
 fn handed(bash: &Path) {
     const STORE_PATH: &str = "nix/store/adsqalsl9zr9d29a0pzzbshib0hv9nbl-root";
-    let shop = Shop::open();
-    let bin = shop.path("root").join(STORE_PATH).join("bin");
+    let env = TestEnv::open();
+    let bin = env.path("root").join(STORE_PATH).join("bin");
     fs::create_dir_all(&bin).unwrap();
     fs::write(bin.join("app"), "app").unwrap();
     std::os::unix::fs::symlink("app", bin.join("link")).unwrap();
@@ -563,16 +563,16 @@ fn handed(bash: &Path) {
     });
     let image = json!({"version": 1, "image-config": {}, "layers": [layer], "arch": "amd64",
         "created": "0001-01-01T00:00:00Z"});
-    shop.write("image.json", image.to_string());
+    env.write("image.json", image.to_string());
     for words in [
         &["init", "-q"][..],
         &["-c", "user.name=a", "-c", "user.email=a@r.example", "commit", "-q", "--allow-empty", "-m", "a"],
     ] {
-        succeed(Command::new("git").args(words).current_dir(shop.folder()).env("HOME", shop.folder()));
+        succeed(Command::new("git").args(words).current_dir(env.folder()).env("HOME", env.folder()));
     }
     let run = |script: &str, variables: &[(&str, &str)]| {
         let mut command = Command::new(bash);
-        command.arg(Path::new(ROOT).join(".github/actions").join(script)).current_dir(shop.folder());
+        command.arg(Path::new(ROOT).join(".github/actions").join(script)).current_dir(env.folder());
         let output = command.envs(variables.iter().copied()).output().unwrap();
         (output.status.success(), said(&output))
     };
@@ -583,7 +583,7 @@ fn handed(bash: &Path) {
         ("KEEP", "kept"),
     ];
     let none = ["CACHIX_NAME", "CACHE_NAME", "ATTIC_ENDPOINT", "FOLDER", "TAKE"].map(|name| (name, ""));
-    let root = shop.path("root").display().to_string();
+    let root = env.path("root").display().to_string();
     let (ok, text) = run("build/build.sh", &[&build[..], &none, &[("QUORATE_STORE_ROOT", &root)]].concat());
     assert!(ok, "{text}");
     let (_, sums) = run("build/sums.sh", &[("FOLDER", "kept")]);
@@ -595,19 +595,19 @@ fn handed(bash: &Path) {
         )
     };
     // Another image of the same run, by this name.
-    fs::copy(shop.path("kept/app-image.tar"), shop.path("kept/tool-image.tar")).unwrap();
+    fs::copy(env.path("kept/app-image.tar"), env.path("kept/tool-image.tar")).unwrap();
     let (_, sums) = run("build/sums.sh", &[("FOLDER", "kept")]);
     let (_, other) = sums.trim().split_once(' ').unwrap();
     let (ok, text) = take(other);
     assert!(!ok && text.contains("another job of this run replaced the artifact"), "{text}");
-    assert!(!shop.path("taken").exists());
+    assert!(!env.path("taken").exists());
     let (ok, text) = take(&format!("{other} {built}"));
     assert!(ok, "{text}");
-    let hash = |path: &str| shop.quorate(&["nar-hash", path]).exits(0).stdout;
+    let hash = |path: &str| env.quorate(&["nar-hash", path]).exits(0).stdout;
     assert_eq!(hash("taken/result"), hash("image.json"));
     assert_eq!(hash(&format!("taken/{STORE_PATH}")), hash(&format!("root/{STORE_PATH}")));
     for place in ["root", "taken"] {
-        let bin = shop.path(place).join(STORE_PATH).join("bin");
+        let bin = env.path(place).join(STORE_PATH).join("bin");
         assert_eq!(fs::metadata(&bin).unwrap().permissions().mode() & 0o777, 0o555, "{place}");
         fs::set_permissions(&bin, fs::Permissions::from_mode(0o755)).unwrap();
     }
@@ -619,8 +619,8 @@ fn no_key(act: &Path) {
     checkout.variables.push(("CANDIDATE", "candidate".into()));
     checkout.secrets.clear();
     checkout.run("pipeline.yml").exits(1).says("BUILDER_KEY");
-    assert_eq!(checkout.shop.bed.log.size(), 0, "nothing is signed");
-    assert_eq!(checkout.shop.named("latest"), None);
+    assert_eq!(checkout.env.bed.log.size(), 0, "nothing is signed");
+    assert_eq!(checkout.env.named("latest"), None);
 }
 
 /// The certificate names the workflow that was called, which is the same for all who call it.
@@ -635,10 +635,10 @@ fn keyless(act: &Path) {
              quorum = 1\nsources = [\"git+https://github.com/acme/app\"]\n\n\
              [[builder]]\nname = \"github\"\noperator = \"GitHub\"\nissuer = \"{}\"\n\
              san = \"https://github.com/acme-tools/quorate/.github/workflows/images.yml@*\"\n",
-            checkout.shop.repository(),
+            checkout.env.repository(),
             issuer.name(),
         );
-        checkout.shop.write("repository/quorate.toml", policy);
+        checkout.env.write("repository/quorate.toml", policy);
         checkout.git(&["remote", "set-url", "origin", &format!("https://github.com/{caller}")]);
         checkout.git(&["commit", "-q", "-a", "-m", "without keys"]);
         let mut job =
@@ -647,8 +647,8 @@ fn keyless(act: &Path) {
         issuer.set_job(job);
         checkout.variables.extend([("CANDIDATE", "candidate".into()), ("KEY", String::new())]);
         let ran = checkout.run("pipeline.yml").exits(code);
-        assert_eq!(checkout.shop.bed.log.size(), 2, "both platforms are signed\n{}", ran.log);
-        assert_eq!(checkout.shop.named("latest").is_some(), code == 0, "{caller}\n{}", ran.log);
+        assert_eq!(checkout.env.bed.log.size(), 2, "both platforms are signed\n{}", ran.log);
+        assert_eq!(checkout.env.named("latest").is_some(), code == 0, "{caller}\n{}", ran.log);
         if code != 0 {
             ran.says("github: source-not-allowed");
         }
@@ -676,7 +676,7 @@ fn hostile(act: &Path) {
     checkout.variables.push(("TEXTS", json!(texts).to_string()));
     let ran = checkout.run("hostile.yml").exits(0);
     assert!(!Path::new(&planted).exists(), "nothing of a text is run\n{}", ran.log);
-    let writes = checkout.shop.bed.registry.writes();
+    let writes = checkout.env.bed.registry.writes();
     assert!(writes.is_empty(), "{writes:#?}\n{}", ran.log);
     let mut jobs = 0;
     for file in files(&checkout.path("seen")) {
@@ -701,13 +701,13 @@ fn forgejo(act: &Path, nix: &Path) {
     checkout.secrets.extend([("ATTIC_TOKEN", "to.ken".into()), ("PASSWORD", "secret".into())]);
     checkout.variables.extend([("USERNAME", "ci".into()), ("BUILDER", "github".into())]);
     let ran = checkout.run("forgejo.yml").exits(0);
-    let pushed = checkout.shop.named("main-amd64").expect("it is pushed");
-    ran.says(&format!("pushed {}@{pushed}", checkout.shop.repository()));
+    let pushed = checkout.env.named("main-amd64").expect("it is pushed");
+    ran.says(&format!("pushed {}@{pushed}", checkout.env.repository()));
     let cached = files(&checkout.path("attic/ci")).into_iter();
     assert_eq!(cached.filter(|file| file.extension().is_some_and(|end| end == "narinfo")).count(), 1);
-    assert!(!files(checkout.shop.folder()).iter().any(|file| file.ends_with("attic/config.toml")));
-    let image = format!("{}@{pushed}", checkout.shop.repository());
-    let inspected = checkout.shop.quorate(&["inspect", &image, "-o", "json"]).exits(0);
+    assert!(!files(checkout.env.folder()).iter().any(|file| file.ends_with("attic/config.toml")));
+    let image = format!("{}@{pushed}", checkout.env.repository());
+    let inspected = checkout.env.quorate(&["inspect", &image, "-o", "json"]).exits(0);
     assert!(inspected.stdout.contains("\"github\""), "{}", inspected.stdout);
 
     // Neither a cache nor a builder: no more is done.
@@ -715,9 +715,9 @@ fn forgejo(act: &Path, nix: &Path) {
     checkout.secrets.push(("PASSWORD", "secret".into()));
     checkout.variables.push(("USERNAME", "ci".into()));
     let ran = checkout.run("forgejo.yml").exits(0);
-    assert!(checkout.shop.named("main-amd64").is_some());
+    assert!(checkout.env.named("main-amd64").is_some());
     assert!(!ran.log.contains("attic use"), "{}", ran.log);
-    assert!(checkout.shop.bed.log.size() == 0, "nothing is signed");
+    assert!(checkout.env.bed.log.size() == 0, "nothing is signed");
 
     // Without a key, the forge says whose job it is.
     let mut checkout = Checkout::open(act);
@@ -737,7 +737,7 @@ fn forgejo(act: &Path, nix: &Path) {
         &checkout.git(&["rev-parse", "HEAD"]),
     ));
     let ran = checkout.run("forgejo.yml").exits(0);
-    assert_eq!((fulcio.request_count(), checkout.shop.bed.log.size()), (1, 1), "{}", ran.log);
+    assert_eq!((fulcio.request_count(), checkout.env.bed.log.size()), (1, 1), "{}", ran.log);
 }
 
 /// One job builds, and the next one signs. An action that would do both is refused.
@@ -748,8 +748,8 @@ fn separate(act: &Path) {
         "{ env; tr '\\0' '\\n' </proc/$PPID/environ; } >\"$SEEN/env\"; cp builds/x86_64-linux \"$RESULT\"";
     checkout.variables.extend([("BUILD", build.into()), ("WHERE", "build".into())]);
     let ran = checkout.run("separate.yml").exits(0);
-    assert!(checkout.shop.named("main-amd64").is_some(), "{}", ran.log);
-    assert_eq!(checkout.shop.bed.log.size(), 1, "{}", ran.log);
+    assert!(checkout.env.named("main-amd64").is_some(), "{}", ran.log);
+    assert_eq!(checkout.env.bed.log.size(), 1, "{}", ran.log);
     let seen = fs::read_to_string(checkout.path("seen/env")).unwrap();
     assert!(seen.contains("SOURCE_DATE_EPOCH="), "{seen}");
     // act has the secrets themselves as variables, by other names than the steps.
@@ -761,7 +761,7 @@ fn separate(act: &Path) {
     fs::remove_dir_all(checkout.path("artifacts/build")).unwrap();
     checkout.variables.push(("SYSTEM", ARM64.1.into()));
     checkout.run("separate.yml").exits(1).says("the image is for linux/amd64, and `--system aarch64-linux`");
-    assert_eq!(checkout.shop.bed.log.size(), 1);
+    assert_eq!(checkout.env.bed.log.size(), 1);
 
     fs::remove_file(checkout.path("seen/env")).unwrap();
     checkout.variables.push(("WHERE", "image".into()));
@@ -772,18 +772,18 @@ fn separate(act: &Path) {
 /// Each run goes on where the last one stood, also after one that failed.
 fn watched(act: &Path) {
     let mut checkout = Checkout::open(act);
-    let log = &checkout.shop.bed.log;
+    let log = &checkout.env.bed.log;
     let log = format!("{}={}/api/v2", log.origin(), log.url());
     checkout.environment.extend([("QUORATE_LOG_URL", log), ("QUORATE_SETTLE", "1s".into())]);
     // The first run builds the program, and the later ones take it from the cache.
     checkout.installed = false;
     checkout.run("monitor.yml").exits(1).says("cargo in ").says("no saved state");
-    let release = checkout.shop.release("git-1", "1");
-    checkout.shop.attest_all(&release, &["github", "garnix"]);
+    let release = checkout.env.release("git-1", "1");
+    checkout.env.attest_all(&release, &["github", "garnix"]);
     let ran = checkout.run("monitor.yml").exits(0).says("4 explained").says("::set-output:: outcome=clear");
     assert!(!ran.log.contains("cargo in "), "{}", ran.log);
     let stolen = ["--sequence", "1763700001", "--no-attach", "--bundle-out", "stolen.json"];
-    checkout.shop.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
+    checkout.env.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
     checkout.run("monitor.yml").exits(1).says("unknown: garnix (Garnix)").says("1 new log entries");
     checkout.run("monitor.yml").exits(1).says("unknown: garnix (Garnix)").says("0 new log entries");
 }
@@ -794,14 +794,14 @@ fn seeded(act: &Path) {
     let run = "mkdir out; echo \"built by '$CI'\" | tee out/app";
     checkout.variables.push(("RUN", run.into()));
     checkout.secrets.push(("PASSWORD", "secret".into()));
-    let release = checkout.shop.agreed("git-1", "1");
-    checkout.shop.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(0);
-    let image = format!("{}@{}", checkout.shop.repository(), checkout.shop.named("latest").unwrap());
+    let release = checkout.env.agreed("git-1", "1");
+    checkout.env.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(0);
+    let image = format!("{}@{}", checkout.env.repository(), checkout.env.named("latest").unwrap());
     let ran = checkout.run("seeded.yml").exits(0).says(&format!("docker run {image}\n"));
-    ran.says(&format!("docker login: secret for {} in 700", checkout.shop.host())).says("built by 'true'");
+    ran.says(&format!("docker login: secret for {} in 700", checkout.env.host())).says("built by 'true'");
     assert_eq!(fs::read_to_string(checkout.path("artifacts/build/app")).unwrap(), "built by 'true'\n");
 
-    checkout.shop.release("git-2", "2");
+    checkout.env.release("git-2", "2");
     checkout.variables.push(("SEED", "git-2".into()));
     let ran = checkout.run("seeded.yml").exits(1);
     assert!(!ran.log.contains("docker run"), "{}", ran.log);
@@ -849,7 +849,7 @@ fn setup(act: &Path) {
     let mut script = Command::new("bash");
     script
         .arg(source.join(".github/actions/setup/setup.sh"))
-        .current_dir(checkout.shop.folder())
+        .current_dir(checkout.env.folder())
         .env_clear()
         .env("PATH", checkout.programs())
         .env("QUORATE_BINARY", env!("CARGO_BIN_EXE_quorate"))

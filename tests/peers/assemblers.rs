@@ -4,12 +4,11 @@ use std::path::Path;
 
 use libtest_mimic::Trial;
 use quorate_bed::image;
+use quorate_support::peers::clients::{ASSEMBLERS, Client, Place};
+use quorate_support::peers::project::{ARCHITECTURES, Build, Project, REPOSITORY, succeed};
+use quorate_support::peers::registries::{Access, Registry};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
-
-use crate::clients::{ASSEMBLERS, Client, Place};
-use crate::peers::{Peer, Peers};
-use crate::project::{ARCHITECTURES, Build, Project, REPOSITORY, succeed};
-use crate::registries::{Access, Registry};
 
 /// Starts a registry.
 pub(crate) type Start = fn(&Path) -> Registry;

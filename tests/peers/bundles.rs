@@ -8,11 +8,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{Fulcio, Registry, RegistryOptions, RekorV1, client, keyless_root};
+use quorate_support::peers::project::{ARCHITECTURES, Build, Project, REPOSITORY, succeed};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
 use crate::keyless::{ISSUER, SAN};
-use crate::peers::{Peer, Peers};
-use crate::project::{ARCHITECTURES, Build, Project, REPOSITORY, succeed};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let of = |rekor: u8| {

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use libtest_mimic::Trial;
+use quorate_support::peers::project::{said, succeed};
+use quorate_support::peers::{Peer, Peers};
 
 use crate::nix::settings;
-use crate::peers::{Peer, Peers};
-use crate::project::{said, succeed};
 
 /// The repository of this project.
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");

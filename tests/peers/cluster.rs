@@ -12,14 +12,14 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::image::Image;
+use quorate_support::peers::process::path_with;
+use quorate_support::peers::project::{said, succeed};
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::waiting::poll_until;
+use quorate_support::{Run, TestEnv};
 use serde_json::{Value, json};
 
-use crate::peers::{Peer, Peers};
-use crate::process::path_with;
-use crate::project::{said, succeed};
 use crate::reproducible::architecture;
-use crate::shop::waiting::poll_until;
-use crate::shop::{Run, Shop};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const PEERS: [Peer; 11] = [
@@ -133,7 +133,7 @@ fn survive_outages(cluster: &Cluster) {
 /// The running cluster, and the folder of its administrator.
 struct Cluster {
     /// Has the keys, the policy and the signing services. Its registry is not used.
-    shop: Shop,
+    env: TestEnv,
     /// The file with the authority of the registries.
     authority: String,
 }
@@ -147,19 +147,19 @@ struct Release {
 impl Cluster {
     /// Writes the policy and the login, and pushes the image that each Pod needs for its sandbox.
     fn prepare(folder: &Path) -> Self {
-        let cluster = Self { shop: Shop::open(), authority: folder.join("ca.crt").display().to_string() };
-        let Self { shop, .. } = &cluster;
-        let policy = shop.policy(2).replace(&shop.repository(), REPOSITORY);
-        shop.write("quorate.toml", policy.replace("amd64\", \"linux/arm64", architecture().0));
+        let cluster = Self { env: TestEnv::open(), authority: folder.join("ca.crt").display().to_string() };
+        let Self { env, .. } = &cluster;
+        let policy = env.policy(2).replace(&env.repository(), REPOSITORY);
+        env.write("quorate.toml", policy.replace("amd64\", \"linux/arm64", architecture().0));
         let logins = json!({ "auths": { REGISTRY: { "auth": STANDARD.encode("bot:secret") } } });
-        shop.write("config.json", logins.to_string());
-        shop.write("pause.tar", build_idle_image("pause").docker_archive());
+        env.write("config.json", logins.to_string());
+        env.write("pause.tar", build_idle_image("pause").docker_archive());
         cluster.run_script("quorate push pause.tar open.test/system/pause:1");
         cluster
     }
 
     fn script(&self, text: &str) -> Command {
-        let mut command = self.shop.script("bash".as_ref(), &["-euo", "pipefail", "-c", text]);
+        let mut command = self.env.script("bash".as_ref(), &["-euo", "pipefail", "-c", text]);
         // Compression would only take time.
         command.envs([
             ("QUORATE_CA_FILE", &*self.authority),
@@ -197,25 +197,25 @@ impl Cluster {
     /// Pushes the candidate `git-COMMIT`, with the votes of these builders.
     fn release(&self, commit: &str, builders: &[&str]) -> Release {
         let (image, reference) = (build_idle_image(commit), format!("{REPOSITORY}:git-{commit}"));
-        self.shop.write("app.tar", image.docker_archive());
+        self.env.write("app.tar", image.docker_archive());
         self.run_script(&format!(
             "quorate push app.tar {reference}-image; quorate assemble {reference} {reference}-image --digest-file=digest"
         ));
         for builder in builders {
             let options = ["--ca-file", &self.authority];
-            self.shop
+            self.env
                 .attest_as(&reference, builder, architecture().1, &image.config_digest, &options)
                 .exits(0);
         }
-        Release { reference, digest: fs::read_to_string(self.shop.path("digest")).unwrap().trim().to_owned() }
+        Release { reference, digest: fs::read_to_string(self.env.path("digest")).unwrap().trim().to_owned() }
     }
 
     /// Runs the commands of "Warn about images", and waits for the warning that the section ends with.
     fn install_webhook(&self) {
-        self.shop.write("cluster.toml", "version = 1\n");
+        self.env.write("cluster.toml", "version = 1\n");
         self.run_script(&format!("strip -o quorate '{}'; mkdir dist", env!("CARGO_BIN_EXE_quorate")));
         // The static program takes as long to build as all tests take to run. So the image has the program of the tests.
-        self.shop.write("dist/image", build_image(&self.shop.path("quorate"), &[], "").docker_archive());
+        self.env.write("dist/image", build_image(&self.env.path("quorate"), &[], "").docker_archive());
         let builds_image = |line: &&str| line.starts_with("rustup ") || line.starts_with(".ci/dist ");
         let commands = read_commands("Warn about images");
         let commands: Vec<&str> = commands.lines().filter(|line| !builds_image(line)).collect();
@@ -235,7 +235,7 @@ impl Cluster {
 
     /// Applies the cluster file of "Refuse images", and waits until the webhook has it.
     fn refuse_images(&self) {
-        self.shop.write("cluster.toml", read_blocks("Refuse images", "toml").remove(0));
+        self.env.write("cluster.toml", read_blocks("Refuse images", "toml").remove(0));
         let commands = read_commands("Warn about images");
         self.run_script(&commands[commands.find("quorate webhook manifests").unwrap()..]);
         self.kubectl("create namespace shop");
@@ -246,7 +246,7 @@ impl Cluster {
             json!({ "uid": "1", "operation": "CREATE", "namespace": "shop", "kind": kind, "object": pod });
         let review =
             json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request });
-        self.shop.write("review.json", review.to_string());
+        self.env.write("review.json", review.to_string());
         for replica in self.list("pods --namespace=quorate") {
             let port = &replica["spec"]["containers"][0]["ports"][0]["containerPort"];
             let address = replica["status"]["podIP"].as_str().unwrap();
@@ -260,12 +260,12 @@ impl Cluster {
     fn check_images_on_node(&self) {
         let section = "Check images on the nodes";
         let settings = read_blocks(section, "toml").remove(0).replace("registry.k8s.io", "open.test");
-        self.shop.write("cluster.toml", settings);
+        self.env.write("cluster.toml", settings);
         let optional_files = format!(
             "install -D -m 644 -t /etc/quorate config.json '{}'; cp root.json /etc/quorate/trusted_root.json\n",
             self.authority
         );
-        self.shop.write("node.sh", optional_files + &read_blocks(section, "sh").concat());
+        self.env.write("node.sh", optional_files + &read_blocks(section, "sh").concat());
         self.run_script("cluster-node run 1 env -i PATH=\"/usr/local/bin:$PATH\" bash -euo pipefail node.sh");
     }
 
@@ -279,7 +279,7 @@ impl Cluster {
             "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": name },
             "spec": { "selector": { "matchLabels": labels }, "template": { "metadata": { "labels": labels }, "spec": pod } },
         });
-        self.shop.write("deployment.json", deployment.to_string());
+        self.env.write("deployment.json", deployment.to_string());
         self.kubectl(&format!(
             "create secret docker-registry {name} --namespace={namespace} --from-file=.dockerconfigjson=config.json"
         ));

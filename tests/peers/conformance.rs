@@ -13,9 +13,8 @@ use quorate::attestation::signer::SanPattern;
 use quorate::attestation::verify::{Proven, prove};
 use quorate::attestation::{Bundle, Matcher, MaySign, Sealed, Signer, Trust};
 use quorate::reason::Reason;
+use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
-
-use crate::peers::{Peer, Peers};
 
 const ISSUER: &str = "https://token.actions.githubusercontent.com";
 const SAN: &str = "https://github.com/sigstore-conformance/extremely-dangerous-public-oidc-beacon/.github/workflows/extremely-dangerous-oidc-beacon.yml@refs/heads/main";

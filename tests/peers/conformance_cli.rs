@@ -1,5 +1,5 @@
 //! The public suite sigstore-conformance, each case by path and by digest, run by the client in
-//! `examples/sigstore_conformance.rs`: what the crates below quorate make of it, on ring.
+//! `sigstore_conformance.rs`: what the crates below quorate make of it, on ring.
 
 use std::fs;
 use std::path::Path;
@@ -7,8 +7,7 @@ use std::process::{Command, Output};
 
 use libtest_mimic::Trial;
 use quorate_bed::image;
-
-use crate::peers::{Peer, Peers};
+use quorate_support::peers::{Peer, Peers};
 
 /// The subcommand by which this program becomes the client.
 pub(crate) const COMMAND: &str = "verify-bundle";

@@ -10,12 +10,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{Auth, RegistryOptions};
+use quorate_support::TestEnv;
+use quorate_support::peers::process::Process;
+use quorate_support::peers::project::said;
+use quorate_support::peers::{Peer, Peers};
 use serde_json::json;
-
-use crate::peers::{Peer, Peers};
-use crate::process::Process;
-use crate::project::said;
-use crate::shop::Shop;
 
 const PEERS: [Peer; 2] = [Peer::Containerd, Peer::Crictl];
 const ENFORCE: &str = "version = 1\nnode = \"enforce\"\n[[exempt]]\nrepository = \"registry.k8s.io/*\"\n\
@@ -31,7 +30,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 
 /// A node's containerd with quorate as its only verifier, until this is dropped.
 struct Node<'a> {
-    shop: &'a Shop,
+    env: &'a TestEnv,
     program: &'a Path,
     crictl: &'a Path,
     _process: Process,
@@ -39,10 +38,10 @@ struct Node<'a> {
 
 impl<'a> Node<'a> {
     /// `options` are of the part that pulls images for Pods.
-    fn start(shop: &'a Shop, [program, crictl]: [&'a Path; 2], options: &str) -> Self {
-        let at = |name: &str| shop.path(&format!("node/{name}")).display().to_string();
+    fn start(env: &'a TestEnv, [program, crictl]: [&'a Path; 2], options: &str) -> Self {
+        let at = |name: &str| env.path(&format!("node/{name}")).display().to_string();
         fs::create_dir_all(at("verifiers")).unwrap();
-        let link = shop.path("node/verifiers/10-quorate");
+        let link = env.path("node/verifiers/10-quorate");
         if !link.exists() {
             symlink(env!("CARGO_BIN_EXE_quorate"), link).unwrap();
         }
@@ -59,27 +58,27 @@ impl<'a> Node<'a> {
              snapshotter = 'native'\n\
              [plugins.'io.containerd.cri.v1.images']\nsnapshotter = 'native'\n{options}\n"
         );
-        shop.write("node/config.toml", config);
+        env.write("node/config.toml", config);
         // With mounts of its own, and without any right outside of them.
-        let mut command = shop.script("unshare".as_ref(), &["--user", "--map-root-user", "--mount"]);
+        let mut command = env.script("unshare".as_ref(), &["--user", "--map-root-user", "--mount"]);
         command.arg(program).args(["--config", "node/config.toml"]);
         command.env_remove("QUORATE_POLICY").env_remove("QUORATE_TRUSTED_ROOT");
         command.envs([("QUORATE_SETTINGS", "etc"), ("QUORATE_KEEP", "var"), ("QUORATE_LOG", "log")].map(
             // Programs that containerd starts may be anywhere.
-            |(name, folder)| (name, shop.path(folder)),
+            |(name, folder)| (name, env.path(folder)),
         ));
-        let (process, ()) = Process::start(&mut command, &shop.path("node/log"), |said| {
+        let (process, ()) = Process::start(&mut command, &env.path("node/log"), |said| {
             said.contains("containerd successfully booted").then_some(())
         });
-        Self { shop, program, crictl, _process: process }
+        Self { env, program, crictl, _process: process }
     }
 
     /// Pulls as the kubelet does for a Pod.
     fn pull(&self, image: &str) -> Output {
-        let socket = format!("unix://{}", self.shop.path("node/socket").display());
+        let socket = format!("unix://{}", self.env.path("node/socket").display());
         let mut command = Command::new(self.crictl);
         command.args(["--runtime-endpoint", &socket, "--image-endpoint", &socket, "pull", image]);
-        command.env("HOME", self.shop.folder()).stdin(Stdio::null()).output().unwrap()
+        command.env("HOME", self.env.folder()).stdin(Stdio::null()).output().unwrap()
     }
 
     #[track_caller]
@@ -98,9 +97,9 @@ impl<'a> Node<'a> {
     /// What `quorate node check` finds in the configuration, as containerd prints it.
     fn check(&self) -> Vec<String> {
         let mut dump = Command::new(self.program);
-        dump.args(["--config", "node/config.toml", "config", "dump"]).current_dir(self.shop.folder());
-        self.shop.write("dump.toml", dump.output().unwrap().stdout);
-        let run = self.shop.quorate_with(
+        dump.args(["--config", "node/config.toml", "config", "dump"]).current_dir(self.env.folder());
+        self.env.write("dump.toml", dump.output().unwrap().stdout);
+        let run = self.env.quorate_with(
             &["node", "check", "dump.toml", "-o", "json"],
             &[("QUORATE_SETTINGS", "etc"), ("QUORATE_POLICY", "etc/quorate.toml")],
         );
@@ -111,26 +110,26 @@ impl<'a> Node<'a> {
 }
 
 fn refused(peers: [&Path; 2]) {
-    let shop = Shop::open();
-    shop.settings();
-    let (good, short) = (shop.agreed("git-1", "1"), shop.release("git-2", "2"));
-    let node = Node::start(&shop, peers, "");
+    let env = TestEnv::open();
+    env.settings();
+    let (good, short) = (env.agreed("git-1", "1"), env.release("git-2", "2"));
+    let node = Node::start(&env, peers, "");
     assert!(node.check().is_empty());
     node.pulls(&short.reference);
-    shop.write("etc/cluster.toml", "version = 1\nnode = \"enforce\"\n");
+    env.write("etc/cluster.toml", "version = 1\nnode = \"enforce\"\n");
     assert_eq!(node.check(), ["sandbox-refused"]);
-    shop.write("etc/cluster.toml", ENFORCE);
+    env.write("etc/cluster.toml", ENFORCE);
     assert!(node.check().is_empty());
     node.pulls(&good.reference);
-    node.pulls(&format!("{}@{}", shop.repository(), good.digest));
+    node.pulls(&format!("{}@{}", env.repository(), good.digest));
     let why = "rejected image (exit code 1): 2 votes are missing on each platform";
     node.refuses(&short.reference, why);
     // A policy that is missing is no yes, and says so.
-    fs::rename(shop.path("etc/quorate.toml"), shop.path("etc/old.toml")).unwrap();
+    fs::rename(env.path("etc/quorate.toml"), env.path("etc/old.toml")).unwrap();
     node.refuses(&good.reference, "cannot read the policy");
-    fs::rename(shop.path("etc/old.toml"), shop.path("etc/quorate.toml")).unwrap();
+    fs::rename(env.path("etc/old.toml"), env.path("etc/quorate.toml")).unwrap();
     // Slower than containerd's patience, if it could be.
-    shop.bed.registry.fault(
+    env.bed.registry.fault(
         quorate_bed::Fault::new(quorate_bed::FaultAction::Delay(Duration::from_secs(20))).path("referrers"),
     );
     node.refuses(&short.reference, "has not answered in time");
@@ -139,38 +138,38 @@ fn refused(peers: [&Path; 2]) {
 /// systemd starts containerd without `HOME`. In its own mounts, root has another home folder here.
 fn logged_in() {
     let auth = Auth::Basic { user: "node".to_owned(), password: "secret".to_owned() };
-    let shop = Shop::new(RegistryOptions { auth, ..RegistryOptions::default() });
-    shop.push("1", "amd64", "hello");
-    let login = json!({ "auths": { shop.host(): { "auth": STANDARD.encode("node:secret") } } });
+    let env = TestEnv::new(RegistryOptions { auth, ..RegistryOptions::default() });
+    env.push("1", "amd64", "hello");
+    let login = json!({ "auths": { env.host(): { "auth": STANDARD.encode("node:secret") } } });
     let resolve = || {
-        let home = shop.path("home");
+        let home = env.path("home");
         // The program may be in the folder that is covered.
         let script = "exec 3<\"$1\"; mount --bind \"$2\" /root; exec env -i /proc/self/fd/3 resolve \"$3\"";
         let mut command = Command::new("unshare");
         command.args(["--user", "--map-root-user", "--mount", "sh", "-euc", script, "sh"]);
-        command.arg(env!("CARGO_BIN_EXE_quorate")).arg(home).arg(shop.at("1"));
+        command.arg(env!("CARGO_BIN_EXE_quorate")).arg(home).arg(env.at("1"));
         command.stdin(Stdio::null()).output().unwrap()
     };
-    fs::create_dir_all(shop.path("home/.docker")).unwrap();
+    fs::create_dir_all(env.path("home/.docker")).unwrap();
     assert!(!resolve().status.success());
-    shop.write("home/.docker/config.json", login.to_string());
+    env.write("home/.docker/config.json", login.to_string());
     let output = resolve();
     assert!(output.status.success(), "{}", said(&output));
 }
 
 fn bypassed(peers: [&Path; 2]) {
-    let shop = Shop::open();
-    shop.settings();
-    shop.write("etc/cluster.toml", ENFORCE);
-    let (good, short) = (shop.agreed("git-1", "1"), shop.release("git-2", "2"));
+    let env = TestEnv::open();
+    env.settings();
+    env.write("etc/cluster.toml", ENFORCE);
+    let (good, short) = (env.agreed("git-1", "1"), env.release("git-2", "2"));
     for option in ["max_concurrent_downloads = 5", "discard_unpacked_layers = true"] {
-        let node = Node::start(&shop, peers, option);
+        let node = Node::start(&env, peers, option);
         assert_eq!(node.check(), ["local-pull"], "{option}");
         // Nobody agreed on it, and nobody was asked.
         node.pulls(&short.reference);
     }
-    fs::write(shop.path("node/verifiers/README"), "").unwrap();
-    let node = Node::start(&shop, peers, "");
+    fs::write(env.path("node/verifiers/README"), "").unwrap();
+    let node = Node::start(&env, peers, "");
     assert_eq!(node.check(), ["no-program"]);
     node.refuses(&good.reference, "permission denied");
 }

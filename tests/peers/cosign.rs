@@ -9,14 +9,16 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{client, image, trusted_root};
+use quorate_support::peers::project::{
+    ARCHITECTURES, Build, COMMIT, Project, REPOSITORY, SEQUENCE, said, succeed,
+};
+use quorate_support::peers::registries::Registry;
+use quorate_support::peers::services::{Services, cosign_in};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
 use crate::assemblers::{REGISTRIES, assemble, pushed};
 use crate::bundles::{other_commit, unsigned};
-use crate::peers::{Peer, Peers};
-use crate::project::{ARCHITECTURES, Build, COMMIT, Project, REPOSITORY, SEQUENCE, said, succeed};
-use crate::registries::Registry;
-use crate::services::{Services, cosign_in};
 
 pub(crate) const BUILD: &str = "https://quorate.dev/predicates/build/v1";
 const DISSENT: &str = "https://quorate.dev/predicates/dissent/v1";

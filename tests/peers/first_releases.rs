@@ -13,12 +13,12 @@ use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Auth, Issuer, RegistryOptions};
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::{AMD64, ARM64, GITHUB, Run, TestEnv};
 use serde_json::json;
 
 use crate::actions::{Checkout, files, parse};
 use crate::gitlab::GitLab;
-use crate::peers::{Peer, Peers};
-use crate::shop::{self, AMD64, ARM64, GITHUB, Run, Shop};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 /// A workflow that pushes `latest` today.
@@ -78,30 +78,30 @@ impl<'a> Project<'a> {
     }
 
     fn with_dockerfile(self) -> Self {
-        self.checkout.shop.write("repository/Dockerfile", "FROM scratch\n");
+        self.checkout.env.write("repository/Dockerfile", "FROM scratch\n");
         self
     }
 
     /// Runs `init` for the Sigstore of the test bed, and returns the next steps.
     fn init(&self, program: &Path, options: &[&str]) -> String {
-        let Checkout { shop, .. } = &self.checkout;
+        let Checkout { env, .. } = &self.checkout;
         let mut init = Command::new(program);
-        init.args(["init", "--image", &shop.repository()]).args(options);
-        init.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", shop.folder());
+        init.args(["init", "--image", &env.repository()]).args(options);
+        init.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", env.folder());
         init.env("QUORATE_TRUSTED_ROOT", "trusted_root.json")
             .env("QUORATE_SIGNING_CONFIG", "signing_config.json");
-        Run::of(init.current_dir(shop.path("repository"))).exits(0).stderr
+        Run::of(init.current_dir(env.path("repository"))).exits(0).stderr
     }
 
     /// Runs a command as the maintainer, for the image with this tag.
     fn quorate(&self, words: &[&str], tag: &str) -> Run {
-        let Checkout { shop, .. } = &self.checkout;
+        let Checkout { env, .. } = &self.checkout;
         let environment = [
             ("LOGIN", &*format!("{}:secret", self.user)),
             ("QUORATE_POLICY", "repository/quorate.toml"),
             ("QUORATE_TRUSTED_ROOT", "repository/trusted_root.json"),
         ];
-        shop.quorate_with(&[words, &[&shop.at(tag), "--creds-env", "LOGIN"]].concat(), &environment)
+        env.quorate_with(&[words, &[&env.at(tag), "--creds-env", "LOGIN"]].concat(), &environment)
     }
 
     fn digest(&self, tag: &str) -> String {
@@ -116,8 +116,8 @@ impl<'a> Project<'a> {
     /// Commits and tags a version with content of its own.
     fn tag(&self, version: &str) {
         for (architecture, system) in [AMD64, ARM64] {
-            let image = shop::build(architecture, version).docker_archive();
-            self.checkout.shop.write(&format!("repository/builds/{system}"), image);
+            let image = quorate_support::build(architecture, version).docker_archive();
+            self.checkout.env.write(&format!("repository/builds/{system}"), image);
         }
         self.commit(version);
         self.checkout.git(&["tag", &format!("v{version}")]);
@@ -197,11 +197,11 @@ fn basic(user: &str) -> Auth {
 /// `init` needs no option but the registry: the two platforms come from the old workflow.
 fn dockerfile(act: &Path) {
     let project = Project::new(act, "https://github.com/acme/app", "robot", Auth::None).with_dockerfile();
-    let shop = &project.checkout.shop;
-    fs::create_dir_all(shop.path("repository/.github/workflows")).unwrap();
-    shop.write("repository/.github/workflows/docker.yml", OLD_WORKFLOW);
-    shop.push("latest", "amd64", "from before");
-    let moves = format!("`latest` then moves from {} to the release", shop.named("latest").unwrap());
+    let env = &project.checkout.env;
+    fs::create_dir_all(env.path("repository/.github/workflows")).unwrap();
+    env.write("repository/.github/workflows/docker.yml", OLD_WORKFLOW);
+    env.push("latest", "amd64", "from before");
+    let moves = format!("`latest` then moves from {} to the release", env.named("latest").unwrap());
     let next = project.on_github(&[]);
     for text in [".github/workflows/docker.yml:9: tags: registry.example/acme/app:latest", &moves] {
         assert!(next.contains(text), "{text}: {next}");
@@ -254,9 +254,9 @@ fn gitlab(programs: [&Path; 2]) {
     let program = installed.path().join("bin/quorate");
     fs::create_dir(installed.path().join("bin")).unwrap();
     fs::hard_link(PROGRAM, &program).unwrap();
-    let name = format!("quorate 0.1.0 (git+https://git.example/acme/quorate#{})", shop::COMMIT);
+    let name = format!("quorate 0.1.0 (git+https://git.example/acme/quorate#{})", quorate_support::COMMIT);
     fs::write(installed.path().join(".crates2.json"), json!({"installs": {name: {}}}).to_string()).unwrap();
-    project.checkout.shop.write("repository/.gitlab-ci.yml", "include: .gitlab/release-images.yml\n");
+    project.checkout.env.write("repository/.gitlab-ci.yml", "include: .gitlab/release-images.yml\n");
     let options =
         ["--platform", "amd64", "--public-key", "../github.key.pub", "--job-image", "a.example/ci:1"];
     let next = project.init(&program, &[&options[..], &["--offline"]].concat());
@@ -264,7 +264,7 @@ fn gitlab(programs: [&Path; 2]) {
     project.checkout.installed = false;
     project.checkout.environment.push(("QUORATE_BINARY", PROGRAM.to_owned()));
 
-    let logins = json!({"auths": {project.checkout.shop.host(): {"auth": STANDARD.encode("ci:secret")}}});
+    let logins = json!({"auths": {project.checkout.env.host(): {"auth": STANDARD.encode("ci:secret")}}});
     project.releases(|checkout, git_tag| {
         let mut gitlab = GitLab::new(checkout, programs);
         gitlab.set_for("quorate", "DOCKER_AUTH_CONFIG", &logins.to_string());
@@ -278,8 +278,8 @@ fn gitlab(programs: [&Path; 2]) {
 
 /// Each variant of the workflow, and the copies of the workflows and actions that it calls.
 fn parsed(node: &Path, modules: &Path) {
-    let shop = Shop::open();
-    let pieces = format!("github.com/OWNER/quorate@{}", shop::COMMIT);
+    let env = TestEnv::open();
+    let pieces = format!("github.com/OWNER/quorate@{}", quorate_support::COMMIT);
     let key = ["--public-key", "../github.key.pub"];
     let variants = [
         ("github.com", vec!["--package", "app-image", "--pieces", &pieces]),
@@ -293,12 +293,12 @@ fn parsed(node: &Path, modules: &Path) {
     ];
     let mut generated = Vec::new();
     for (number, (host, options)) in variants.iter().enumerate() {
-        let folder = shop.path(&format!("project-{number}"));
+        let folder = env.path(&format!("project-{number}"));
         fs::create_dir(&folder).unwrap();
-        shop::git(&folder, &["init", "-q"]);
+        quorate_support::git(&folder, &["init", "-q"]);
         let mut init = Command::new(PROGRAM);
         init.args(["init", "--offline", "--source-uri", &format!("https://{host}/acme/app")]).args(options);
-        init.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", shop.folder());
+        init.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", env.folder());
         Run::of(init.current_dir(&folder)).exits(0);
         generated.extend(
             files(&folder).into_iter().filter(|file| file.extension().is_some_and(|end| end == "yml")),

@@ -12,17 +12,17 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{Log, Tsa, image, trusted_root};
+use quorate_support::peers::project::succeed;
+use quorate_support::peers::registries::{PASSWORD, USER};
+use quorate_support::peers::services::cosign_in;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::waiting::poll_until;
+use quorate_support::{Run, cell, git};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::actions::files;
 use crate::gitea::{Gitea, WorkflowRun, use_stand_ins};
-use crate::peers::{Peer, Peers};
-use crate::project::succeed;
-use crate::registries::{PASSWORD, USER};
-use crate::services::cosign_in;
-use crate::shop::waiting::poll_until;
-use crate::shop::{Run, cell, git};
 
 const ORGANISATION: &str = "shop";
 /// The git repository, and the repository of the image.

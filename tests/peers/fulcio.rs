@@ -9,13 +9,12 @@ use std::process::Command;
 
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Issuer, client, fulcio_authority};
+use quorate_support::peers::Peer;
+use quorate_support::peers::process::{Process, free_address};
+use quorate_support::peers::project::{ARCHITECTURES, Build, COMMIT, Project, SEQUENCE};
+use quorate_support::peers::registries::Registry;
+use quorate_support::peers::services::{START, Services};
 use serde_json::Value;
-
-use crate::peers::Peer;
-use crate::process::{Process, free_address};
-use crate::project::{ARCHITECTURES, Build, COMMIT, Project, SEQUENCE};
-use crate::registries::Registry;
-use crate::services::{START, Services};
 
 /// What [`Keyless::start`] needs, in its order.
 pub(crate) const SERVICES: [Peer; 5] =

@@ -8,14 +8,13 @@ use std::process::Command;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_bed::client;
+use quorate_support::git;
+use quorate_support::peers::process::{Process, path_with};
+use quorate_support::peers::project::succeed;
+use quorate_support::peers::registries::{PASSWORD, Registry, USER};
+use quorate_support::waiting::poll_until;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-use crate::process::{Process, path_with};
-use crate::project::succeed;
-use crate::registries::{PASSWORD, Registry, USER};
-use crate::shop::git;
-use crate::shop::waiting::poll_until;
 
 /// The third-party actions of the generated workflow. The folder `forge` has a stand-in for each.
 const ACTIONS: [&str; 3] = ["checkout", "upload-artifact", "download-artifact"];

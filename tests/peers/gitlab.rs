@@ -6,12 +6,12 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::{Auth, RegistryOptions};
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::{AMD64, Run, git};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::actions::{Checkout, GITLAB, files};
-use crate::peers::{Peer, Peers};
-use crate::shop::{AMD64, Run, git};
 
 const BUILD: &str = "quorate:build";
 const IMAGE: &str = "quorate:image";
@@ -36,7 +36,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             let component = Path::new(env!("CARGO_MANIFEST_DIR")).join(GITLAB);
             fs::copy(component, checkout.path("repository/component.yml")).unwrap();
             checkout.git(&["add", "component.yml"]);
-            commit_policy(&checkout, &checkout.shop.policy(1));
+            commit_policy(&checkout, &checkout.env.policy(1));
             scenario(&checkout, &mut GitLab::new(&checkout, [node, modules]).with_registry(&checkout));
         })
     };
@@ -68,8 +68,8 @@ impl GitLab {
     }
 
     fn with_registry(mut self, checkout: &Checkout) -> Self {
-        self.set("CI_REGISTRY", &checkout.shop.host());
-        self.set("CI_REGISTRY_IMAGE", &checkout.shop.repository());
+        self.set("CI_REGISTRY", &checkout.env.host());
+        self.set("CI_REGISTRY_IMAGE", &checkout.env.repository());
         self.set("CI_REGISTRY_USER", "ci");
         self.set("CI_REGISTRY_PASSWORD", "secret");
         self
@@ -128,7 +128,7 @@ impl Pipeline<'_> {
                 command.arg(format!("--unset-variable={name}"));
             }
         }
-        command.env_clear().env("PATH", self.checkout.programs()).env("HOME", self.checkout.shop.folder());
+        command.env_clear().env("PATH", self.checkout.programs()).env("HOME", self.checkout.env.folder());
         let run = Run::of(command.envs(self.checkout.environment.iter().cloned()));
         PipelineResult { has_passed: run.code == 0, log: run.stdout + &run.stderr }
     }
@@ -168,7 +168,7 @@ impl PipelineResult {
 }
 
 fn commit_policy(checkout: &Checkout, policy: &str) {
-    checkout.shop.write("repository/quorate.toml", policy);
+    checkout.env.write("repository/quorate.toml", policy);
     checkout.git(&["commit", "-q", "-a", "-m", "change the policy"]);
 }
 
@@ -184,7 +184,7 @@ fn inputs_with(changes: &Value) -> Value {
 
 fn release(checkout: &Checkout, gitlab: &mut GitLab) {
     checkout.with_page_and_record_key();
-    checkout.shop.push("latest", "amd64", "from before");
+    checkout.env.push("latest", "amd64", "from before");
     let before = checkout.tag("latest").unwrap();
     let pipeline = gitlab.create_pipeline(checkout);
     // An image from before is only replaced if the pipeline names it, and not in a dry run.
@@ -240,14 +240,11 @@ fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {
 
 /// Without `package-name`, each image of the flake gets a repository of its own.
 fn find_images(checkout: &Checkout, gitlab: &mut GitLab) {
-    let Checkout { shop, .. } = checkout;
-    let repository = shop.repository();
-    commit_policy(
-        checkout,
-        &shop.policy(1).replace(&format!("{repository}\""), &format!("{repository}/*\"")),
-    );
+    let Checkout { env, .. } = checkout;
+    let repository = env.repository();
+    commit_policy(checkout, &env.policy(1).replace(&format!("{repository}\""), &format!("{repository}/*\"")));
     let run = |packages: &str| {
-        shop.write(
+        env.write(
             "repository/flake.nix",
             format!("{{ outputs = _: {{ packages = {{ {packages} }}; }}; }}\n"),
         );
@@ -259,12 +256,12 @@ fn find_images(checkout: &Checkout, gitlab: &mut GitLab) {
     run(&format!("x86_64-linux = {{ {both} }}; aarch64-linux = {{ {both} }};")).passes();
     for image in ["app", "tool"] {
         let resolve = ["resolve", &format!("{repository}/{image}:latest"), "--creds-env=LOGIN"];
-        shop.quorate_with(&resolve, &[("LOGIN", "ci:secret")]).exits(0);
+        env.quorate_with(&resolve, &[("LOGIN", "ci:secret")]).exits(0);
     }
     run("x86_64-linux = { a-image = 1; broken-image = 1; c-image = 1; };").fails(BUILD, 1, "");
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     run("x86_64-linux.tool = 1;").passes();
-    assert!(shop.bed.registry.writes().is_empty());
+    assert!(env.bed.registry.writes().is_empty());
 }
 
 /// `first_releases` has the releases of such a project.

@@ -6,10 +6,9 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::{Registry, RegistryOptions, client, image};
+use quorate_support::peers::project::{ARCHITECTURES, Build, Project, REPOSITORY, said};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
-
-use crate::peers::{Peer, Peers};
-use crate::project::{ARCHITECTURES, Build, Project, REPOSITORY, said};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 

@@ -8,11 +8,11 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, Registry, RegistryOptions, RekorV1, Tsa, keyless_root};
+use quorate_support::peers::project::{ARCHITECTURES, Build, COMMIT, Project, SEQUENCE, succeed};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
 use crate::bundles::{Made, other_commit, save, script, taken, unsigned};
-use crate::peers::{Peer, Peers};
-use crate::project::{ARCHITECTURES, Build, COMMIT, Project, SEQUENCE, succeed};
 
 pub(crate) const ISSUER: &str = "https://token.actions.githubusercontent.com";
 pub(crate) const SAN: &str = "https://github.com/acme/app/.github/workflows/build.yml@refs/heads/main";

@@ -6,32 +6,21 @@
 
 use std::fs;
 use std::io::Write as _;
-use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
-use std::thread::sleep;
+use std::path::Path;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{Authority, Fault};
+use quorate_support::TestEnv;
+use quorate_support::peers::api_server::{CLUSTER, Cluster, PEERS, REFUSED};
+use quorate_support::peers::project::said;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::webhook_process::WebhookProcess;
 use serde_json::{Value, json};
-use tempfile::TempDir;
-
-use crate::peers::{Peer, Peers};
-use crate::process::{Process, free_address};
-use crate::project::said;
-use crate::shop::Shop;
-use crate::shop::serving::Serving;
-
-pub(crate) const PEERS: [Peer; 3] = [Peer::Etcd, Peer::KubeApiserver, Peer::Kubectl];
-pub(crate) const TOKEN: &str = "of-the-test";
-const CLUSTER: &str = "version = 1\n\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n\n[[exempt]]\n\
-                       repository = \"docker.io/library/*\"\nreason = \"official images\"\n";
-const REFUSED: &str = "Error from server (Forbidden): admission webhook \"validate.quorate.dev\" denied the \
-                       request: ";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
@@ -56,156 +45,6 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     ]
 }
 
-/// The API server, and what it keeps its objects in, until this is dropped.
-pub(crate) struct Cluster {
-    kubectl: PathBuf,
-    pub(crate) server: SocketAddr,
-    pub(crate) folder: TempDir,
-    _server: Process,
-    _etcd: Process,
-}
-
-impl Cluster {
-    pub(crate) fn start([etcd, server, kubectl]: [&Path; 3]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let file = |name: &str| folder.path().join(name);
-        let [clients, peers, address] = [(); 3].map(|()| free_address());
-        let [clients, peers] = [clients, peers].map(|address| format!("http://{address}"));
-
-        let mut command = Command::new(etcd);
-        command.arg("--data-dir").arg(file("etcd"));
-        command.args(["--listen-client-urls", &clients, "--advertise-client-urls", &clients]);
-        command.args(["--listen-peer-urls", &peers, "--initial-advertise-peer-urls", &peers]);
-        command.args(["--initial-cluster", &format!("default={peers}")]);
-        let (etcd, ()) = Process::start(&mut command, &file("etcd.txt"), |said| {
-            said.contains("ready to serve client requests").then_some(())
-        });
-
-        // Tokens of its own accounts are signed with a key, as all builders have one.
-        let key = crate::project::quorate().args(["key", "generate"]).arg(file("accounts.key")).output();
-        assert!(key.unwrap().status.success());
-        fs::write(file("tokens"), format!("{TOKEN},admin,1,system:masters\n")).unwrap();
-        let mut command = Command::new(server);
-        command.args([
-            "--etcd-servers",
-            &clients,
-            "--bind-address=127.0.0.1",
-            "--advertise-address=127.0.0.1",
-        ]);
-        command.arg(format!("--secure-port={}", address.port())).arg("--cert-dir").arg(file("certificates"));
-        command.arg("--token-auth-file").arg(file("tokens")).arg("--authorization-mode=RBAC");
-        command
-            .args(["--service-account-issuer=https://127.0.0.1", "--service-cluster-ip-range=10.0.0.0/24"]);
-        command.arg("--service-account-signing-key-file").arg(file("accounts.key"));
-        command.arg("--service-account-key-file").arg(file("accounts.key.pub"));
-        // Nothing runs that would give a namespace its account, or this machine its endpoints.
-        command.args(["--endpoint-reconciler-type=none", "--disable-admission-plugins=ServiceAccount"]);
-        let ready = || asking(kubectl, address, folder.path()).args(["get", "--raw", "/readyz"]).output();
-        let (server, ()) = Process::start(&mut command, &file("server.txt"), |_| {
-            sleep(Duration::from_millis(100));
-            ready().unwrap().status.success().then_some(())
-        });
-        Self { kubectl: kubectl.to_owned(), server: address, _server: server, _etcd: etcd, folder }
-    }
-
-    fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = asking(&self.kubectl, self.server, self.folder.path());
-        command.args(arguments);
-        command
-    }
-
-    /// Everything that `kubectl` says.
-    fn says(&self, arguments: &[&str]) -> String {
-        said(&self.command(arguments).stdin(Stdio::null()).output().unwrap())
-    }
-
-    /// The same where it has to succeed.
-    #[track_caller]
-    fn does(&self, arguments: &[&str]) -> String {
-        let output = self.command(arguments).stdin(Stdio::null()).output().unwrap();
-        assert!(output.status.success(), "kubectl {arguments:?}\n{}", said(&output));
-        said(&output)
-    }
-
-    /// The same with an object on stdin.
-    fn given(&self, arguments: &[&str], object: &[u8]) -> Output {
-        let mut command = self.command(arguments);
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().unwrap();
-        child.stdin.take().unwrap().write_all(object).unwrap();
-        child.wait_with_output().unwrap()
-    }
-
-    /// Installs the webhook as the manual says, and leads its Service to the one that serves here.
-    pub(crate) fn install(&self, shop: &Shop) -> Serving {
-        shop.write("cluster.toml", CLUSTER);
-        shop.quorate(&["webhook", "certificate", "hook"]).exits(0);
-        let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
-        let arguments =
-            ["--image", &image, "--cluster", "cluster.toml", "--authority", "hook/ca.crt", "--monitor"];
-        let objects = shop.quorate(&[&["webhook", "manifests"], &arguments[..]].concat()).exits(0).stdout;
-        shop.write("install.yaml", &objects);
-        let file = shop.path("install.yaml");
-        let file = file.to_str().unwrap();
-        let namespace = self.does(&["create", "namespace", "quorate", "--dry-run=client", "-o=yaml"]);
-        assert!(self.given(&["apply", "-f", "-"], namespace.as_bytes()).status.success());
-        // Each without a warning; and then again, for what is kept in git must not differ from it for ever.
-        for outcome in [" created", " unchanged"] {
-            let applied = self.does(&["apply", "--validate=strict", "-f", file]);
-            // The namespace was there, and `kubectl` sends the selector of a budget every time.
-            let is_taken = |line: &str| {
-                line.ends_with(outcome) || line.starts_with("namespace/") || line.contains("budget")
-            };
-            assert!(applied.lines().count() == 11 && applied.lines().all(is_taken), "{outcome}: {applied}");
-        }
-        let serving = Serving::start(shop);
-        self.lead_service_to(&serving);
-        self.does(&["create", "namespace", "shop"]);
-        let deadline = Instant::now() + Duration::from_secs(30);
-        let probe = ["run", "probe", "--image=quay.io/acme/db", "--namespace=shop", "--dry-run=server"];
-        loop {
-            let heard = self.says(&probe);
-            if heard.starts_with(REFUSED) {
-                return serving;
-            }
-            assert!(Instant::now() < deadline, "{heard}");
-            sleep(Duration::from_millis(200));
-        }
-    }
-
-    /// Has the API server ask this one, and not the Pods of the Service.
-    fn lead_service_to(&self, serving: &Serving) {
-        self.does(&["delete", "service", "quorate", "--namespace=quorate"]);
-        let external =
-            ["create", "service", "externalname", "quorate", "--external-name=localhost", "-n=quorate"];
-        self.does(&external);
-        self.lead_to(serving);
-    }
-
-    /// Has the API server ask this one.
-    fn lead_to(&self, serving: &Serving) {
-        let path = "/webhooks/0/clientConfig/service/port";
-        let patch = json!([{ "op": "replace", "path": path, "value": serving.reviews.port() }]).to_string();
-        for kind in ["mutatingwebhookconfiguration", "validatingwebhookconfiguration"] {
-            self.does(&["patch", kind, "quorate", "--type=json", "--patch", &patch]);
-        }
-    }
-
-    /// The images of a Pod in the namespace that refuses.
-    fn images(&self, pod: &str) -> String {
-        self.does(&["get", "pod", pod, "--namespace=shop", "--output=jsonpath={.spec.containers[*].image}"])
-    }
-}
-
-/// `kubectl`, with the server that has its files in `folder`.
-fn asking(kubectl: &Path, server: SocketAddr, folder: &Path) -> Command {
-    let mut command = Command::new(kubectl);
-    command.args(["--server", &format!("https://{server}"), "--token", TOKEN]);
-    command.arg("--certificate-authority").arg(folder.join("certificates/apiserver.crt"));
-    command.env("HOME", folder).env_remove("KUBECONFIG");
-    command
-}
-
 /// `kubectl run` in a namespace.
 fn run<'a>(name: &'a str, image: &'a str, namespace: &'a str) -> [&'a str; 6] {
     ["run", name, "--image", image, "--namespace", namespace]
@@ -213,8 +52,8 @@ fn run<'a>(name: &'a str, image: &'a str, namespace: &'a str) -> [&'a str; 6] {
 
 /// What the API server keeps of the job, with its folders on this machine.
 fn watched(cluster: &Cluster) {
-    let shop = Shop::open();
-    let _serving = cluster.install(&shop);
+    let env = TestEnv::open();
+    let _serving = cluster.install(&env);
     let policy = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/kubernetes/network-policy.yaml");
     cluster.does(&["apply", "--validate=strict", "-f", policy.to_str().unwrap()]);
     let read = |object: &str| -> Value {
@@ -223,7 +62,7 @@ fn watched(cluster: &Cluster) {
     let (job, files) = (read("cronjob/quorate-monitor"), read("configmap/quorate"));
     let pod = &job["spec"]["jobTemplate"]["spec"]["template"]["spec"];
     for item in pod["volumes"][0]["configMap"]["items"].as_array().unwrap() {
-        let path = shop.path("files").join(item["path"].as_str().unwrap());
+        let path = env.path("files").join(item["path"].as_str().unwrap());
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, files["data"][item["key"].as_str().unwrap()].as_str().unwrap()).unwrap();
     }
@@ -234,17 +73,17 @@ fn watched(cluster: &Cluster) {
         .map(|argument| argument.as_str().unwrap().replace("/etc/quorate/", "files/"))
         .map(|argument| argument.replace("/var/lib/quorate-monitor/", ""))
         .collect();
-    arguments.push(format!("--log-url={}={}/api/v2", shop.bed.log.origin(), shop.bed.log.url()));
+    arguments.push(format!("--log-url={}={}/api/v2", env.bed.log.origin(), env.bed.log.url()));
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    shop.quorate(&arguments).exits(3).says("no saved state");
-    shop.quorate(&arguments).exits(0);
-    assert!(shop.path("state.json").exists());
+    env.quorate(&arguments).exits(3).says("no saved state");
+    env.quorate(&arguments).exits(0);
+    assert!(env.path("state.json").exists());
 }
 
 /// The Pods of the jobs meet the security level of their namespace.
 fn admitted(cluster: &Cluster) {
-    let shop = Shop::open();
-    let _serving = cluster.install(&shop);
+    let env = TestEnv::open();
+    let _serving = cluster.install(&env);
     let login = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/kubernetes/ecr-login.yaml");
     cluster.does(&["apply", "--validate=strict", "-f", login.to_str().unwrap()]);
     let template = |object: &str, place: &str| -> Value {
@@ -265,11 +104,11 @@ fn admitted(cluster: &Cluster) {
 }
 
 fn judged(cluster: &Cluster) {
-    let shop = Shop::open();
-    let (good, short) = (shop.release("git-1", "1"), shop.release("git-2", "2"));
-    shop.attest_all(&good, &["github", "garnix"]);
-    shop.attest_all(&short, &["github"]);
-    let _serving = cluster.install(&shop);
+    let env = TestEnv::open();
+    let (good, short) = (env.release("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&good, &["github", "garnix"]);
+    env.attest_all(&short, &["github"]);
+    let _serving = cluster.install(&env);
 
     assert_eq!(cluster.does(&run("good", &good.reference, "shop")), "pod/good created\n");
     assert_eq!(cluster.images("good"), format!("{}@{}", good.reference, good.digest));
@@ -306,8 +145,8 @@ fn judged(cluster: &Cluster) {
 
     // What runs is read as `kubectl` prints it.
     let pods = cluster.does(&["get", "pods", "--all-namespaces", "--output=json"]);
-    shop.write("pods.json", pods);
-    let audit = shop.quorate(&["audit", "pods.json", "--cluster", "cluster.toml", "-o", "json"]);
+    env.write("pods.json", pods);
+    let audit = env.quorate(&["audit", "pods.json", "--cluster", "cluster.toml", "-o", "json"]);
     let audit = audit.exits(1).json();
     let images = audit["images"].as_array().unwrap();
     let answer = |image: &str| {
@@ -319,9 +158,9 @@ fn judged(cluster: &Cluster) {
 }
 
 fn disturbed(cluster: &Cluster) {
-    let shop = Shop::open();
-    let good = shop.agreed("git-1", "1");
-    let mut serving = cluster.install(&shop);
+    let env = TestEnv::open();
+    let good = env.agreed("git-1", "1");
+    let mut serving = cluster.install(&env);
     let mut created = 0;
     let mut create = |cluster: &Cluster| {
         created += 1;
@@ -330,13 +169,13 @@ fn disturbed(cluster: &Cluster) {
     create(cluster);
 
     // Another certificate, while it is asked.
-    shop.quorate(&["webhook", "certificate", "hook"]).exits(0);
+    env.quorate(&["webhook", "certificate", "hook"]).exits(0);
     let changed = Instant::now();
     while changed.elapsed() < Duration::from_secs(6) {
         create(cluster);
     }
     // One takes over from the other; who is in between is still answered.
-    let next = Serving::start(&shop);
+    let next = WebhookProcess::start(&env);
     cluster.lead_to(&next);
     serving.terminate();
     for _ in 0..5 {
@@ -345,9 +184,9 @@ fn disturbed(cluster: &Cluster) {
     assert_eq!(serving.ended(), Some(0));
 
     // What was met is known for a while, whatever its registry says.
-    shop.bed.registry.fault(Fault::status(503));
+    env.bed.registry.fault(Fault::status(503));
     create(cluster);
-    let other = shop.at("unknown");
+    let other = env.at("unknown");
     let heard = cluster.says(&run("other", &other, "shop"));
     assert!(heard.starts_with(&format!("{REFUSED}{other}: ")) && heard.contains("503"), "{heard}");
 
@@ -403,25 +242,25 @@ fn logged_in(cluster: &Cluster) {
 
 /// `examples/kubernetes/gatekeeper.yaml`, in the engine of Gatekeeper.
 fn gatekeeper(program: &Path) {
-    let shop = Shop::open();
-    shop.write("cluster.toml", CLUSTER);
-    let (good, short) = (shop.agreed("git-1", "1"), shop.release("git-2", "2"));
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let (good, short) = (env.agreed("git-1", "1"), env.release("git-2", "2"));
     let authority = Authority::generate("localhost");
-    fs::create_dir(shop.path("hook")).unwrap();
-    shop.write("hook/ca.crt", authority.root());
-    shop.write("hook/tls.crt", authority.certificate());
-    shop.write("hook/tls.key", authority.key());
-    let serving = Serving::start(&shop);
+    fs::create_dir(env.path("hook")).unwrap();
+    env.write("hook/ca.crt", authority.root());
+    env.write("hook/tls.crt", authority.certificate());
+    env.write("hook/tls.key", authority.key());
+    let serving = WebhookProcess::start(&env);
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/kubernetes/gatekeeper.yaml");
     let example = fs::read_to_string(example).unwrap();
     let without_mutation = example.find("# These write the approved digest").unwrap();
-    shop.write("validation.yaml", example[..without_mutation].trim_end().trim_end_matches("---"));
-    shop.write("all.yaml", &example);
+    env.write("validation.yaml", example[..without_mutation].trim_end().trim_end_matches("---"));
+    env.write("all.yaml", &example);
 
     let url = format!("https://localhost:{}/gatekeeper/validate", serving.reviews.port());
     let once = |manifests: &str, operation: &str, pod: &Value, old: &Value| -> Value {
         let mut command = Command::new(program);
-        command.current_dir(shop.path(".")).args([
+        command.current_dir(env.path(".")).args([
             manifests,
             &url,
             "hook/ca.crt",

@@ -6,11 +6,10 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
+use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 use sigstore_merkle::{verify_consistency_proof, verify_inclusion_proof};
 use sigstore_types::Sha256Hash;
-
-use crate::peers::{Peer, Peers};
 
 /// The one case that is judged otherwise: any tree grew from the empty one, and the crate takes
 /// that without a proof. quorate asks for no proof of growth.

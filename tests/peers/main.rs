@@ -1,31 +1,27 @@
 //! quorate beside programs that nobody here wrote: registries, clients of registries, Nix, the
 //! schemas of the image specification, other verifiers of Sigstore bundles.
 //!
-//! Whatever is needed is looked for as [`peers::Peers`] says; a trial whose peer is absent is
+//! Whatever is needed is looked for as [`Peers`] says; a trial whose peer is absent is
 //! reported as ignored, with the reason in brackets before its name.
 
 // Tests talk, and end at the first surprise.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 
-mod access;
 mod actions;
-mod anchored;
 mod assemblers;
 mod bundles;
 mod caches;
-mod clients;
 mod cluster;
 mod conformance;
 mod conformance_cli;
 mod containerd;
 mod cosign;
-mod fire;
 mod first_releases;
 mod forge;
 mod fulcio;
 mod gitea;
 mod gitlab;
-mod hardship;
+mod image_sources;
 mod image_spec;
 mod keyless;
 mod kubernetes;
@@ -39,37 +35,26 @@ mod nar;
 mod nix;
 mod other_tools;
 mod page_upload;
-mod peers;
-mod process;
-mod production;
-mod project;
-mod proxy;
+mod promote_faults;
+mod promote_to;
 mod publish;
 mod push;
-#[path = "../range/mod.rs"]
-mod range;
 mod rebuild;
-mod registries;
+mod registry_login;
 mod release;
 mod release_keyless;
+mod release_log;
 mod reproducible;
-mod services;
-#[path = "../shop/mod.rs"]
-mod shop;
+mod service_faults;
 mod signing_program;
-#[path = "../../examples/sigstore_conformance.rs"]
 mod sigstore_conformance;
-mod stores;
-#[path = "../shop/upstream.rs"]
-mod upstream;
 mod votes_at_once;
 mod witnesses;
 
 use std::process::ExitCode;
 
 use libtest_mimic::Arguments;
-
-use peers::Peers;
+use quorate_support::peers::Peers;
 
 fn main() -> ExitCode {
     // The trials of the conformance suite run this very program as the client.
@@ -85,24 +70,24 @@ fn main() -> ExitCode {
     let arguments = Arguments::from_args();
     let peers = Peers::find();
     // First what mostly waits, so that the others fill the time.
-    let mut trials = hardship::trials(&peers);
+    let mut trials = service_faults::trials(&peers);
     trials.extend(forge::trials(&peers));
     trials.extend(release::trials(&peers));
-    trials.extend(fire::trials(&peers));
+    trials.extend(promote_faults::trials(&peers));
     trials.extend(monitor::trials(&peers));
-    trials.extend(anchored::trials(&peers));
+    trials.extend(release_log::trials(&peers));
     trials.extend(cluster::trials(&peers));
     trials.extend(kubernetes::trials(&peers));
     trials.extend(manifests::trials(&peers));
     trials.extend(containerd::trials(&peers));
-    trials.extend(production::trials(&peers));
-    trials.extend(access::trials(&peers));
+    trials.extend(promote_to::trials(&peers));
+    trials.extend(registry_login::trials(&peers));
     trials.extend(actions::trials(&peers));
     trials.extend(gitlab::trials(&peers));
     trials.extend(first_releases::trials(&peers));
     trials.extend(assemblers::trials(&peers));
     trials.extend(caches::trials(&peers));
-    trials.extend(stores::trials(&peers));
+    trials.extend(image_sources::trials(&peers));
     trials.extend(rebuild::trials(&peers));
     trials.extend(reproducible::trials(&peers));
     trials.extend(signing_program::trials(&peers));

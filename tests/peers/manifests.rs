@@ -6,9 +6,8 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate::cluster::object::objects;
+use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
-
-use crate::peers::{Peer, Peers};
 
 /// Pieces that YAML 1.1 and 1.2 read differently, and pieces of manifests.
 const PIECES: [&str; 24] = [

@@ -5,9 +5,8 @@ use std::path::Path;
 use std::process::Command;
 
 use libtest_mimic::Trial;
-
-use crate::peers::{Peer, Peers};
-use crate::project::{quorate, succeed};
+use quorate_support::peers::project::{quorate, succeed};
+use quorate_support::peers::{Peer, Peers};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use libtest_mimic::Trial;
-
-use crate::peers::{Peer, Peers};
+use quorate_support::peers::{Peer, Peers};
 
 /// How many streams of cases, and how many cases in each.
 const SEEDS: [u64; 2] = [1, 2];

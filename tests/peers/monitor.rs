@@ -7,12 +7,11 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate::attestation::PublicKey;
 use quorate_bed::{Registry, RegistryOptions, client, image};
+use quorate_support::peers::process::{Process, free_address};
+use quorate_support::peers::project::{ARCHITECTURES, BUILDERS, Build, Project, REPOSITORY, succeed};
+use quorate_support::peers::services::{ORIGIN, Services};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
-
-use crate::peers::{Peer, Peers};
-use crate::process::{Process, free_address};
-use crate::project::{ARCHITECTURES, BUILDERS, Build, Project, REPOSITORY, succeed};
-use crate::services::{ORIGIN, Services};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let needs = [Peer::RekorServer, Peer::TimestampServer, Peer::Cosign, Peer::Python, Peer::LogEntries];

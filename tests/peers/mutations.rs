@@ -15,12 +15,12 @@ use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD, URL_SAFE};
 use libtest_mimic::Trial;
 use quorate::attestation::verify::verify;
 use quorate::attestation::{Bundle, Identity, Matcher, MaySign, PublicKey, Trust};
+use quorate_support::peers::project::said;
+use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
 use crate::bundles::{Made, made, script};
 use crate::keyless;
-use crate::peers::{Peer, Peers};
-use crate::project::said;
 
 /// How many different mutants there must be at least of each kind of bundle.
 const ENOUGH: usize = 10_000;

@@ -9,10 +9,9 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::image;
+use quorate_support::peers::project::{ARCHITECTURES, COMMIT, SEQUENCE, quorate, succeed};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
-
-use crate::peers::{Peer, Peers};
-use crate::project::{ARCHITECTURES, COMMIT, SEQUENCE, quorate, succeed};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let mut trials: Vec<_> = TREES

@@ -13,11 +13,10 @@ use libtest_mimic::Trial;
 use quorate::oci::System;
 use quorate_bed::RegistryOptions;
 use quorate_bed::image::{Image, minimal_elf};
+use quorate_support::peers::project::{ARCHITECTURES, Project, quorate, said, succeed};
+use quorate_support::peers::registries::{Access, Registry};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
-
-use crate::peers::{Peer, Peers};
-use crate::project::{ARCHITECTURES, Project, quorate, said, succeed};
-use crate::registries::{Access, Registry};
 
 /// The repository of this project.
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");

@@ -9,15 +9,15 @@ use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{RekorV1, Tuf, keyless_root};
+use quorate_support::peers::project::{ARCHITECTURES, Build, COMMIT, Project, said, succeed};
+use quorate_support::peers::registries::Registry;
+use quorate_support::peers::services::cosign_in;
+use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
 use crate::assemblers::{REGISTRIES, assemble, pushed};
 use crate::fulcio::{Keyless, SERVICES};
 use crate::keyless::ISSUER;
-use crate::peers::{Peer, Peers};
-use crate::project::{ARCHITECTURES, Build, COMMIT, Project, said, succeed};
-use crate::registries::Registry;
-use crate::services::cosign_in;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let [fulcio, ct_log, rekor, tsa, cosign] = SERVICES;

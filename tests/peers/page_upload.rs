@@ -5,9 +5,8 @@ use std::process::Command;
 use std::{env, fs};
 
 use libtest_mimic::Trial;
-
-use crate::peers::{Peer, Peers};
-use crate::project::succeed;
+use quorate_support::peers::project::succeed;
+use quorate_support::peers::{Peer, Peers};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![

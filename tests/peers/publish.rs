@@ -11,10 +11,9 @@ use libtest_mimic::Trial;
 use quorate_bed::image::minimal_elf;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, keyless_root};
-
-use crate::peers::{Peer, Peers};
-use crate::project::succeed;
-use crate::shop::{AMD64, ARM64, Run, Shop, cell};
+use quorate_support::peers::project::succeed;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::{AMD64, ARM64, Run, TestEnv, cell};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -49,31 +48,31 @@ fn dist() -> Command {
 }
 
 fn release(crane: &Path) {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let issuer = Issuer::start("https://token.actions.githubusercontent.com");
     let fulcio = Fulcio::start(&[&issuer]);
-    let root = keyless_root(&[&shop.bed.log], &[], &[&shop.bed.tsa], &[&fulcio]);
-    shop.write("root.json", root.to_string());
-    images(shop.folder());
-    packages(shop.folder());
+    let root = keyless_root(&[&env.bed.log], &[], &[&env.bed.tsa], &[&fulcio]);
+    env.write("root.json", root.to_string());
+    images(env.folder());
+    packages(env.folder());
     let head = succeed(Command::new("git").args(["-C", ROOT, "rev-parse", "HEAD"]));
     let commit = String::from_utf8(head).unwrap().trim().to_owned();
-    let image = format!("{}/acme/quorate", shop.host());
+    let image = format!("{}/acme/quorate", env.host());
     let tag = format!("v{VERSION}");
 
     // What a job of the tag `git_tag` does.
     let publish = |git_tag: &str, words: &[&str]| {
         let git_ref = format!("refs/tags/{git_tag}");
         let job = github_job(PROJECT, "publish.yml", &git_ref, &commit);
-        shop.write("job.token", issuer.token(&job));
-        let mut command = shop.script(Path::new(ROOT).join(".ci/publish").as_path(), words);
+        env.write("job.token", issuer.token(&job));
+        let mut command = env.script(Path::new(ROOT).join(".ci/publish").as_path(), words);
         command
             .env("IMAGE", &image)
             .env_remove("POLICY")
             .env("GITHUB_REPOSITORY", PROJECT)
             .env("GITHUB_REF_NAME", git_tag)
             .env("GITHUB_SHA", &commit)
-            .env("QUORATE_IDENTITY_TOKEN", shop.path("job.token"))
+            .env("QUORATE_IDENTITY_TOKEN", env.path("job.token"))
             .env("QUORATE_FULCIO_URL", fulcio.url())
             // In a job, the checkout and the runner say these.
             .env("QUORATE_NO_INFER", "true")
@@ -84,14 +83,14 @@ fn release(crane: &Path) {
         Run::of(&mut command)
     };
     let named = |tag: &str| {
-        let run = shop.quorate(&["resolve", &format!("{image}:{tag}")]);
+        let run = env.quorate(&["resolve", &format!("{image}:{tag}")]);
         (run.code == 0).then(|| run.stdout.trim().to_owned())
     };
 
     // A tag that is not the version: nothing is asked of anybody.
     let run = publish("v99.0.0", &["candidate", "."]).exits(2);
     assert!(run.stderr.contains(&format!("the tag is v99.0.0, and Cargo.toml has version {VERSION}")));
-    assert!(shop.bed.registry.log().is_empty());
+    assert!(env.bed.registry.log().is_empty());
 
     // A candidate is no release.
     let run = publish(&tag, &["candidate", "."]).exits(0);
@@ -103,36 +102,36 @@ fn release(crane: &Path) {
     assert_eq!((named("latest"), named(VERSION)), (Some(candidate.clone()), Some(candidate)));
 
     // Once more: the candidate is written again, by tag and by digest, and nothing else; no vote is signed anew.
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     publish(&tag, &["candidate", "."]).exits(0);
-    let (candidate, logged) = (format!("/manifests/git-{commit}"), shop.bed.registry.writes());
+    let (candidate, logged) = (format!("/manifests/git-{commit}"), env.bed.registry.writes());
     let is_candidate = |path: &str| path.contains(&candidate) || path.contains("/manifests/sha256:");
     assert!(logged.iter().all(|write| is_candidate(&write.path)), "{logged:?}");
-    shop.bed.registry.clear_log();
+    env.bed.registry.clear_log();
     publish(&tag, &["promote"]).exits(0);
-    assert!(shop.bed.registry.writes().is_empty(), "{:?}", shop.bed.registry.writes());
+    assert!(env.bed.registry.writes().is_empty(), "{:?}", env.bed.registry.writes());
 
     // Whoever votes as another workflow of the same project has no say.
     let policy = fs::read_to_string(format!("{ROOT}/.ci/release.toml")).unwrap();
     let policy = policy.replace("@IMAGE@", &image).replace("@REPOSITORY@", PROJECT);
-    shop.write("quorate.toml", policy.replace("publish.yml", "other.yml"));
-    let verified = shop.quorate(&["verify", &format!("{image}:{VERSION}"), "-o", "json"]).exits(1).json();
+    env.write("quorate.toml", policy.replace("publish.yml", "other.yml"));
+    let verified = env.quorate(&["verify", &format!("{image}:{VERSION}"), "-o", "json"]).exits(1).json();
     assert_eq!(
         (verified["verdict"].as_str(), cell(&verified, "linux/amd64", "github").as_str()),
         (Some("short"), "missing")
     );
-    shop.write("quorate.toml", policy);
-    let verified = shop.quorate(&["verify", &format!("{image}:{VERSION}"), "-o", "json"]).exits(0).json();
+    env.write("quorate.toml", policy);
+    let verified = env.quorate(&["verify", &format!("{image}:{VERSION}"), "-o", "json"]).exits(0).json();
     assert_eq!(cell(&verified, "linux/arm64", "github"), "counted");
 
     // The votes cover every package, as SECURITY.md describes.
-    fs::copy(shop.path("quorate.toml"), shop.path("release.toml")).unwrap();
+    fs::copy(env.path("quorate.toml"), env.path("release.toml")).unwrap();
     let page = fs::read_to_string(format!("{ROOT}/SECURITY.md")).unwrap();
     let check = page.split("```").nth(1).unwrap().strip_prefix("sh").unwrap().replace("VERSION", VERSION);
     let check = check.replace("ghcr.io/OWNER/quorate", &image).replace("crane", crane.to_str().unwrap());
-    let run = || Run::of(&mut shop.script("bash".as_ref(), &["-c", &check]));
+    let run = || Run::of(&mut env.script("bash".as_ref(), &["-c", &check]));
     assert!(run().exits(0).stdout.contains("_amd64.deb: OK"));
-    shop.write(&format!("quorate_{VERSION}_amd64.deb"), "another package");
+    env.write(&format!("quorate_{VERSION}_amd64.deb"), "another package");
     run().exits(1);
 }
 
@@ -190,44 +189,44 @@ fn download() {
 
 /// The program that promotes is built from the last version tag before this commit, if there is one.
 fn gate() {
-    let shop = Shop::open();
-    fs::create_dir_all(shop.path("project/.ci")).unwrap();
-    fs::copy(format!("{ROOT}/.ci/publish"), shop.path("project/.ci/publish")).unwrap();
+    let env = TestEnv::open();
+    fs::create_dir_all(env.path("project/.ci")).unwrap();
+    fs::copy(format!("{ROOT}/.ci/publish"), env.path("project/.ci/publish")).unwrap();
     let git = |words: &[&str]| {
         let mut git = Command::new("git");
         git.args(["-c", "user.name=a", "-c", "user.email=a@r.example"]).args(words);
-        succeed(git.current_dir(shop.path("project")).env("HOME", shop.folder()));
+        succeed(git.current_dir(env.path("project")).env("HOME", env.folder()));
     };
     // A stand-in for cargo: the program is the version of its source.
-    fs::create_dir(shop.path("tools")).unwrap();
-    shop.write(
+    fs::create_dir(env.path("tools")).unwrap();
+    env.write(
         "tools/cargo",
         "#!/bin/sh\n[ \"$*\" = \"install --locked --path . --root $6\" ]\nmkdir -p \"$6/bin\"\ncp version \"$6/bin/quorate\"\n",
     );
-    fs::set_permissions(shop.path("tools/cargo"), fs::Permissions::from_mode(0o755)).unwrap();
-    let path = format!("{}:{}", shop.path("tools").display(), std::env::var("PATH").unwrap());
+    fs::set_permissions(env.path("tools/cargo"), fs::Permissions::from_mode(0o755)).unwrap();
+    let path = format!("{}:{}", env.path("tools").display(), std::env::var("PATH").unwrap());
     git(&["init", "--quiet"]);
     for (version, before) in [("v1.0.0", "v1.0.0"), ("v1.1.0", "v1.0.0"), ("v1.2.0", "v1.1.0")] {
-        shop.write("project/version", version);
+        env.write("project/version", version);
         git(&["add", "--all"]);
         git(&["commit", "--quiet", "--message", version]);
         git(&["tag", version]);
-        let gate = shop.path(&format!("gate-{version}"));
-        let mut publish = Command::new(shop.path("project/.ci/publish"));
-        succeed(publish.arg("gate").arg(&gate).env("PATH", &path).env("HOME", shop.folder()));
+        let gate = env.path(&format!("gate-{version}"));
+        let mut publish = Command::new(env.path("project/.ci/publish"));
+        succeed(publish.arg("gate").arg(&gate).env("PATH", &path).env("HOME", env.folder()));
         assert_eq!(fs::read_to_string(gate.join("bin/quorate")).unwrap(), before, "{version}");
     }
 }
 
 fn deterministic() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let digests = ["one", "two"].map(|name| {
-        let folder = shop.path(name);
+        let folder = env.path(name);
         fs::create_dir(&folder).unwrap();
         images(&folder);
         [AMD64, ARM64].map(|(architecture, _)| {
             let image = folder.join(format!("image-{architecture}"));
-            let pushed = shop.quorate(&[
+            let pushed = env.quorate(&[
                 "push",
                 image.to_str().unwrap(),
                 "r.example/quorate",
@@ -242,7 +241,7 @@ fn deterministic() {
     });
     assert_eq!(digests[0], digests[1]);
     assert_ne!(digests[0][0], digests[0][1]);
-    assert!(shop.bed.registry.log().is_empty());
+    assert!(env.bed.registry.log().is_empty());
 }
 
 /// An image has no C library, and a node starts programs of its own architecture.

@@ -6,12 +6,11 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::{client, image};
+use quorate_support::peers::clients::Skopeo;
+use quorate_support::peers::project::{ARCHITECTURES, Project, REPOSITORY, succeed};
+use quorate_support::peers::registries::{Access, Registry};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
-
-use crate::clients::Skopeo;
-use crate::peers::{Peer, Peers};
-use crate::project::{ARCHITECTURES, Project, REPOSITORY, succeed};
-use crate::registries::{Access, Registry};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let needs = [Peer::Vectors, Peer::DockerRegistry, Peer::Skopeo, Peer::Buildah];

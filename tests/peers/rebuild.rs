@@ -6,11 +6,11 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::image::minimal_elf;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::upstream::{Upstream, detail, statuses};
+use quorate_support::{MAIN, Run, build};
 
-use crate::peers::{Peer, Peers};
 use crate::reproducible::{Checkout, architecture, file};
-use crate::shop::{MAIN, Run, build};
-use crate::upstream::{Upstream, detail, statuses};
 
 const V1: &str = "refs/tags/v1.0.0";
 const COPY: &str = "cp image.tar \"$RESULT\"";
@@ -53,7 +53,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 fn project() -> Upstream {
     let project = Upstream::new();
     project.edit_policy("amd64\"]\noptional = [\"linux/arm64", architecture().0);
-    project.shop.write("origin/image.tar", build(architecture().0, "one").docker_archive());
+    project.env.write("origin/image.tar", build(architecture().0, "one").docker_archive());
     project
 }
 
@@ -71,28 +71,28 @@ fn rebuild(project: &Upstream, more: &[&str]) -> Command {
 fn dockerfile() {
     let (project, program) = (project(), minimal_elf(architecture().0));
     project.edit_policy("targets", "agree = \"image\"\ntargets");
-    project.shop.write("origin/app", &program);
+    project.env.write("origin/app", &program);
     for name in ["Dockerfile", "build"] {
-        project.shop.write(&format!("origin/{name}"), file(name));
+        project.env.write(&format!("origin/{name}"), file(name));
     }
-    let commit = release(&project, &Checkout::new(&project.shop, "one", &[("app", &program)]).runs("build"));
+    let commit = release(&project, &Checkout::new(&project.env, "one", &[("app", &program)]).runs("build"));
     Run::of(&mut rebuild(&project, &["--build", "sh ./build"])).exits(0);
-    project.shop.quorate(&["promote", &project.candidate(&commit), "--tag", "1.0.0,latest"]).exits(0);
+    project.env.quorate(&["promote", &project.candidate(&commit), "--tag", "1.0.0,latest"]).exits(0);
 }
 
 fn isolation() {
     let project = project();
-    let shop = &project.shop;
+    let env = &project.env;
     let commit = release(&project, "origin/image.tar");
-    shop.write("config.json", "{}");
+    env.write("config.json", "{}");
     project.install("tool", "true");
     let run = |command: &str, more: &[&str]| {
         let mut rebuild =
             rebuild(&project, &[&["--build", &format!("{command} || exit 9; {COPY}")], more].concat());
         Run::of(rebuild.env("SETTING", "private").env("KEY", project.read("basement.key")))
     };
-    let (home, tools) = (shop.folder().display(), shop.path("bin").display().to_string());
-    let connect = format!("bash -c ': </dev/tcp/{}'", shop.host().replace(':', "/"));
+    let (home, tools) = (env.folder().display(), env.path("bin").display().to_string());
+    let connect = format!("bash -c ': </dev/tcp/{}'", env.host().replace(':', "/"));
     let variable = "cat /proc/*/environ 2>/dev/null | grep -aq SETTING=private";
     let files = ["basement.key", "config.json", "state"].map(|name| format!("test -e {home}/{name}"));
     let writes = ["test -w /usr", "test -w /proc/sys/kernel/core_pattern"];
@@ -121,7 +121,7 @@ fn isolation() {
 /// The image depends on the ref. The sandbox also gets no open file of `rebuild`.
 fn each_ref() {
     let project = project();
-    project.shop.write("origin/tagged.tar", build(architecture().0, "tagged").docker_archive());
+    project.env.write("origin/tagged.tar", build(architecture().0, "tagged").docker_archive());
     let commit = project.commit("v1.0.0");
     project.publish(&commit, &["origin/image.tar"]);
     let run = || {
@@ -141,7 +141,7 @@ fn each_ref() {
 fn full_disk(bwrap: &Path) {
     let project = project();
     let commit = release(&project, "origin/image.tar");
-    let state = project.shop.path("state");
+    let state = project.env.path("state");
     fs::create_dir(&state).unwrap();
     let both =
         "quorate rebuild --build 'head -c 32M /dev/zero >\"$RESULT\"'; quorate rebuild --build \"$0\" >&2";
@@ -155,7 +155,7 @@ fn full_disk(bwrap: &Path) {
 
 /// Commits a flake whose package runs `script` with the path of the image in `$image`. The first builder builds it.
 fn build_flake(project: &Upstream, script: &str) {
-    let key = project.shop.path("basement.key");
+    let key = project.env.path("basement.key");
     let flake = r#"{
       outputs = _: let
         run = name: image: script: derivation {
@@ -171,16 +171,16 @@ fn build_flake(project: &Upstream, script: &str) {
         .replace("SYSTEM", architecture().1)
         .replace("SCRIPT", script)
         .replace("KEY", key.to_str().unwrap());
-    project.shop.write("origin/flake.nix", flake);
+    project.env.write("origin/flake.nix", flake);
     project.commit("v1.0.0");
     nix_shell(project, "nix build ./origin#app --out-link first");
 }
 
 /// Runs a command with a Nix store of its own. There is no nixpkgs, so the sandbox has the programs of this machine.
 fn with_nix(project: &Upstream, mut command: Command) -> Run {
-    for (name, mut value) in crate::nix::settings(&project.shop.path("nix")) {
+    for (name, mut value) in crate::nix::settings(&project.env.path("nix")) {
         if name == "NIX_CONFIG" {
-            let machine = project.shop.path("machine");
+            let machine = project.env.path("machine");
             value += "sandbox = true\nsandbox-paths = /bin /usr /lib /lib64? ";
             value += &format!("/machine={}?\n", machine.display());
         }
@@ -213,7 +213,7 @@ fn flake() {
 
     nix_shell(&project, "rm -rf builds; nix-store --gc");
     with_nix(&project, rebuild(&project, &["--retry"])).exits(0);
-    project.shop.quorate(&["promote", &project.candidate(&commit), "--tag", "1.0.0,latest"]).exits(0);
+    project.env.quorate(&["promote", &project.candidate(&commit), "--tag", "1.0.0,latest"]).exits(0);
 }
 
 fn unstable_flake() {
@@ -241,18 +241,18 @@ fn release_with_steps(project: &Upstream, last_input: &str) -> String {
       in { packages.SYSTEM.app = run "app" (INPUT); };
     }"#;
     project
-        .shop
+        .env
         .write("origin/flake.nix", flake.replace("SYSTEM", architecture().1).replace("INPUT", last_input));
     project.edit_policy("targets", "agree = \"image\"\ntargets");
-    fs::create_dir(project.shop.path("machine")).unwrap();
-    project.shop.write("machine/image.tar", build(architecture().0, "other").docker_archive());
+    fs::create_dir(project.env.path("machine")).unwrap();
+    project.env.write("machine/image.tar", build(architecture().0, "other").docker_archive());
     release(project, "origin/image.tar")
 }
 
 /// The derivations that ran since the last call.
 fn take_steps(project: &Upstream) -> String {
     let steps = project.read("machine/steps");
-    project.shop.write("machine/steps", "");
+    project.env.write("machine/steps", "");
     steps.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -273,8 +273,8 @@ fn repeated_steps() {
 fn unstable_step() {
     let project = project();
     let commit = release_with_steps(&project, "layer");
-    fs::copy(project.shop.path("origin/image.tar"), project.shop.path("machine/next.tar")).unwrap();
-    project.shop.bed.registry.clear_log();
+    fs::copy(project.env.path("origin/image.tar"), project.env.path("machine/next.tar")).unwrap();
+    project.env.bed.registry.clear_log();
     let half = ["--build-only", "builds", "--state", "other", "--system", architecture().1];
     project.without_key_files(|| with_nix(&project, project.without_key(&half))).exits(0);
     assert_eq!(take_steps(&project), "compile layer app compile");
@@ -285,9 +285,9 @@ fn unstable_step() {
         let place = if options == ["--retry"] { "message" } else { "-compile.drv" };
         assert!(detail(&run).ends_with(place), "{}", run.stdout);
     }
-    assert!(project.shop.bed.registry.writes().is_empty());
+    assert!(project.env.bed.registry.writes().is_empty());
 
-    fs::remove_dir_all(project.shop.path("builds")).unwrap();
+    fs::remove_dir_all(project.env.path("builds")).unwrap();
     take_steps(&project);
     let run = with_nix(&project, rebuild(&project, &["--retry"])).exits(0);
     assert_eq!(
@@ -301,11 +301,11 @@ fn unstable_step() {
 fn imported_step() {
     let project = project();
     release_with_steps(&project, r#"if builtins.pathExists "${layer}" then "/machine/image.tar" else """#);
-    project.shop.bed.registry.clear_log();
+    project.env.bed.registry.clear_log();
     let run = with_nix(&project, rebuild(&project, &["--record-dissent"])).exits(1);
     assert_eq!(statuses(&run), ["v1.0.0 differs"]);
     assert!(detail(&run).contains("no dissent is signed"), "{}", run.stdout);
-    assert!(project.shop.bed.registry.writes().is_empty());
+    assert!(project.env.bed.registry.writes().is_empty());
 }
 
 fn fetched_key() {
@@ -316,8 +316,8 @@ fn fetched_key() {
     let flake = flake
         .replace("SYSTEM", architecture().1)
         .replace("HASH", &"0".repeat(52))
-        .replace("KEY", project.shop.path("basement.key").to_str().unwrap());
-    project.shop.write("origin/flake.nix", flake);
+        .replace("KEY", project.env.path("basement.key").to_str().unwrap());
+    project.env.write("origin/flake.nix", flake);
     release(&project, "origin/image.tar");
     with_nix(&project, rebuild(&project, &[])).exits(3);
     nix_shell(&project, "test -d nix/store; if grep -rq 'PRIVATE KEY' nix/store; then exit 1; fi");

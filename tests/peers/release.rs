@@ -6,15 +6,15 @@ use std::path::Path;
 use libtest_mimic::Trial;
 use quorate_bed::client;
 use quorate_bed::image::{self, Image};
+use quorate_support::peers::clients::Skopeo;
+use quorate_support::peers::project::{
+    ARCHITECTURES, BUILDERS, Build, COMMIT, Project, REPOSITORY, SEQUENCE, candidate_tag, layout,
+};
+use quorate_support::peers::registries::{Access, Registry, tokens};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
 use crate::assemblers::{OPEN, Start};
-use crate::clients::Skopeo;
-use crate::peers::{Peer, Peers};
-use crate::project::{
-    ARCHITECTURES, BUILDERS, Build, COMMIT, Project, REPOSITORY, SEQUENCE, candidate_tag, layout,
-};
-use crate::registries::{Access, Registry, tokens};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const BUNDLE: &str = "application/vnd.dev.sigstore.bundle.v0.3+json";

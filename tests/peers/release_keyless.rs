@@ -7,15 +7,15 @@ use std::process::{Child, Command, Stdio};
 
 use libtest_mimic::Trial;
 use quorate_bed::client;
+use quorate_support::peers::project::{ARCHITECTURES, Build, COMMIT, Project, REPOSITORY, said, succeed};
+use quorate_support::peers::registries::Registry;
+use quorate_support::peers::services::cosign_in;
+use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
 use crate::assemblers::REGISTRIES;
 use crate::bundles::script;
 use crate::fulcio::{Keyless, SERVICES, builders, everyone, policy, said_of, san};
-use crate::peers::{Peer, Peers};
-use crate::project::{ARCHITECTURES, Build, COMMIT, Project, REPOSITORY, said, succeed};
-use crate::registries::Registry;
-use crate::services::cosign_in;
 
 const BUILD: &str = "https://quorate.dev/predicates/build/v1";
 

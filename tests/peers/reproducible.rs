@@ -8,10 +8,9 @@ use std::time::{Duration, SystemTime};
 
 use libtest_mimic::Trial;
 use quorate_bed::image::minimal_elf;
-
-use crate::peers::{Peer, Peers};
-use crate::project::succeed;
-use crate::shop::Shop;
+use quorate_support::TestEnv;
+use quorate_support::peers::project::succeed;
+use quorate_support::peers::{Peer, Peers};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/images.md");
 
@@ -37,13 +36,13 @@ pub(crate) fn architecture() -> (&'static str, &'static str) {
 
 /// A builder's own checkout, made at another time and by another hand than those of others.
 pub(crate) struct Checkout {
-    shop_folder: PathBuf,
+    env_folder: PathBuf,
     name: &'static str,
 }
 
 impl Checkout {
-    pub(crate) fn new(shop: &Shop, name: &'static str, files: &[(&str, &[u8])]) -> Self {
-        let checkout = Self { shop_folder: shop.folder().to_owned(), name };
+    pub(crate) fn new(env: &TestEnv, name: &'static str, files: &[(&str, &[u8])]) -> Self {
+        let checkout = Self { env_folder: env.folder().to_owned(), name };
         fs::create_dir_all(checkout.path("")).unwrap();
         let late = if name == "one" { 0 } else { 86_400 };
         for (file, content) in files {
@@ -64,7 +63,7 @@ impl Checkout {
     }
 
     fn path(&self, file: &str) -> PathBuf {
-        self.shop_folder.join(self.name).join(file)
+        self.env_folder.join(self.name).join(file)
     }
 
     /// Runs a script of the page; the image is in `result` then.
@@ -78,20 +77,20 @@ impl Checkout {
 
     /// Has containers and images of this builder alone.
     fn stores<'a>(&self, command: &'a mut Command) -> &'a mut Command {
-        command.env("CONTAINERS_STORAGE_CONF", self.shop_folder.join(format!("{}.conf", self.name)))
+        command.env("CONTAINERS_STORAGE_CONF", self.env_folder.join(format!("{}.conf", self.name)))
     }
 }
 
 fn released([buildah]: [&Path; 1]) {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let (architecture, _) = architecture();
     let platforms = format!("platforms = [\"linux/{architecture}\"]\nagree = \"image\"");
-    let policy = shop.policy(2).replace("platforms = [\"linux/amd64\", \"linux/arm64\"]", &platforms);
-    shop.write("quorate.toml", policy);
+    let policy = env.policy(2).replace("platforms = [\"linux/amd64\", \"linux/arm64\"]", &platforms);
+    env.write("quorate.toml", policy);
     let program = minimal_elf(architecture);
-    let [one, two] = ["one", "two"].map(|name| Checkout::new(&shop, name, &[("app", &program)]));
+    let [one, two] = ["one", "two"].map(|name| Checkout::new(&env, name, &[("app", &program)]));
     let (first, second) = (one.runs("build"), two.runs("build"));
-    shop.quorate(&["compare", &first, &second]).exits(0);
+    env.quorate(&["compare", &first, &second]).exits(0);
 
     // One packs what it built in another way, so that the archives differ.
     let pack = |checkout: &Checkout| {
@@ -99,40 +98,40 @@ fn released([buildah]: [&Path; 1]) {
         succeed(checkout.stores(Command::new(buildah).args(["push", "app", &archive])));
     };
     pack(&two);
-    let (candidate, single) = (shop.at("git-1"), shop.at(&format!("git-1-{architecture}")));
-    shop.quorate(&["push", &first, &candidate, "--suffix", "arch"]).exits(0);
-    shop.quorate(&["assemble", &candidate, &single]).exits(0);
+    let (candidate, single) = (env.at("git-1"), env.at(&format!("git-1-{architecture}")));
+    env.quorate(&["push", &first, &candidate, "--suffix", "arch"]).exits(0);
+    env.quorate(&["assemble", &candidate, &single]).exits(0);
     let attest = |builder: &str, result: &str, more: &[&str]| {
         let key = format!("{builder}.key");
-        let built = ["--commit", crate::shop::COMMIT, "--sequence", "1763700000", "--result", result];
-        shop.quorate(
+        let built = ["--commit", quorate_support::COMMIT, "--sequence", "1763700000", "--result", result];
+        env.quorate(
             &[&["attest", &candidate, "--builder", builder, "--key", &key], &built[..], more].concat(),
         )
     };
     attest("github", &first, &[]).exits(0);
     attest("garnix", "two/result.tar", &[]).exits(0);
-    shop.quorate(&["promote", &candidate, "--tag", "latest"]).exits(0);
+    env.quorate(&["promote", &candidate, "--tag", "latest"]).exits(0);
 
     // A third got another program, and says so.
     let other = [&program[..], b"more"].concat();
-    let three = Checkout::new(&shop, "three", &[("app", &other)]);
+    let three = Checkout::new(&env, "three", &[("app", &other)]);
     let third = three.runs("build");
-    let compared = shop.quorate(&["compare", &first, &third]).exits(1).stdout;
+    let compared = env.quorate(&["compare", &first, &third]).exits(1).stdout;
     assert!(compared.contains("split-files") && compared.contains("layer 1 of 1: app"), "{compared}");
     assert!(attest("basement", &third, &[]).exits(1).stderr.contains("(config-differs)"));
     attest("basement", &third, &["--record-dissent"]).exits(0);
     // Its layers are found by what they hold, if they are not compressed.
     pack(&three);
-    shop.quorate(&["push", "three/result.tar", &shop.at("other"), "--compress", "none"]).exits(0);
-    let split = shop.quorate(&["verify", &shop.at("latest"), "--explain-split"]).exits(1).stdout;
+    env.quorate(&["push", "three/result.tar", &env.at("other"), "--compress", "none"]).exits(0);
+    let split = env.quorate(&["verify", &env.at("latest"), "--explain-split"]).exits(1).stdout;
     assert!(split.contains("basement: split-files") && split.contains("layer 1 of 1: app"), "{split}");
 }
 
 /// The files of a checkout belong to whoever made it, and have the permissions of that user's umask.
 fn two_users([buildah]: [&Path; 1]) {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let program = minimal_elf(architecture().0);
-    let [one, two] = ["one", "two"].map(|name| Checkout::new(&shop, name, &[("app", &program)]));
+    let [one, two] = ["one", "two"].map(|name| Checkout::new(&env, name, &[("app", &program)]));
     let app = two.path("app");
     fs::set_permissions(&app, fs::Permissions::from_mode(0o775)).unwrap();
     // Root can give a file away. Any other user can do so within the users that buildah has for containers.
@@ -144,17 +143,17 @@ fn two_users([buildah]: [&Path; 1]) {
     succeed(two.stores(chown.arg("1001:1001").arg(&app)));
     assert_ne!(fs::metadata(&app).unwrap().uid(), fs::metadata(one.path("app")).unwrap().uid());
     let (first, second) = (one.runs("build"), two.runs("build"));
-    shop.quorate(&["compare", &first, &second]).exits(0);
+    env.quorate(&["compare", &first, &second]).exits(0);
     let index = |checkout: &Checkout| fs::read(checkout.path("result/index.json")).unwrap();
     assert_eq!(index(&one), index(&two), "the manifests are the same, too");
 }
 
 fn in_go() {
-    let shop = Shop::open();
+    let env = TestEnv::open();
     let source = "package main\n\nfunc main() { println(\"hello\") }\n";
     let files: [(&str, &[u8]); 2] =
         [("main.go", source.as_bytes()), ("go.mod", b"module app.example\n\ngo 1.19\n")];
-    let [one, two] = ["one", "two"].map(|name| Checkout::new(&shop, name, &files).runs("build-go"));
-    let compared = shop.quorate(&["compare", &one, &two]).exits(0).stdout;
+    let [one, two] = ["one", "two"].map(|name| Checkout::new(&env, name, &files).runs("build-go"));
+    let compared = env.quorate(&["compare", &one, &two]).exits(0).stdout;
     assert!(compared.starts_with("= linux/"), "{compared}");
 }

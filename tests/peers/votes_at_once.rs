@@ -7,11 +7,10 @@ use std::fs;
 use std::process::Stdio;
 
 use libtest_mimic::Trial;
+use quorate_support::peers::project::{Build, Project, REPOSITORY, said};
+use quorate_support::peers::registries::{Access, Registry};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
-
-use crate::peers::{Peer, Peers};
-use crate::project::{Build, Project, REPOSITORY, said};
-use crate::registries::{Access, Registry};
 
 const VOTERS: usize = 16;
 

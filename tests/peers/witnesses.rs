@@ -11,14 +11,14 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{Registry, RegistryOptions, client};
+use quorate_support::peers::process::{Process, free_address};
+use quorate_support::peers::project::{ARCHITECTURES, Build, Project, said, succeed};
+use quorate_support::peers::services::{ORIGIN, Services};
+use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
 use crate::bundles::{save, script, taken};
 use crate::cosign::{self, BUILD};
-use crate::peers::{Peer, Peers};
-use crate::process::{Process, free_address};
-use crate::project::{ARCHITECTURES, Build, Project, said, succeed};
-use crate::services::{ORIGIN, Services};
 
 const NOTE: &str = "/verificationMaterial/tlogEntries/0/inclusionProof/checkpoint/envelope";
 const SHORT: &str = "log-unwitnessed";

@@ -2,7 +2,7 @@
 
     cargo +nightly rustdoc --package quorate-core --lib -- -Z unstable-options --output-format json --document-hidden-items
     cargo +nightly rustdoc --lib -- -Z unstable-options --output-format json --document-hidden-items
-    python3 tests/released/paths.py target/doc/quorate{_core,}.json tests/released/paths/*.rs > paths.rs
+    python3 tests/released/paths.py target/doc/quorate{_core,}.json tests/it/released/paths_*.rs > paths.rs
 
 It leaves out what the files of earlier releases have.
 
@@ -29,7 +29,7 @@ HEAD = """\
 // Every public item that the library had at the release, by each of its paths; `paths.py` wrote it there. It
 // compiles as long as all of them are there, take what they took, and give what they gave.
 
-#![allow(dead_code, mismatched_lifetime_syntaxes, unused_imports, unused_variables, non_snake_case, clippy::all, clippy::pedantic, reason = "nothing here is run")]
+#![allow(mismatched_lifetime_syntaxes, unused_imports, unused_variables, non_snake_case, clippy::all, clippy::pedantic, reason = "nothing here is run")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -231,7 +231,7 @@ class Crate:
             it = {"name": "'it", "kind": {"lifetime": {}}}
             generics = [{"params": [it], "where_predicates": []}, *generics]
         return (
-            f"{before}fn {item['name']}{self.generics(*generics)}({', '.join(inputs)}){output}"
+            f"{before}fn _call_{item['name']}{self.generics(*generics)}({', '.join(inputs)}){output}"
             f"{self.where(*generics)} {{ {path}::{item['name']}({', '.join(names)}){after} }}"
         )
 
@@ -302,13 +302,14 @@ class Crate:
 
     def trait(self, path: str, inner: Json) -> Iterator[str]:
         """It is still implemented by whoever has what it asked for."""
-        yield f"const _: () = {{\n    struct Mine;\n    impl {path} for Mine {{"
+        yield f"const _: () = {{\n    struct _Mine;\n    impl {path} for _Mine {{"
         self.this = "Self"
         for item in (self.index[str(key)] for key in inner["items"]):
             if not item["inner"]["function"]["has_body"]:
                 head = (
                     self.function("", item)
                     .partition(" { ")[0]
+                    .replace("fn _call_", "fn ")
                     .replace("this: &", "&")
                     .replace("Self", "self")
                 )

@@ -7,6 +7,7 @@ use std::process::Command;
 
 use quorate_bed::Tsa;
 use quorate_bed::image::Image;
+use quorate_support::Run;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, Signature};
 use rustls::pki_types::PrivatePkcs8KeyDer;
@@ -14,7 +15,6 @@ use rustls::pki_types::pem::PemObject as _;
 use tempfile::TempDir;
 
 use super::steps::{BUILDERS, Content, DISSENT_CONTENT, PLATFORMS, Platform};
-use crate::shop::{self, Run};
 
 pub struct Fixtures {
     program: PathBuf,
@@ -45,7 +45,7 @@ impl Fixtures {
 
     fn add_image(&mut self, content: Content, platform: Platform) {
         let (image, archive) =
-            (shop::build(platform.0, &content.to_string()), self.archive(content, platform));
+            (quorate_support::build(platform.0, &content.to_string()), self.archive(content, platform));
         fs::write(&archive, image.docker_archive()).unwrap();
         let nar_hash = self.run(&["nar-hash", &archive]).trim().to_owned();
         self.images.insert((content, platform), (image, nar_hash));

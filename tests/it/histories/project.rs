@@ -5,13 +5,13 @@ use std::fs;
 use std::process::Command;
 
 use quorate_bed::{Log, Witness, trusted_root};
+use quorate_support::Run;
 use tempfile::TempDir;
 
 use super::fixtures::Fixtures;
 use super::model::{Policy, TagRules};
 use super::process::LOGIN_VARIABLE;
 use super::steps::{BUILDERS, Place, Setup};
-use crate::shop::Run;
 
 const CLUSTER: &str = "version = 1\nmode = \"enforce\"\nnode = \"enforce\"\n";
 

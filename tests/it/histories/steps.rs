@@ -12,7 +12,7 @@ pub const BUILDERS: [&str; 3] = ["github", "garnix", "basement"];
 
 /// An architecture and its Nix system.
 pub type Platform = (&'static str, &'static str);
-pub const PLATFORMS: [Platform; 2] = [crate::shop::AMD64, crate::shop::ARM64];
+pub const PLATFORMS: [Platform; 2] = [quorate_support::AMD64, quorate_support::ARM64];
 
 /// The content of an image, as a letter from `A` to [`DISSENT_CONTENT`].
 pub type Content = char;

@@ -7,6 +7,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use jiff::Timestamp;
+pub(super) use quorate_vectors::Foreign;
+use quorate_vectors::{Absent, Case, Claim, Expect, Kind};
 
 use super::{Candidate, Evidence, Expected, Policy, Purpose, Verdict, decide};
 use crate::attestation::{
@@ -15,11 +17,6 @@ use crate::attestation::{
 use crate::nix::NarHash;
 use crate::oci::{Digest, System, media_type};
 use crate::reason::Reason;
-pub(super) use case::Foreign;
-use case::{Absent, Case, Claim, Expect, Kind};
-
-#[path = "../../../../tests/vectors/case.rs"]
-mod case;
 
 /// Fails if cases were lost.
 const MIN_CASES: usize = 200;
@@ -76,16 +73,16 @@ fn run(folder: &Path) -> Result<(), String> {
         commit: case.expect_commit.map(commit),
         quorum: case.quorum.map(|n| n.try_into().expect("`quorum` is at least 1")),
         purpose: match (case.purpose, &case.tags) {
-            (case::Purpose::Verify, _) => Purpose::Verify,
-            (case::Purpose::Promote, tags) => {
+            (quorate_vectors::Purpose::Verify, _) => Purpose::Verify,
+            (quorate_vectors::Purpose::Promote, tags) => {
                 Purpose::Promote(tags.iter().map(|tag| tag.parse().expect("a tag")).collect())
             }
-            (case::Purpose::Leave, tags) => {
+            (quorate_vectors::Purpose::Leave, tags) => {
                 Purpose::Leave(tags.first().map_or("latest", String::as_str).parse().expect("a tag"))
             }
         },
         tag: match case.purpose {
-            case::Purpose::Verify => case.tags.first().map(|tag| tag.parse().expect("a tag")),
+            quorate_vectors::Purpose::Verify => case.tags.first().map(|tag| tag.parse().expect("a tag")),
             _ => None,
         },
         platforms: case.platforms.iter().map(|platform| platform.parse().expect("a platform")).collect(),
@@ -114,7 +111,7 @@ fn run(folder: &Path) -> Result<(), String> {
         let kind = statement.kind?;
         Some(provenance(
             &case,
-            &case::Statement { signer: "nobody at all".to_owned(), ..statement.clone() },
+            &quorate_vectors::Statement { signer: "nobody at all".to_owned(), ..statement.clone() },
             kind,
         ))
     }));
@@ -391,7 +388,7 @@ fn evidence(case: &Case) -> Evidence {
     Evidence { attestations, provenances, rejections }
 }
 
-fn provenance(case: &Case, said: &case::Statement, kind: Kind) -> Attestation<Provenance> {
+fn provenance(case: &Case, said: &quorate_vectors::Statement, kind: Kind) -> Attestation<Provenance> {
     let about = pushed(case, &said.image, said.push, &said.system);
     let foreign = Foreign {
         kind: kind.as_str(),
@@ -410,7 +407,7 @@ fn provenance(case: &Case, said: &case::Statement, kind: Kind) -> Attestation<Pr
     Attestation::unproven_provenance(foreign.payload().as_bytes(), key(&said.signer).into(), times, bundle)
 }
 
-fn attestation(case: &Case, said: &case::Statement) -> Attestation {
+fn attestation(case: &Case, said: &quorate_vectors::Statement) -> Attestation {
     let about = pushed(case, &said.image, said.push, &said.system);
     let built = said.built.as_ref().unwrap_or(&said.image);
     let config_digest = match &said.config {

@@ -1,5 +1,7 @@
 //! The commands that ask whether an image is approved.
 
+use quorate_support::webhook_client::{WebhookClient, pod};
+use quorate_support::webhook_process::WebhookProcess;
 use serde_json::Value;
 
 use super::{Player, split_arguments};
@@ -7,8 +9,6 @@ use crate::histories::faults::Fault;
 use crate::histories::process::Outcome;
 use crate::histories::promises::check::{Question, check_admission, check_missing_image, check_verification};
 use crate::histories::steps::{Checker, Place};
-use crate::hook::{Hook, pod};
-use crate::shop::serving::Serving;
 
 impl Player<'_> {
     pub(super) fn check(&mut self, checker: Checker, place: Place, tag: &str, fault: Option<Fault>) {
@@ -64,7 +64,7 @@ impl Player<'_> {
         let arguments = split_arguments(line, &["--certificate", &certificate, "--certificate-key", &key]);
         let process =
             self.switchboard.spawn_server(self.project.command(&arguments), fault, move |mut command| {
-                let hook = Hook::of(Serving::of(&mut command), authority.as_ref());
+                let hook = WebhookClient::of(WebhookProcess::of(&mut command), authority.as_ref());
                 let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
                 runtime.block_on(hook.ask("/validate", "shop", &pod(&image))).to_string()
             });

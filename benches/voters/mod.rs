@@ -1,0 +1,117 @@
+//! Builders that sign in the test process, without a transparency log. They make thousands of votes in
+//! seconds.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use futures_util::{StreamExt as _, stream};
+use quorate::attestation::{Build, Bundle, Claim, Content, Remarks, Statement, envelope};
+use quorate::edge::registry::Registry;
+use quorate::edge::sigstore::signer::KeyPair;
+use quorate::nix::NarHash;
+use quorate::oci::{Descriptor, Digest, ImageIndex, Repository, System, media_type};
+use quorate::policy::Policy;
+use quorate_bed::client;
+use quorate_bed::image::Image;
+use quorate_support::COMMIT;
+
+const CONCURRENT_VOTES: usize = 8;
+
+/// Builders with different operators, and the image repository for their votes.
+pub(crate) struct Voters {
+    repository: Repository,
+    keys: Vec<KeyPair>,
+}
+
+impl Voters {
+    pub(crate) fn new(repository: &str, count: usize) -> Self {
+        let keys = (0..count).map(|_| KeyPair::generate().unwrap().0).collect();
+        Self { repository: repository.parse().unwrap(), keys }
+    }
+
+    /// A policy with these builders and a quorum of two.
+    pub(crate) fn policy(&self, systems: &[System]) -> String {
+        let platforms: Vec<_> = systems.iter().map(|system| format!("\"{}\"", system.platform())).collect();
+        let mut policy = format!(
+            "version = 1\n[trust.default]\ntransparency = \"none\"\n[[image]]\nrepository = \"{}\"\n\
+             platforms = [{}]\nquorum = 2\n",
+            self.repository,
+            platforms.join(", ")
+        );
+        for (number, key) in self.keys.iter().enumerate() {
+            let pem = key.public().to_pem();
+            let named = format!("name = \"b{number}\"\noperator = \"b{number}\"");
+            let _ = write!(policy, "[[builder]]\n{named}\nkey = '''{pem}'''\n");
+        }
+        Policy::parse(&policy, |_| Err("inline".to_owned())).unwrap();
+        policy
+    }
+
+    /// Pushes a new release. Each builder adds `votes` votes for each system.
+    pub(crate) async fn release(
+        &self,
+        registry: &Registry,
+        systems: &[System],
+        number: u32,
+        votes: usize,
+    ) -> Digest {
+        let (host, path) = (self.repository.host().to_owned(), self.repository.path().to_owned());
+        let mut children = Vec::new();
+        for system in systems {
+            let platform = system.platform();
+            let files: [(&str, &[u8], u32); 1] = [("number", &number.to_be_bytes(), 0o644)];
+            let image = Image::build("linux", platform.architecture(), platform.variant(), &files);
+            let (manifest, config) = (image.manifest.clone(), Digest::of(&image.config));
+            let (host, path, tag) = (host.clone(), path.clone(), format!("i{number}-{}", system.suffix()));
+            tokio::task::spawn_blocking(move || image.push(&host, &path, &tag).unwrap()).await.unwrap();
+            let child =
+                Descriptor { platform: Some(platform), ..Descriptor::of(media_type::MANIFEST, &manifest) };
+            let vote = async |vote: usize| self.vote(registry, &child, config, *system, number, vote).await;
+            let all = (0..self.keys.len() * votes).map(vote);
+            stream::iter(all).buffer_unordered(CONCURRENT_VOTES).collect::<Vec<()>>().await;
+            children.push(child);
+        }
+        let index = ImageIndex::assemble(children, BTreeMap::new()).unwrap();
+        let (bytes, digest) = (index.bytes().to_vec(), Digest::of(index.bytes()));
+        let put = move || {
+            client::put_manifest(&host, &path, &digest.to_string(), media_type::INDEX, &bytes).unwrap()
+        };
+        assert_eq!(tokio::task::spawn_blocking(put).await.unwrap(), 201);
+        digest
+    }
+
+    async fn vote(
+        &self,
+        registry: &Registry,
+        child: &Descriptor,
+        config: Digest,
+        system: System,
+        number: u32,
+        vote: usize,
+    ) {
+        let builder = vote % self.keys.len();
+        let (key, builder) = (&self.keys[builder], format!("b{builder}"));
+        let statement = Statement {
+            name: self.repository.clone(),
+            subject: child.digest,
+            claim: Claim::Build,
+            build: Build {
+                commit: COMMIT.parse().unwrap(),
+                system,
+                content: Content { nar_hash: NarHash::from_bytes([1; 32]), config_digest: config },
+                builder: builder.clone(),
+                sequence: u64::from(number),
+                source_uri: None,
+                git_ref: None,
+                target: None,
+                remarks: Remarks::default(),
+            },
+        };
+        let payload = statement.to_payload().unwrap();
+        let signature = key.sign(&envelope::pae(&payload)).unwrap();
+        let bundle = Bundle::keyed(envelope::seal(payload, signature), key.public(), vec![], vec![]);
+        let (bundle, slot) = (bundle.to_json().unwrap(), builder.parse().unwrap());
+        let (child, none) = (Descriptor { platform: None, ..child.clone() }, BTreeMap::new());
+        registry.attach(true, &self.repository, &child, &slot, bundle.as_bytes(), none).await.unwrap();
+    }
+}

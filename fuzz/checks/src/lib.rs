@@ -1,0 +1,207 @@
+//! What is fuzzed: every parser that reads what a stranger wrote. Each target says whether it took
+//! its input, and panics where something holds that must never hold.
+//!
+//! `tests/it/fuzz.rs` runs all of them on the seeds, with the toolchain of the project.
+//!
+//! Callers install the cryptographic provider first, with `quorate::init`.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a finding is a panic")]
+
+use std::collections::BTreeMap;
+use std::sync::OnceLock;
+
+use quorate_core::anchor::{Log, Release};
+use quorate_core::attestation::verify::verify;
+use quorate_core::attestation::{Bundle, Identity, MaySign, Provenance, PublicKey, Statement, Trust};
+use quorate_core::cluster::containerd::Containerd;
+use quorate_core::cluster::kept::Kept;
+use quorate_core::cluster::object;
+use quorate_core::cluster::pin::Pins;
+use quorate_core::cluster::provider::Asked;
+use quorate_core::cluster::review::Review;
+use quorate_core::monitor::{Record, State, entry, gossip};
+use quorate_core::nix::archive::ArchiveReader;
+use quorate_core::oci::handover::{self, DockerMetadata, Plan, Pushed};
+use quorate_core::oci::layer::Programs;
+use quorate_core::oci::{Config, Digest, ImageIndex, Manifest, Repository, Tag};
+use quorate_core::policy::Policy;
+use quorate_core::tlog::{LogPolicy, Note, Proof, tiles};
+
+const KEY: &str = include_str!("../../data/builder.pub");
+const TRUSTED_ROOT: &[u8] = include_bytes!("../../data/trusted_root.json");
+/// Whose log of releases is believed.
+const LOG: &str = "log log.example/app+60b23fbf+AXfGyOYo4mUTIrs8Fp5UAOrxfFWOatKQhFMPUKNjlB6q\nquorum none";
+/// The statement of the seed `bundle/genuine.json`, as it was signed.
+const SIGNED: &[u8] = include_bytes!("../../data/statement.json");
+
+fn believed() -> &'static (MaySign, Trust) {
+    static BELIEVED: OnceLock<(MaySign, Trust)> = OnceLock::new();
+    BELIEVED
+        .get_or_init(|| (PublicKey::from_pem(KEY).unwrap().into(), Trust::from_json(TRUSTED_ROOT).unwrap()))
+}
+
+/// A bundle. Whatever is done to a genuine one, nothing is proven but what was signed.
+pub fn bundle(bytes: &[u8]) -> bool {
+    let (signer, trust) = believed();
+    let Ok(bundle) = Bundle::parse(bytes) else { return false };
+    let Ok(attestation) = verify(&bundle, [(signer, trust)]) else { return false };
+    assert_eq!(attestation.payload(), Digest::of(SIGNED), "another statement is proven");
+    assert_eq!(attestation.statement(), &Statement::parse(SIGNED).unwrap());
+    true
+}
+
+/// The payload of an envelope. What is read is written and read as the same.
+pub fn statement(bytes: &[u8]) -> bool {
+    let Ok(statement) = Statement::parse(bytes) else { return false };
+    let written = statement.to_payload().unwrap();
+    assert_eq!(Statement::parse(&written).unwrap(), statement);
+    true
+}
+
+/// The payload of an envelope of another type. It is about one manifest, made of one commit.
+pub fn provenance(bytes: &[u8]) -> bool {
+    let Ok(said) = Provenance::parse(bytes) else { return false };
+    let text = std::str::from_utf8(bytes).unwrap();
+    assert!(Provenance::TYPES.contains(&said.predicate_type));
+    assert!(!said.builder.is_empty() && !said.builder.contains(char::is_control), "{:?}", said.builder);
+    // Where nothing is escaped, what it says is there as it was written.
+    assert!(
+        text.contains('\\') || text.contains(said.commit.as_str()) && text.contains(&said.manifest.hex())
+    );
+    true
+}
+
+/// An entry of a log, or a tile of them, and what `monitor` takes besides: its state, which is written and read as
+/// the same, and the files of others.
+pub fn monitor(bytes: &[u8]) -> bool {
+    let state = State::parse(bytes);
+    if let Ok(state) = &state {
+        assert_eq!(&State::parse(&state.to_bytes()).unwrap(), state);
+    }
+    let text = String::from_utf8_lossy(bytes);
+    let _ = (Record::default().add(&text), gossip::checkpoints(&text));
+    let _ = (text.parse::<LogPolicy>(), text.parse::<Proof>(), Release::parse(bytes), Note::parse(&text));
+    if let Ok(manifest) = Manifest::parse(bytes.to_vec()) {
+        let log: LogPolicy = LOG.parse().unwrap();
+        let _ = Log::parse(&manifest, &BTreeMap::new(), &log);
+    }
+    let entries = tiles::split(bytes, 2).unwrap_or_default();
+    entries.into_iter().chain([bytes]).any(|one| entry::read(one).is_some()) || state.is_ok()
+}
+
+/// What a certificate says of its holder.
+pub fn certificate(bytes: &[u8]) -> bool {
+    Identity::from_der(bytes).is_ok()
+}
+
+/// The image JSON of nix2container.
+pub fn image_json(bytes: &[u8]) -> bool {
+    quorate_core::nix::image::config(bytes).is_ok()
+}
+
+/// What build jobs leave about `r.example/app:1`. Whatever they say, no image of another repository is meant.
+pub fn handover(bytes: &[u8]) -> bool {
+    let repository: Repository = "r.example/app".parse().unwrap();
+    let tag: Tag = "1".parse().unwrap();
+    let file = handover::env(bytes).and_then(|file| file.source(&repository)).map(|source| vec![source]);
+    let plan = Plan::parse(bytes, &repository, Some(&tag)).map(|plan| plan.sources);
+    let taken = [file, plan, handover::descriptors(bytes, &repository)];
+    for source in taken.iter().flatten().flatten() {
+        assert_eq!(source.place.store(), (&repository).into());
+    }
+    let metadata = DockerMetadata::parse(bytes, &repository).is_ok_and(|read| !read.tags.is_empty());
+    metadata || Pushed::parse(bytes.to_vec()).is_ok() || taken.iter().any(Result::is_ok)
+}
+
+/// A docker archive. It is the same in whatever pieces it comes.
+pub fn docker_archive(bytes: &[u8]) -> bool {
+    in_pieces(bytes, |pieces| {
+        let mut reader = ArchiveReader::default();
+        pieces.iter().try_for_each(|piece| reader.take(piece)).ok()?;
+        reader.finish().ok().map(|archived| archived.config.digest)
+    })
+}
+
+/// A layer. It is the same in whatever pieces it comes.
+pub fn layer(bytes: &[u8]) -> bool {
+    in_pieces(bytes, |pieces| {
+        let mut programs = Programs::default();
+        pieces.iter().try_for_each(|piece| programs.take(piece)).ok()?;
+        programs.finish().ok()
+    })
+}
+
+fn in_pieces<T: PartialEq + std::fmt::Debug>(bytes: &[u8], read: impl Fn(&[&[u8]]) -> Option<T>) -> bool {
+    let whole = read(&[bytes]);
+    let (one, other) = bytes.split_at(bytes.len() / 3);
+    assert_eq!(read(&[one, other]), whole);
+    whole.is_some()
+}
+
+/// An image index. Its bytes are kept, and one that is put together of what it has is read back.
+pub fn index(bytes: &[u8]) -> bool {
+    let Ok(index) = ImageIndex::parse(bytes.to_vec()) else { return false };
+    assert_eq!((index.bytes(), index.digest()), (bytes, Digest::of(bytes)));
+    if let Ok(made) = ImageIndex::assemble(index.manifests, index.annotations) {
+        let read = ImageIndex::parse(made.bytes().to_vec()).unwrap();
+        assert_eq!(read.manifests, made.manifests);
+    }
+    true
+}
+
+/// A manifest. Its bytes are kept. What a cluster keeps is a line and a manifest.
+pub fn manifest(bytes: &[u8]) -> bool {
+    for kept in Kept::several(bytes) {
+        assert_eq!(Kept::parse(&kept.to_bytes().unwrap()).unwrap(), kept);
+    }
+    let Ok(manifest) = Manifest::parse(bytes.to_vec()) else { return false };
+    assert_eq!((manifest.bytes(), manifest.digest()), (bytes, Digest::of(bytes)));
+    true
+}
+
+/// An image configuration.
+pub fn config(bytes: &[u8]) -> bool {
+    Config::parse(bytes).is_ok_and(|config| config.digest == Digest::of(bytes))
+}
+
+/// Manifests of Kubernetes, and questions about them. With a digest behind each image they read as before, but
+/// for that.
+pub fn objects(bytes: &[u8]) -> bool {
+    let Ok(text) = std::str::from_utf8(bytes) else { return false };
+    let _ = object::objects(text);
+    let _ = Review::parse(bytes);
+    let _ = Asked::parse(bytes);
+    let Ok(before) = object::objects_in_place(text) else { return false };
+    let (mut pins, digest) = (Pins::default(), Digest::of(bytes));
+    before.workloads.iter().flat_map(|one| &one.uses).for_each(|one| pins.add(one, digest));
+    if let Ok(pinned) = pins.write(text) {
+        let mut after = object::objects_in_place(&pinned).unwrap();
+        assert_eq!(before.workloads.len(), after.workloads.len());
+        for (before, after) in before.workloads.iter().zip(&mut after.workloads) {
+            for (before, after) in before.uses.iter().zip(&after.uses) {
+                let end = after.written.strip_prefix(&before.written).unwrap();
+                assert!(end.is_empty() || end == format!("@{digest}"), "{end}");
+            }
+            after.uses.clone_from(&before.uses);
+            assert_eq!(before, after);
+        }
+    }
+    !before.workloads.is_empty()
+}
+
+/// A policy, or the configuration of containerd; every file that a policy names holds a key of its own. No rule that is taken asks for more
+/// voices than there are.
+pub fn policy(bytes: &[u8]) -> bool {
+    let Ok(text) = std::str::from_utf8(bytes) else { return false };
+    let key = |path: &str| {
+        let key = PublicKey::from_ed25519(Digest::of(path.as_bytes()).as_bytes());
+        key.map(|key| key.to_pem().into_bytes()).map_err(|error| error.to_string())
+    };
+    let _ = Containerd::parse(text);
+    let Ok(policy) = Policy::parse(text, key) else { return false };
+    for rule in policy.images() {
+        let quorum = rule.bar(&quorate_core::policy::Purpose::Verify).quorum.get() as usize;
+        assert!(quorum <= rule.voices, "{quorum} of {}", rule.voices);
+    }
+    true
+}

@@ -1,0 +1,398 @@
+//! What the release answered when it was asked about what it had stored.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use quorate_bed::client::manifest;
+use quorate_bed::{Answer, Fault, FaultAction, Log, Tsa, trusted_root};
+use quorate_support::{COMMIT, NAR_HASH, Run};
+use serde_json::{Value, json};
+
+use super::place::Place;
+use super::{is_since, make};
+
+/// A question: its name, the exit code, and the command line. `DIGEST` is the release 1 of the app, `WEB` the release
+/// 1.5.0 of the web, and `LOG` the log that the monitor read.
+type Asked = (&'static str, i32, &'static str);
+
+/// With a registry that has the referrers API, and `acme/app` in it.
+const APP: &[Asked] = &[
+    ("verify", 0, "verify registry.example/acme/app:v1.0.0"),
+    ("verify-dissent", 1, "verify registry.example/acme/app:git-2"),
+    ("verify-list", 1, "verify registry.example/acme/app:stable registry.example/acme/app:git-2"),
+    ("verify-attached-pack", 0, "verify registry.example/acme/app:v1.0.0 --evidence pack"),
+    ("verify-pack", 0, "verify registry.example/acme/app@DIGEST --pack pack.json"),
+    ("verify-layout", 0, "verify registry.example/acme/app:v1.0.0 --layout acme/app --bundle bundles"),
+    ("inspect", 0, "inspect registry.example/acme/app:v1.0.0"),
+    ("resolve", 0, "resolve registry.example/acme/app:stable"),
+    ("attest-again", 0, "attest registry.example/acme/app:git-1-amd64 --bundle bundles/garnix-amd64.json"),
+    (
+        "promote-again",
+        0,
+        "promote registry.example/acme/app:git-1 --tag v1.0.0,stable --record --key gate.key \
+         --signing-config signing_config.json",
+    ),
+    ("assemble-descriptors", 0, "assemble registry.example/acme/app --descriptor descriptors --dry-run"),
+    ("assemble-digests", 0, "assemble registry.example/acme/app --digests digests --dry-run"),
+    ("assemble-metadata", 0, "assemble registry.example/acme/app --descriptor metadata.json --dry-run"),
+    ("assemble-plan", 0, "assemble registry.example/acme/app:git-1 --plan plan.json --dry-run"),
+    ("key", 0, "key public garnix.key"),
+    ("key-encrypted", 0, "key public basement.key"),
+    ("policy", 0, "policy check quorate.toml"),
+    ("policy-every-field", 0, "policy check policies/every-field.toml"),
+];
+/// With one that lacks it, and `acme/tool` in it.
+const TOOL: &[Asked] = &[
+    ("verify-tags", 0, "verify registry.example/acme/tool:git-1"),
+    ("inspect-tags", 0, "inspect registry.example/acme/tool:git-1"),
+    (
+        "promote-journal",
+        0,
+        "promote registry.example/acme/tool:git-2 --tag stable-a,stable-b --journal journal.jsonl",
+    ),
+];
+
+/// Tags without a rule of the policy, in the order of a project's releases: 1.5.0 is the newest, and then a job of
+/// 1.4.0 runs again, 1.4 gets two fixes, and `main` a commit. Also clusters, release logs and the monitor.
+const WEB: &[Asked] = &[
+    ("verify-latest", 0, "verify registry.example/acme/web:latest"),
+    ("anchor-verify", 0, "verify registry.example/acme/web:latest --policy anchored.toml"),
+    ("anchor-status", 0, "anchor status --policy anchored.toml"),
+    ("anchor-proof", 0, "anchor proof registry.example/acme/web:1.5.0 --policy anchored.toml"),
+    ("audit", 0, "audit pod.yaml --cluster cluster.toml"),
+    ("policy-cluster", 0, "policy check quorate.toml --cluster cluster.toml"),
+    (
+        "monitor",
+        1,
+        "monitor --state monitor.json --record signed.json --log-url LOG=http://registry.example/log \
+         --trusted-root log_root.json --settle 1ms --agree-within 1ms",
+    ),
+    #[cfg(feature = "anchor-evm")]
+    ("contract-transaction", 0, "anchor transaction registry.example/acme/web:1.5.0 --policy contract.toml"),
+    ("push-again", 0, "push amd64-1.5.0.tar registry.example/acme/web:git-2"),
+    ("push-digest", 0, "push amd64-1.5.0.tar registry.example/acme/web"),
+    ("assemble", 0, "assemble registry.example/acme/web:index registry.example/acme/web:git-2"),
+    ("promote-again-version", 0, "promote registry.example/acme/web:git-2"),
+    ("promote-late", 1, "promote registry.example/acme/web:git-1 --tag latest"),
+    ("promote-fix-later", 0, "promote registry.example/acme/web:git-3"),
+    ("promote-fix-earlier", 0, "promote registry.example/acme/web:git-4 --tag 1.4.2,latest"),
+    ("promote-branch", 0, "promote registry.example/acme/web:git-5"),
+];
+/// States of `monitor` in version 2: after a search of a Rekor v1, and after reading a part of a Rekor v2.
+const MONITOR_V2: &[Asked] = &[
+    (
+        "monitor-searched",
+        1,
+        "monitor --state monitor-searched.json --log-url LOG=http://registry.example/log/searched \
+         --policy policies/rebuild.toml --trusted-root searched_root.json --settle 1ms",
+    ),
+    (
+        "monitor-partial",
+        1,
+        "monitor --state monitor-partial.json --log-url LOG=http://registry.example/log/partial \
+         --trusted-root partial_root.json --settle 1ms",
+    ),
+];
+/// With a registry that does not answer: what was kept decides.
+const SILENT: &[Asked] = &[
+    ("kept-node", 0, "node verify registry.example/acme/web:1.5.0@WEB --keep node --cluster cluster.toml"),
+    (
+        "kept-webhook",
+        0,
+        "node verify registry.example/acme/web:1.5.0@WEB --keep webhook --cluster cluster.toml",
+    ),
+];
+
+/// Questions to one registry.
+struct Set {
+    questions: &'static [Asked],
+    /// What it has; without it, it does not answer.
+    repository: Option<&'static str>,
+    /// Whether it has the referrers API.
+    referrers: bool,
+}
+
+/// The questions about what a release stored.
+fn sets(release: &Path) -> Vec<Set> {
+    let mut sets = vec![
+        Set { questions: APP, repository: Some("acme/app"), referrers: true },
+        Set { questions: TOOL, repository: Some("acme/tool"), referrers: false },
+    ];
+    if is_since(release, "eafd272") {
+        sets.push(Set { questions: WEB, repository: Some("acme/web"), referrers: true });
+        sets.push(Set { questions: SILENT, repository: None, referrers: true });
+    }
+    if is_since(release, "680d4ad") {
+        sets.push(Set { questions: MONITOR_V2, repository: Some("acme/web"), referrers: true });
+    }
+    sets
+}
+
+impl Set {
+    fn open(&self, release: &Path) -> Place {
+        let place = Place::open(release, self.referrers);
+        match self.repository {
+            Some(repository) => place.load(repository),
+            None => place.registry.fault(Fault::status(503)),
+        }
+        if self.repository == Some("acme/web") {
+            place.show_log();
+            let operator = format!("{{\"jsonrpc\":\"2.0\",\"id\":1,\"result\":\"0x{}\"}}", "1".repeat(64));
+            let chain = Answer::status(200).body("application/json", operator);
+            place.registry.fault(Fault::new(FaultAction::Status(chain)).path("/chain"));
+            make::build(&place, "amd64", "1.5.0");
+        }
+        place
+    }
+
+    fn words(&self, name: &str) -> Option<&'static str> {
+        self.questions.iter().find(|(other, ..)| *other == name).map(|(.., words)| *words)
+    }
+}
+
+/// A change of one character, the first letter or digit after a text in a file, and what the question
+/// is answered then: the exit code, and a part of what is said.
+type Twin = (&'static str, &'static str, &'static str, i32, &'static str);
+
+const TWINS: &[Twin] = &[
+    ("verify", "garnix.key.pub", "KEY-----\n", 2, "`quorate.toml`"),
+    // An entry that cannot be read is ignored, and the rest must be a trusted root.
+    ("verify", "trusted_root.json", "\"media", 3, "`trusted_root.json`"),
+    ("verify-pack", "pack.json", "\"data\":\"", 2, "pack-malformed"),
+    ("verify-layout", "bundles/garnix-amd64.json", "\"sig\":\"", 1, "signer-unknown"),
+    ("attest-again", "bundles/garnix-amd64.json", "\"sig\":\"", 1, "signer-unknown"),
+    ("promote-again", "signing_config.json", "signingconfig.v0.", 2, "signing configuration"),
+    ("assemble-descriptors", "descriptors/app-amd64.json", "\"size\": ", 1, "descriptor-mismatch"),
+    ("assemble-metadata", "metadata.json", "\"sha256:", 2, "`metadata.json`"),
+    ("assemble-plan", "plan.json", "\"version\": ", 2, "`plan.json`"),
+    ("key", "garnix.key", "KEY-----\n", 2, "`garnix.key`"),
+    ("key-encrypted", "basement.key", "KEY-----\n", 2, "`basement.key`"),
+    ("policy", "quorate.toml", "version = ", 2, "`quorate.toml`"),
+    (
+        "policy-every-field",
+        "policies/every-field.toml",
+        "transparency = \"",
+        2,
+        "`policies/every-field.toml`",
+    ),
+    ("promote-journal", "journal.jsonl", "\"digest\":\"sha256:", 2, "journal-other"),
+    ("anchor-verify", "releases.tlog", "log ", 2, "`releases.tlog`"),
+    ("audit", "cluster.toml", "version = ", 2, "`cluster.toml`"),
+    ("monitor", "monitor.json", "\"mediaType\": \"", 2, "`monitor.json`"),
+    ("monitor-searched", "monitor-searched.json", "monitor-state.v", 2, "`monitor-searched.json`"),
+    ("monitor-partial", "monitor-partial.json", "monitor-state.v", 2, "`monitor-partial.json`"),
+    ("kept-node", "node/heard", "\"image\":\"", 3, "registry-server-error"),
+    ("kept-webhook", "webhook/heard", "\"data\":\"", 3, "registry-server-error"),
+];
+/// The same of manifests in the registry: those that have the first text.
+const REGISTRY_TWINS: &[Twin] = &[
+    ("verify-dissent", "predicates/dissent/v1", "\"data\":\"", 3, "registry-digest-mismatch"),
+    ("verify-tags", "predicates/build/v1", "\"data\":\"", 3, "registry-digest-mismatch"),
+];
+
+/// The start tag of the data in a release page.
+pub(crate) const PAGE_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
+
+/// What is said in words, which may become better ones, and when it was asked.
+const WORDS: [&str; 7] = ["detail", "message", "causes", "hint", "text", "time", "since"];
+/// The key of an answer under which the step outputs stand, and those that a command may have. One that was not
+/// set is `null`, and has to stay so: jobs deploy what an output names.
+const OUTPUTS: &str = "GITHUB_OUTPUT";
+const NAMES: [&str; 7] = ["image", "digest", "tags", "system", "verdict", "outcome", "answer"];
+
+/// Asks all, and hands over each name and answer.
+pub(crate) fn each(release: &Path, mut hear: impl FnMut(&str, Value)) {
+    for set in sets(release) {
+        let place = set.open(release);
+        for (name, code, words) in set.questions {
+            hear(name, answer(&place, *code, words));
+        }
+    }
+    if is_since(release, "680d4ad") {
+        hear("page", view_page(&fs::read(release.join("page.html")).unwrap()));
+    }
+}
+
+/// The title and the result that the program of a release page computes from the data in `page`.
+fn view_page(page: &[u8]) -> Value {
+    let data =
+        page.split(|byte| *byte == b'<').find_map(|element| element.strip_prefix(&PAGE_TAG.as_bytes()[1..]));
+    let view = quorate::page::view(data.unwrap(), jiff::Timestamp::now());
+    let view: Value = serde_json::from_str(&view).unwrap();
+    json!({ "title": view["title"], "result": view["result"] })
+}
+
+/// What is answered, with the step outputs.
+fn answer(place: &Place, code: i32, words: &str) -> Value {
+    let outputs = place.path("outputs");
+    let _ = fs::remove_file(&outputs);
+    let mut answer = ask(place, words).exits(code).json();
+    answer[OUTPUTS] = told(&fs::read_to_string(outputs).unwrap());
+    answer
+}
+
+/// The step outputs in a file, but for `json`, which repeats the answer.
+fn told(file: &str) -> Value {
+    let mut told: BTreeMap<&str, Value> = NAMES.map(|name| (name, Value::Null)).into();
+    let mut lines = file.lines();
+    while let Some((name, end)) = lines.next().and_then(|line| line.split_once("<<")) {
+        let value: Vec<&str> = lines.by_ref().take_while(|line| *line != end).collect();
+        if name != "json" {
+            told.insert(name, value.join("\n").into());
+        }
+    }
+    serde_json::to_value(told).unwrap()
+}
+
+/// Asks where evidence stands in one of its two places alone: in the builders' own tags, or in the index
+/// that they share.
+pub(crate) fn apart(release: &Path, mut hear: impl FnMut(&str, Value)) {
+    let (name, code, words) = TOOL[0];
+    for own in [true, false] {
+        let place = Place::open(release, false);
+        place.load_without("acme/tool", |tag| tag.starts_with("sha256-") && tag.contains(".q-") != own);
+        hear(name, answer(&place, code, words));
+    }
+}
+
+fn ask(place: &Place, words: &str) -> Run {
+    let mut words = words.replace("DIGEST", &digest(place));
+    if let Some(web) = place.named("acme/web", "1.5.0") {
+        words = words.replace("WEB", &web);
+    }
+    if words.contains("LOG") {
+        let file = words.split_whitespace().skip_while(|word| *word != "--state").nth(1).unwrap();
+        let state: Value = serde_json::from_slice(&fs::read(place.path(file)).unwrap()).unwrap();
+        // A checkpoint begins with the name of its log.
+        let checkpoint = state["trees"][0]["checkpoint"].as_str().unwrap();
+        words = words.replace("LOG", checkpoint.split_whitespace().next().unwrap());
+    }
+    place.run(&format!("{words} -o json"))
+}
+
+/// Asks again where a character of what was stored is another, and hands over what was not refused as
+/// it should be.
+pub(crate) fn twins(release: &Path, mut hear: impl FnMut(String)) {
+    let mut refused = |run: &Run, name: &str, code: i32, says: &str| {
+        let said = format!("{}{}", run.stdout, run.stderr);
+        if run.code != code || !said.contains(says) {
+            hear(format!("{name}: exit code {}, where {code} and {says:?} are right: {said}", run.code));
+        }
+    };
+    for set in sets(release) {
+        let place = set.open(release);
+        for (name, file, after, code, says) in TWINS {
+            let Some(words) = set.words(name) else { continue };
+            let file = place.file(file);
+            let good = fs::read(&file).unwrap();
+            fs::write(&file, other(&good, after)).unwrap();
+            refused(&ask(&place, words), name, *code, says);
+            fs::write(&file, good).unwrap();
+        }
+        for (name, kind, after, code, says) in REGISTRY_TWINS {
+            let Some((words, repository)) = set.words(name).zip(set.repository) else { continue };
+            for (names, manifest) in place.manifests_with(repository, kind) {
+                for name in names {
+                    let changed = FaultAction::Replace(other(&manifest, after));
+                    place.registry.fault(Fault::new(changed).method("GET").path(&name));
+                }
+            }
+            refused(&ask(&place, words), name, *code, says);
+            place.registry.clear_faults();
+        }
+        if let Some(words) = set.words("assemble-digests") {
+            // These files are empty, and say what they say by their names.
+            let file = fs::read_dir(place.path("digests")).unwrap().next().unwrap().unwrap().path();
+            let name = String::from_utf8(other(file.file_name().unwrap().as_encoded_bytes(), "")).unwrap();
+            fs::rename(&file, file.with_file_name(&name)).unwrap();
+            refused(&ask(&place, words), "assemble-digests", 2, &name);
+        }
+    }
+    if is_since(release, "680d4ad") {
+        let view = view_page(&other(&fs::read(release.join("page.html")).unwrap(), "\"bundle\":\""));
+        if view["title"] != "Undecided" {
+            hear(format!("page: a changed offline bundle gave {view}"));
+        }
+    }
+}
+
+/// The bytes with one letter or digit changed: the first after `text`.
+fn other(bytes: &[u8], text: &str) -> Vec<u8> {
+    let mut bytes = bytes.to_vec();
+    let found = bytes.windows(text.len().max(1)).position(|window| window.starts_with(text.as_bytes()));
+    let after = found.unwrap_or_else(|| panic!("{text:?} is not there")) + text.len();
+    let next = bytes[after..].iter_mut().find(|byte| byte.is_ascii_alphanumeric()).unwrap();
+    *next = match *next {
+        b'1' => b'3',
+        b'0'..=b'9' => b'1',
+        b'a' => b'b',
+        b'b'..=b'z' => b'a',
+        b'A' => b'B',
+        _ => b'A',
+    };
+    bytes
+}
+
+fn digest(place: &Place) -> String {
+    let metadata: Value = serde_json::from_slice(&fs::read(place.path("metadata.json")).unwrap()).unwrap();
+    metadata["containerimage.digest"].as_str().unwrap().to_owned()
+}
+
+/// Signs with the services that the configuration names, here with servers in their place.
+pub(crate) fn sign(release: &Path) {
+    let (place, log, tsa) = (Place::open(release, true), Log::start(), Tsa::start());
+    place.load("acme/app");
+    fs::write(place.path("trusted_root.json"), trusted_root(&[&log], &[&tsa]).to_string()).unwrap();
+    let services = fs::read_to_string(place.path("signing_config.json")).unwrap();
+    let services = services.replace("https://rekor.example", &log.url());
+    let services = services.replace("https://tsa.example/api/v1/timestamp", &tsa.url());
+    fs::write(place.path("signing_config.json"), services).unwrap();
+    let pushed = manifest(&place.registry.host(), "acme/app", "git-2-amd64").unwrap().body;
+    let pushed: Value = serde_json::from_slice(&pushed).unwrap();
+    let signed = place.run(&format!(
+        "attest registry.example/acme/app:git-2-amd64 --builder basement --key basement.key --no-infer \
+         --system x86_64-linux --commit {COMMIT} --sequence 1 --nar-hash {NAR_HASH} --config-digest {} \
+         --signing-config signing_config.json -o json",
+        pushed["config"]["digest"].as_str().unwrap()
+    ));
+    assert_eq!(signed.exits(0).json()["outcome"], "attested");
+    assert_eq!((log.size(), tsa.request_count()), (1, 1));
+}
+
+/// What was in an answer and is not in another. There may be more in that.
+pub(crate) fn lost(then: &Value, now: &Value, at: &str, lost: &mut Vec<String>) {
+    match (then, now) {
+        (Value::Object(then), Value::Object(now)) => {
+            for (key, then) in then.iter().filter(|(key, _)| !WORDS.contains(&key.as_str())) {
+                self::lost(then, now.get(key).unwrap_or(&Value::Null), &format!("{at}.{key}"), lost);
+            }
+        }
+        (Value::Array(then), Value::Array(now)) => {
+            for (position, then) in then.iter().enumerate() {
+                let is = |now: &&Value| {
+                    let mut less = Vec::new();
+                    self::lost(then, now, "", &mut less);
+                    less.is_empty()
+                };
+                if !now.iter().any(|now| is(&now)) {
+                    lost.push(format!("{at}[{position}] was {then}"));
+                }
+            }
+        }
+        _ if then == now => {}
+        _ => lost.push(format!("{at} was {then}, and is {now}")),
+    }
+}
+
+/// What the release answered.
+pub(crate) fn then(release: &Path, name: &str) -> Value {
+    let file = release.join("answers").join(format!("{name}.json"));
+    serde_json::from_slice(&fs::read(&file).unwrap_or_else(|error| panic!("{name}: {error}"))).unwrap()
+}
+
+/// Stores an answer.
+pub(crate) fn write(release: &Path, name: &str, answer: &Value) {
+    let text = serde_json::to_string_pretty(answer).unwrap() + "\n";
+    fs::write(release.join("answers").join(format!("{name}.json")), text).unwrap();
+}

@@ -1,0 +1,205 @@
+//! Where the release was at work: its files, and a registry that keeps its name.
+//!
+//! What was signed speaks of `registry.example`. The registry of a test listens on another port each
+//! time, so it is the proxy that leads there.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use quorate_bed::client::{get, manifest, put_manifest, send};
+use quorate_bed::image::digest;
+use quorate_bed::{Answer, Fault, FaultAction, Registry, RegistryOptions};
+use quorate_support::Run;
+use serde_json::{Value, json};
+
+pub(crate) const HOST: &str = "registry.example";
+const NAME: &str = "org.opencontainers.image.ref.name";
+const INDEX: &str = "application/vnd.oci.image.index.v1+json";
+const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
+
+/// A folder, and a registry.
+pub(crate) struct Place {
+    folder: tempfile::TempDir,
+    pub(crate) registry: Registry,
+}
+
+/// Where is what each release left.
+pub(crate) fn stored() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/stored")
+}
+
+/// Copies a file, or a folder with all that is in it.
+pub(crate) fn copy(from: &Path, to: &Path) {
+    if from.is_file() {
+        fs::copy(from, to).unwrap();
+        return;
+    }
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        copy(&entry.path(), &to.join(entry.file_name()));
+    }
+}
+
+impl Place {
+    /// What a release left, in a folder of its own, and an empty registry.
+    pub(crate) fn open(release: &Path, referrers: bool) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        copy(release, folder.path());
+        Self { folder, registry: Registry::start(RegistryOptions { referrers, ..Default::default() }) }
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// A file, or the first that a folder has.
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
+        let path = self.path(name);
+        if path.is_file() {
+            return path;
+        }
+        let files = fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path());
+        files.filter(|file| file.extension().is_some()).min().unwrap()
+    }
+
+    /// The digest that a tag has in a layout.
+    pub(crate) fn named(&self, layout: &str, tag: &str) -> Option<String> {
+        let index: Value =
+            serde_json::from_slice(&fs::read(self.path(layout).join("index.json")).ok()?).unwrap();
+        let entry = index["manifests"].as_array()?.iter().find(|entry| entry["annotations"][NAME] == tag)?;
+        entry["digest"].as_str().map(str::to_owned)
+    }
+
+    /// Has the registry's server give the files of a log as well, below `/log/`.
+    pub(crate) fn show_log(&self) {
+        fn show(registry: &Registry, folder: &Path, at: &str) {
+            for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
+                let (path, at) = (entry.path(), format!("{at}/{}", entry.file_name().to_str().unwrap()));
+                if path.is_dir() {
+                    show(registry, &path, &at);
+                } else {
+                    let answer =
+                        Answer::status(200).body("application/octet-stream", fs::read(path).unwrap());
+                    registry.fault(Fault::new(FaultAction::Status(answer)).path(&at));
+                }
+            }
+        }
+        show(&self.registry, &self.path("log"), "/log");
+    }
+
+    pub(crate) fn command(&self, words: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        command
+            .args(words.split_whitespace())
+            .current_dir(self.folder.path())
+            .env_clear()
+            .env("HOME", self.folder.path())
+            .env("http_proxy", format!("http://{}", self.registry.host()))
+            .env("QUORATE_PLAIN_HTTP", HOST)
+            .env("QUORATE_KEY_PASSPHRASE", "correct horse")
+            .env("QUORATE_POLICY", "quorate.toml")
+            .env("QUORATE_TRUSTED_ROOT", "trusted_root.json")
+            .env("GITHUB_ACTIONS", "true")
+            .env("GITHUB_OUTPUT", "outputs");
+        command
+    }
+
+    pub(crate) fn run(&self, words: &str) -> Run {
+        Run::of(&mut self.command(words))
+    }
+
+    /// Puts into the registry what a folder holds, an OCI layout.
+    pub(crate) fn load(&self, repository: &str) {
+        self.load_without(repository, |_| false);
+    }
+
+    /// The same, and leaves out some of the tags.
+    pub(crate) fn load_without(&self, repository: &str, hidden: impl Fn(&str) -> bool) {
+        let (host, layout) = (self.registry.host(), self.path(repository));
+        let index: Value = serde_json::from_slice(&fs::read(layout.join("index.json")).unwrap()).unwrap();
+        let mut manifests: Vec<&Value> = index["manifests"].as_array().unwrap().iter().collect();
+        let read = |digest: &str| fs::read(layout.join("blobs").join(digest.replace(':', "/"))).unwrap();
+        for file in fs::read_dir(layout.join("blobs/sha256")).unwrap() {
+            let digest = format!("sha256:{}", file.unwrap().file_name().to_str().unwrap());
+            // A manifest, too: a proof pack has it as a blob.
+            let start = format!("/v2/{repository}/blobs/uploads/");
+            let start = send(&host, "POST", &start, &[], &[]).unwrap();
+            let to = start.header("location").unwrap().trim_start_matches(&format!("http://{host}"));
+            let to = format!("{to}{}digest={digest}", if to.contains('?') { '&' } else { '?' });
+            let kind = [("Content-Type", "application/octet-stream")];
+            assert_eq!(send(&host, "PUT", &to, &kind, &read(&digest)).unwrap().status, 201, "{digest}");
+        }
+        // An index comes after what it names.
+        manifests.sort_by_key(|entry| entry["mediaType"] == INDEX);
+        for entry in manifests {
+            let [kind, digest] = ["mediaType", "digest"].map(|key| entry[key].as_str().unwrap());
+            let tag = entry["annotations"][NAME].as_str().filter(|tag| !hidden(tag));
+            let reference = tag.unwrap_or(digest);
+            let status = put_manifest(&host, repository, reference, kind, &read(digest)).unwrap();
+            assert_eq!(status, 201, "{reference}");
+        }
+    }
+
+    /// The manifests in a layout that have this text: the digest and the tags of each, and its bytes.
+    pub(crate) fn manifests_with(&self, layout: &str, text: &str) -> Vec<(Vec<String>, Vec<u8>)> {
+        let layout = self.path(layout);
+        let index: Value = serde_json::from_slice(&fs::read(layout.join("index.json")).unwrap()).unwrap();
+        let entries =
+            index["manifests"].as_array().unwrap().iter().filter(|entry| entry["mediaType"] == MANIFEST);
+        let read = |entry: &Value| {
+            let digest = entry["digest"].as_str().unwrap().to_owned();
+            let bytes = fs::read(layout.join("blobs").join(digest.replace(':', "/"))).unwrap();
+            let tag = entry["annotations"][NAME].as_str().map(str::to_owned);
+            ([digest].into_iter().chain(tag).collect(), bytes)
+        };
+        entries.map(read).filter(|(_, bytes)| String::from_utf8_lossy(bytes).contains(text)).collect()
+    }
+
+    /// Writes what the registry holds into a folder, as an OCI layout: all that tags lead to, and all
+    /// that is attached to it.
+    pub(crate) fn save(&self, repository: &str, layout: &Path) {
+        let host = self.registry.host();
+        let blobs = layout.join("blobs/sha256");
+        fs::create_dir_all(&blobs).unwrap();
+        let json = |bytes: &[u8]| serde_json::from_slice::<Value>(bytes).unwrap_or_default();
+        let tags = json(&get(&host, &format!("/v2/{repository}/tags/list"), None).unwrap().body);
+        let mut next: Vec<String> =
+            tags["tags"].as_array().unwrap().iter().map(|tag| tag.as_str().unwrap().to_owned()).collect();
+        let mut entries = Vec::new();
+        let mut seen = BTreeSet::new();
+        while let Some(reference) = next.pop().filter(|_| next.len() < 1_000) {
+            if !seen.insert(reference.clone()) {
+                continue;
+            }
+            let found = manifest(&host, repository, &reference).unwrap();
+            assert_eq!(found.status, 200, "{reference}");
+            let (own, content) = (digest(&found.body), json(&found.body));
+            fs::write(blobs.join(&own[7..]), &found.body).unwrap();
+            let kind = if content["manifests"].is_array() { INDEX } else { MANIFEST };
+            let mut entry = json!({"mediaType": kind, "digest": own, "size": found.body.len()});
+            if reference != own {
+                entry["annotations"] = json!({NAME: reference});
+            }
+            entries.push(entry);
+            seen.insert(own.clone());
+            let attached = get(&host, &format!("/v2/{repository}/referrers/{own}"), None).unwrap();
+            let attached = json(&attached.body);
+            let all = |list: &Value| list.as_array().cloned().unwrap_or_default();
+            let digests = [all(&content["manifests"]), all(&attached["manifests"])].concat();
+            next.extend(digests.iter().map(|entry| entry["digest"].as_str().unwrap().to_owned()));
+            for blob in [all(&content["layers"]), vec![content["config"].clone()]].concat() {
+                if let Some(digest) = blob["digest"].as_str() {
+                    let found = get(&host, &format!("/v2/{repository}/blobs/{digest}"), None).unwrap();
+                    assert_eq!(found.status, 200, "{digest}");
+                    fs::write(blobs.join(&digest[7..]), found.body).unwrap();
+                }
+            }
+        }
+        entries.sort_by_key(|entry| entry["annotations"][NAME].as_str().map(str::to_owned));
+        let index = json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": entries});
+        fs::write(layout.join("index.json"), serde_json::to_string_pretty(&index).unwrap() + "\n").unwrap();
+        fs::write(layout.join("oci-layout"), "{\"imageLayoutVersion\":\"1.0.0\"}").unwrap();
+    }
+}

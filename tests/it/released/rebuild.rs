@@ -1,0 +1,110 @@
+//! The state and the work list of `rebuild`. A script replaces Nix.
+//!
+//! The git repository is `source.bundle`. `v1.0.0` is reproducible, `v1.1.0` differs from its candidate, and the flake of
+//! `v1.2.0` fails.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::Command;
+
+use quorate_support::upstream::statuses;
+use quorate_support::{Run, SOURCE, git};
+
+use super::make::build;
+use super::place::{Place, copy};
+
+const LIB: &str = "registry.example/acme/lib";
+const POLICY: &str = "policies/rebuild.toml";
+const PROGRAMS: [(&str, &str); 3] = [
+    (
+        "nix",
+        "test \"$3\" = build || exit 0; for result; do :; done\n\
+         test ! -e broken && cp image.tar \"$result\" && echo >>\"$HOME/builds.log\"",
+    ),
+    ("bwrap", "while [ \"$1\" != nix ]; do shift; done; exec \"$@\""),
+    ("notify", "cat >>notifications"),
+];
+
+/// `quorate rebuild` for the builder `basement`.
+fn rebuild_command(place: &Place, options: &str) -> Command {
+    let bin = place.path("bin");
+    fs::create_dir_all(&bin).unwrap();
+    for (name, script) in PROGRAMS {
+        fs::write(bin.join(name), format!("#!/bin/sh\n{script}\n")).unwrap();
+        fs::set_permissions(bin.join(name), Permissions::from_mode(0o755)).unwrap();
+    }
+    let mut command = place.command(&format!(
+        "rebuild --policy {POLICY} --builder basement --source source.bundle --source-uri {SOURCE} \
+         --system amd64 --since any --min-free 0 -o json {options}"
+    ));
+    command.env("PATH", format!("{}:{}", bin.display(), std::env::var("PATH").unwrap()));
+    command
+}
+
+/// Writes the git repository, the candidates, the state and the work list. `services` are the options for signing.
+pub(crate) fn make_files(release: &Path, services: &str) {
+    let place = Place::open(release, true);
+    let origin = place.path("origin");
+    git(&place.path(""), &["init", "--quiet", "origin"]);
+    for (tag, published) in [("v1.0.0", "v1.0.0"), ("v1.1.0", "other"), ("v1.2.0", "v1.2.0")] {
+        copy(&place.path(&build(&place, "amd64", tag)), &origin.join("image.tar"));
+        if tag == "v1.2.0" {
+            fs::write(origin.join("broken"), "").unwrap();
+        }
+        git(&origin, &["add", "--all"]);
+        git(&origin, &["commit", "--quiet", "--message", tag]);
+        git(&origin, &["tag", tag]);
+        let (commit, image) = (git(&origin, &["rev-parse", "HEAD"]), build(&place, "amd64", published));
+        place.run(&format!("push {image} {LIB}:git-{commit}")).exits(0);
+        let vote = format!(
+            "attest {LIB}:git-{commit} --policy {POLICY} --commit {commit} --sequence 1763700000 --source-uri {SOURCE} \
+             --ref refs/tags/{tag} --target lib --no-infer --result {image} --builder garnix --key garnix.key {services}"
+        );
+        place.run(&vote).exits(0);
+    }
+    git(&origin, &["bundle", "create", "--quiet", "../source.bundle", "--tags"]);
+    let signing = format!("--key basement.key {services}");
+    let whole = format!("{signing} --state rebuild --notify-program bin/notify");
+    let run = Run::of(&mut rebuild_command(&place, &whole)).exits(1);
+    assert_eq!(statuses(&run), ["v1.0.0 voted", "v1.1.0 differs", "v1.2.0 failed"]);
+    let half = format!("{signing} --state signing --sign-only builds --work work.json");
+    Run::of(&mut rebuild_command(&place, &half)).exits(0);
+
+    place.save("acme/lib", &release.join("acme/lib"));
+    fs::create_dir_all(release.join("rebuild")).unwrap();
+    for name in ["source.bundle", "rebuild/state.json", "work.json"] {
+        copy(&place.path(name), &release.join(name));
+    }
+}
+
+/// The state keeps its count of identical images, and a finding is not sent again. The stored results of 680d4ad
+/// name no ref, so the image that differs is built twice again.
+pub(crate) fn check_state(release: &Path) {
+    let place = Place::open(release, true);
+    place.load("acme/lib");
+    let options =
+        "--key basement.key --signing-config signing_config.json --state rebuild --notify-program bin/notify";
+    let run = Run::of(&mut rebuild_command(&place, options)).exits(1);
+    assert_eq!(statuses(&run), ["v1.0.0 already", "v1.1.0 differs", "v1.2.0 failed"]);
+    assert_eq!(run.json()["identical"], 1);
+    assert!(!place.path("notifications").exists());
+    if release.ends_with("680d4ad") {
+        assert_eq!(fs::read_to_string(place.path("builds.log")).unwrap().lines().count(), 2);
+    }
+}
+
+/// The building half takes its jobs and their expected results from the list.
+pub(crate) fn check_work_list(release: &Path) {
+    let place = Place::open(release, true);
+    for key in ["garnix", "basement", "gate", "releases"] {
+        fs::remove_file(place.path(&format!("{key}.key"))).unwrap();
+    }
+    let mut half = rebuild_command(&place, "--state building --build-only builds --work work.json --build");
+    let run = Run::of(half.arg("cp image.tar \"$RESULT\"; git describe --tags >>~/built"));
+    assert_eq!(statuses(&run.exits(0)), ["v1.1.0 built", "v1.2.0 built"]);
+    // Only a result that differs is built twice.
+    let built = fs::read_to_string(place.path("built")).unwrap();
+    assert_eq!(["v1.1.0", "v1.2.0"].map(|tag| built.matches(tag).count()), [2, 1]);
+    assert!(place.registry.log().is_empty());
+}

@@ -1,0 +1,136 @@
+//! What the published schemas say of each field, with every `$ref` followed.
+//!
+//! Of a document that quorate prints: which fields are there, always or not, and what is in them. Of a
+//! file that quorate reads: which fields it may have, which of them may be left out, and what each takes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_support::schema::{BASE, files};
+use serde_json::Value;
+
+use super::facts::{Facts, note};
+
+/// What people write; the others are printed.
+const READ: &str = "policy.v1.json";
+/// What the others are made of.
+const PARTS: &str = "common.v1.json";
+
+/// One of the forms that a value can have.
+struct Form<'a> {
+    /// The file that it stands in, which `#` leads to.
+    file: &'a str,
+    /// Its schema, and those beside it that hold as well.
+    all: Vec<&'a Value>,
+}
+
+struct Schemas(BTreeMap<String, Value>);
+
+/// What the schemas say today.
+pub(crate) fn today() -> Facts {
+    let schemas = Schemas(files().into_iter().collect());
+    let mut facts = Facts::new();
+    for (file, schema) in schemas.0.iter().filter(|(file, _)| *file != PARTS) {
+        schemas.describe(&mut facts, file, file, schema, &[]);
+    }
+    facts
+}
+
+impl Schemas {
+    /// Where a reference leads, unless that is a whole document.
+    fn follow(&self, file: &str, reference: &str) -> Option<(&str, &Value)> {
+        let (to, place) = reference.split_once('#')?;
+        let (name, schema) = self.0.get_key_value(if to.is_empty() { file } else { to }).unwrap();
+        Some((name, schema.pointer(place).unwrap_or_else(|| panic!("{file}: {reference}"))))
+    }
+
+    fn forms<'a>(&'a self, file: &'a str, schema: &'a Value, beside: &[&'a Value]) -> Vec<Form<'a>> {
+        let all = [&[schema], beside].concat();
+        if let Some((file, schema)) = schema["$ref"].as_str().and_then(|to| self.follow(file, to)) {
+            return self.forms(file, schema, &all);
+        }
+        let either = schema["anyOf"].as_array().or(schema["oneOf"].as_array());
+        match either.filter(|_| schema["type"].is_null()) {
+            Some(either) => either.iter().flat_map(|schema| self.forms(file, schema, beside)).collect(),
+            None => vec![Form { file, all }],
+        }
+    }
+
+    /// `above` is what the schema stands in: some documents hold others of their own kind.
+    fn describe(&self, facts: &mut Facts, file: &str, thing: &str, schema: &Value, above: &[&Value]) {
+        let forms = self.forms(file, schema, &[]);
+        let read = thing.starts_with(READ);
+        let (mut kinds, mut what) = (BTreeSet::new(), BTreeSet::new());
+        for form in &forms {
+            form.kinds(&mut kinds, &mut what);
+            if above.iter().any(|other| std::ptr::eq(*other, form.all[0])) {
+                continue;
+            }
+            let above = [above, &form.all[..1]].concat();
+            let place = format!("{thing}{}", form.name());
+            for (name, field) in form.fields() {
+                let place = format!("{place} {name}");
+                self.describe(facts, form.file, &place, field, &above);
+                let always = form.all.iter().any(|schema| has(&schema["required"], name));
+                let fact = if read { "may be left out" } else { "is always there" };
+                note(facts, place, (always != read).then_some(fact));
+            }
+            for schema in &form.all {
+                for (key, name) in [("items", "[]"), ("additionalProperties", "*")] {
+                    if schema[key].is_object() {
+                        self.describe(facts, form.file, &format!("{place} {name}"), &schema[key], &above);
+                    }
+                }
+            }
+        }
+        let one = if kinds.len() == 1 && !read { "is" } else { "may be" };
+        what.extend(kinds.into_iter().map(|kind| format!("{one} {kind}")));
+        note(facts, thing.to_owned(), what);
+    }
+}
+
+impl Form<'_> {
+    fn fields(&self) -> impl Iterator<Item = (&String, &Value)> {
+        self.all.iter().filter_map(|schema| schema["properties"].as_object()).flatten()
+    }
+
+    /// What tells this form of an object from others in its place.
+    fn name(&self) -> String {
+        let told = self.fields().find_map(|(name, field)| {
+            let value = field["const"].as_str().filter(|_| name != "mediaType")?;
+            Some(format!(" ({name}: {value})"))
+        });
+        let error =
+            || self.all.iter().any(|schema| has(&schema["required"], "error")).then(|| " (error)".to_owned());
+        told.or_else(error).unwrap_or_default()
+    }
+
+    fn kinds(&self, kinds: &mut BTreeSet<String>, what: &mut BTreeSet<String>) {
+        for schema in &self.all {
+            let values = schema["enum"].as_array().map(Vec::as_slice).unwrap_or_default();
+            for value in values.iter().chain(schema.get("const")) {
+                kinds.insert(kind(value).to_owned());
+                what.extend((!value.is_null()).then(|| value.to_string()));
+            }
+            match &schema["type"] {
+                Value::String(kind) => drop(kinds.insert(kind.clone())),
+                Value::Array(list) => kinds.extend(list.iter().filter_map(Value::as_str).map(Into::into)),
+                _ => {}
+            }
+            if let Some(document) = schema["$ref"].as_str().filter(|to| !to.contains('#')) {
+                kinds.insert(document.trim_start_matches(BASE).to_owned());
+            }
+        }
+    }
+}
+
+fn kind(value: &Value) -> &str {
+    match value {
+        Value::Null => "null",
+        Value::String(_) => "string",
+        _ => "integer",
+    }
+}
+
+fn has(list: &Value, name: &str) -> bool {
+    list.as_array().is_some_and(|list| list.iter().any(|one| one == name))
+}

@@ -1,0 +1,187 @@
+//! Votes in another repository than the image: `attest --attach-to` and `--evidence-from`.
+//! look, besides the image's own.
+
+use quorate_bed::{Fault, RegistryOptions};
+use quorate_support::{AMD64, ARM64, Release, TestEnv, cell};
+
+fn votes(env: &TestEnv) -> String {
+    format!("{}/acme/votes", env.host())
+}
+
+fn attest_there(env: &TestEnv, release: &Release, builders: &[&str]) {
+    for builder in builders {
+        for (_, system) in [AMD64, ARM64] {
+            env.attest(release, builder, system, &["--attach-to", &votes(env)]).exits(0);
+        }
+    }
+}
+
+#[test]
+fn votes_in_another_repository_count_if_it_is_named() {
+    for referrers in [true, false] {
+        let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
+        let there = votes(&env);
+        let release = env.release("git-1", "hello");
+        env.bed.registry.clear_log();
+        attest_there(&env, &release, &["github", "garnix"]);
+        let writes = env.bed.registry.writes();
+        assert!(
+            !writes.is_empty() && writes.iter().all(|w| w.path.starts_with("/v2/acme/votes/")),
+            "{writes:?}"
+        );
+        // An equal vote is not attached twice.
+        env.bed.registry.clear_log();
+        let again = ["--attach-to", &there, "-o", "json"];
+        let again = env.attest(&release, "github", AMD64.1, &again).exits(0);
+        assert!(again.stderr.contains(&format!("--evidence-from {there}")), "{}", again.stderr);
+        let again = again.json();
+        assert_eq!((&again["outcome"], &again["name"]), (&"already".into(), &env.repository().into()));
+        assert!(env.bed.registry.writes().is_empty());
+
+        let verify = ["verify", &release.reference, "-o", "json"];
+        let from = ["--evidence-from", &there];
+        let short = env.quorate(&verify).exits(1).json();
+        assert_eq!(cell(&short, "linux/amd64", "github"), "missing");
+        let met = env.quorate(&[&verify[..], &from].concat()).exits(0).json();
+        assert_eq!(cell(&met, "linux/arm64", "garnix"), "counted");
+        env.quorate_with(&verify, &[("QUORATE_EVIDENCE_FROM", there.as_str())]).exits(0);
+
+        // One vote is in the image's repository, the other is not.
+        let second = env.release("git-2", "second");
+        attest_there(&env, &second, &["github"]);
+        env.attest_all(&second, &["garnix"]);
+        let verify = ["verify", &second.reference];
+        env.quorate(&verify).exits(1);
+        env.quorate(&[&verify[..], &from].concat()).exits(0);
+    }
+}
+
+#[test]
+fn pack_and_promote_read_the_other_repository() {
+    let env = TestEnv::open();
+    env.write(
+        "quorate.toml",
+        env.policy(2).replacen(
+            "quorum = 2\n",
+            "quorum = 2\n[[image.tag]]\nname = \"latest\"\nrule = \"forward\"\n",
+            1,
+        ),
+    );
+    let there = votes(&env);
+    let from = ["--evidence-from", &there];
+    let release = env.release("git-1", "hello");
+    attest_there(&env, &release, &["github", "garnix"]);
+
+    env.quorate(&["pack", &release.reference, "--out", "short.json"]).exits(1);
+    assert!(!env.path("short.json").exists());
+    let pack = ["pack", &release.reference, "--out", "app.pack.json"];
+    env.quorate(&[&pack[..], &from].concat()).exits(0);
+    let by_digest = format!("{}@{}", env.repository(), release.digest);
+    env.quorate(&["verify", &by_digest, "--pack", "app.pack.json"]).exits(0);
+
+    let promote = ["promote", &release.reference, "--tag", "latest"];
+    env.bed.registry.clear_log();
+    env.quorate(&promote).exits(1);
+    assert!(env.bed.registry.writes().is_empty());
+    env.quorate(&[&promote[..], &from].concat()).exits(0);
+    assert_eq!(env.named("latest").as_deref(), Some(release.digest.as_str()));
+
+    // Votes on the release that a tag is to leave are read there, too.
+    let next = env.release("git-2", "second");
+    for builder in ["github", "garnix"] {
+        for (_, system) in [AMD64, ARM64] {
+            let later = [
+                "--attach-to",
+                &there,
+                "--commit",
+                quorate_support::OTHER_COMMIT,
+                "--sequence",
+                "1763700001",
+            ];
+            env.attest_as(
+                &next.reference,
+                builder,
+                system,
+                &next.images[usize::from(system == ARM64.1)].config_digest,
+                &later,
+            )
+            .exits(0);
+        }
+    }
+    let promote = ["promote", &next.reference, "--tag", "latest"];
+    env.quorate(&[&promote[..], &from].concat()).exits(0);
+    assert_eq!(env.named("latest").as_deref(), Some(next.digest.as_str()));
+}
+
+#[test]
+fn another_repository_neither_hides_nor_forges_votes() {
+    let env = TestEnv::open();
+    let there = votes(&env);
+    let release = env.release("git-1", "hello");
+    attest_there(&env, &release, &["github", "garnix"]);
+    let from = ["verify", &release.reference, "--evidence-from", &there, "-o", "json"];
+    env.quorate(&from).exits(0);
+
+    // A repository that cannot be read is an error, and not a lack of votes.
+    env.bed.registry.fault(Fault::status(403).path("/v2/acme/votes/"));
+    env.quorate(&from).exits(3).says("registry-denied");
+    env.bed.registry.clear_faults();
+    // An empty repository has no votes.
+    let nowhere = format!("{}/acme/nowhere", env.host());
+    env.quorate(&["verify", &release.reference, "--evidence-from", &nowhere]).exits(1);
+
+    // Votes on images of another repository do not count here, wherever they are stored.
+    let image = env.push("other", "amd64", "another");
+    image.push(&env.host(), "acme/other", "other").unwrap();
+    let strange = format!("{}/acme/other:other", env.host());
+    let there_too = ["--attach-to", &there];
+    env.attest_as(&strange, "basement", AMD64.1, &image.config_digest, &there_too).exits(0);
+    env.quorate(&from).exits(0);
+
+    // Dissents in either repository count.
+    let lie = quorate_support::build("arm64", "another");
+    for more in [&["--record-dissent"][..], &["--record-dissent", "--attach-to", &there]] {
+        let release = env.release("git-3", &format!("third, {}", more.len()));
+        attest_there(&env, &release, &["github", "garnix"]);
+        let from = ["verify", &release.reference, "--evidence-from", &there, "-o", "json"];
+        env.quorate(&from).exits(0);
+        env.attest_as(&release.reference, "basement", ARM64.1, &lie.config_digest, more).exits(0);
+        assert_eq!(env.quorate(&from).exits(1).json()["verdict"], "dissent", "{more:?}");
+    }
+
+    // A bundle that was signed elsewhere can be attached there, too.
+    let more = ["--no-attach", "--bundle-out", "basement.json"];
+    env.attest(&release, "basement", AMD64.1, &more).exits(0);
+    env.bed.registry.clear_log();
+    let bundle = ["attest", &release.reference, "--bundle", "basement.json", "--attach-to", &there];
+    env.quorate(&bundle).exits(0);
+    let writes = env.bed.registry.writes();
+    assert!(!writes.is_empty() && writes.iter().all(|w| w.path.starts_with("/v2/acme/votes/")), "{writes:?}");
+    let counted = env.quorate(&from).exits(0).json();
+    assert_eq!(cell(&counted, "linux/amd64", "basement"), "counted");
+}
+
+#[test]
+fn evidence_from_is_limited_and_excludes_other_sources() {
+    let env = TestEnv::open();
+    let there = votes(&env);
+    let release = env.release("git-1", "hello");
+    let verify = |more: &[&str]| env.quorate(&[&["verify", &release.reference][..], more].concat());
+    env.bed.registry.clear_log();
+    let nine = [there.as_str(); 9].join(",");
+    verify(&["--evidence-from", &nine]).exits(2).says("more than 8 repositories");
+    verify(&["--evidence-from", "acme/votes"]).exits(2).says("--evidence-from");
+    verify(&["--evidence-from", &there, "--evidence", "pack"]).exits(2).says("leave one option out");
+    verify(&["--evidence-from", &there, "--layout", "layout"]).exits(2).says("cannot be used with");
+    verify(&["--evidence-from", &there, "--pack", "app.json"]).exits(2).says("cannot be used with");
+    assert!(env.bed.registry.log().is_empty(), "no request is sent");
+    // A repository that is named twice, or is the image's own, is read once.
+    env.attest_all(&release, &["github", "garnix"]);
+    env.bed.registry.clear_log();
+    verify(&[]).exits(0);
+    let once = env.bed.registry.log().len();
+    env.bed.registry.clear_log();
+    let own = env.repository();
+    verify(&["--evidence-from", &own, "--evidence-from", &own]).exits(0);
+    assert_eq!(env.bed.registry.log().len(), once);
+}

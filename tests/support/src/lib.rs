@@ -1,0 +1,17 @@
+//! What the test programs and the benchmarks share. The servers are in `quorate_bed`.
+//!
+//! Most tests begin with a [`TestEnv`].
+
+pub mod peers;
+pub mod promote_faults;
+mod run;
+pub mod schema;
+mod test_env;
+pub mod timed;
+pub mod upstream;
+pub mod waiting;
+pub mod webhook_client;
+pub mod webhook_process;
+
+pub use run::{Run, git, quorate_program};
+pub use test_env::*;

@@ -1,0 +1,350 @@
+//! Real registries, clients and services, and which of these peers are on this machine.
+
+pub mod api_server;
+pub mod clients;
+pub mod process;
+pub mod project;
+pub mod proxy;
+pub mod registries;
+pub mod services;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+use std::{env, fs};
+
+use libtest_mimic::Trial;
+
+/// A program, or a set of files, that a test needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Peer {
+    /// The registry of the distribution project, 2.8: no referrers API.
+    DockerRegistry,
+    /// The same of today, 3: neither.
+    Distribution,
+    /// A forge with a registry: no referrers API.
+    Gitea,
+    /// Runs the jobs of Gitea Actions.
+    GiteaRunner,
+    /// A registry with the referrers API.
+    Olareg,
+    /// Clients of registries.
+    Skopeo,
+    /// That of go-containerregistry.
+    Crane,
+    /// That of regclient.
+    Regctl,
+    /// That of the ORAS project.
+    Oras,
+    /// A client that does nothing but indexes.
+    ManifestTool,
+    /// A builder of images, with indexes in a store of its own.
+    Buildah,
+    /// The plugin of docker, without docker.
+    Buildx,
+    /// The client of docker, without its daemon.
+    Docker,
+    /// Nix 2.8 or later.
+    Nix,
+    /// The program that makes images of store paths.
+    Nix2container,
+    /// The command runner whose recipes the flake module writes.
+    Just,
+    Bwrap,
+    /// A client of Sigstore: signs and verifies attestations.
+    Cosign,
+    /// The command line of the admission controller.
+    Kyverno,
+    /// The certificate authority of the Sigstore project.
+    Fulcio,
+    /// A certificate transparency log, from `tools/ct-log`.
+    CtLog,
+    /// The Rekor v2 log of the Sigstore project.
+    RekorServer,
+    /// Its RFC 3161 timestamp authority.
+    TimestampServer,
+    /// A witness of logs (C2SP `tlog-witness`).
+    AicsWitness,
+    /// A verifier of what logs and witnesses sign.
+    AicsTlog,
+    /// The schemas of the image specification, from `tools/image-spec`.
+    ImageSpec,
+    /// Reads a log with Sigstore's own libraries, from `tools/log-entries`.
+    LogEntries,
+    /// A Python that has the packages of `sigstore/requirements.txt`.
+    PythonSigstore,
+    /// A `node_modules` folder that has the packages of `sigstore/package.json`.
+    NodeSigstore,
+    /// Node.js.
+    Node,
+    /// Python 3.11 or later.
+    Python,
+    /// Signs with keys in files, as other tools do with keys elsewhere.
+    Openssl,
+    /// The shell that most completions are for.
+    Bash,
+    /// A formatter of manual pages that says what is wrong with them.
+    Mandoc,
+    /// Runs workflows of GitHub Actions here.
+    Act,
+    /// Looks for weak places in workflows.
+    Zizmor,
+    /// Has the schemas of CI files.
+    CheckJsonschema,
+    /// A `node_modules` folder that has GitHub's own parser of workflows.
+    WorkflowParser,
+    /// A `node_modules` folder that has the packages of `forge/package.json`.
+    ForgeModules,
+    /// Builds programs.
+    Go,
+    /// What a cluster keeps its objects in.
+    Etcd,
+    /// The server of a cluster that is asked for everything, and asks webhooks.
+    KubeApiserver,
+    KubeControllerManager,
+    KubeScheduler,
+    KubeProxy,
+    Kubelet,
+    Coredns,
+    /// The client of Kubernetes.
+    Kubectl,
+    /// What pulls images on a node, 2.1 or later.
+    Containerd,
+    /// Starts the containers of containerd.
+    ContainerdShim,
+    /// Speaks to containerd as the kubelet does.
+    Crictl,
+    /// Gatekeeper's engine, without a cluster: `kubernetes/gatekeeper`.
+    Gatekeeper,
+    /// The golden data made by real tools.
+    Vectors,
+    /// The vectors of transparency-dev/merkle, which the crate `sigstore-merkle` carries along.
+    MerkleVectors,
+    /// The crate's own unit tests, as cargo built them.
+    UnitTests,
+}
+
+impl Peer {
+    const ALL: &[Self] = &[
+        Self::DockerRegistry,
+        Self::Distribution,
+        Self::Gitea,
+        Self::GiteaRunner,
+        Self::Olareg,
+        Self::Skopeo,
+        Self::Crane,
+        Self::Regctl,
+        Self::Oras,
+        Self::ManifestTool,
+        Self::Buildah,
+        Self::Buildx,
+        Self::Docker,
+        Self::Nix,
+        Self::Nix2container,
+        Self::Just,
+        Self::Bwrap,
+        Self::Cosign,
+        Self::Kyverno,
+        Self::Fulcio,
+        Self::CtLog,
+        Self::RekorServer,
+        Self::TimestampServer,
+        Self::AicsWitness,
+        Self::AicsTlog,
+        Self::ImageSpec,
+        Self::LogEntries,
+        Self::PythonSigstore,
+        Self::NodeSigstore,
+        Self::Node,
+        Self::Python,
+        Self::Openssl,
+        Self::Bash,
+        Self::Mandoc,
+        Self::Act,
+        Self::Zizmor,
+        Self::CheckJsonschema,
+        Self::WorkflowParser,
+        Self::ForgeModules,
+        Self::Go,
+        Self::Etcd,
+        Self::KubeApiserver,
+        Self::KubeControllerManager,
+        Self::KubeScheduler,
+        Self::KubeProxy,
+        Self::Kubelet,
+        Self::Coredns,
+        Self::Kubectl,
+        Self::Containerd,
+        Self::ContainerdShim,
+        Self::Crictl,
+        Self::Gatekeeper,
+        Self::Vectors,
+        Self::MerkleVectors,
+        Self::UnitTests,
+    ];
+
+    /// The name in `QUORATE_BED_REQUIRE`, and in the file of `QUORATE_BED` with `_` for `-`.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::DockerRegistry => "docker-registry",
+            Self::Distribution => "distribution",
+            Self::Gitea => "gitea",
+            Self::GiteaRunner => "gitea-runner",
+            Self::Olareg => "olareg",
+            Self::Skopeo => "skopeo",
+            Self::Crane => "crane",
+            Self::Regctl => "regctl",
+            Self::Oras => "oras",
+            Self::ManifestTool => "manifest-tool",
+            Self::Buildah => "buildah",
+            Self::Buildx => "buildx",
+            Self::Docker => "docker",
+            Self::Nix => "nix",
+            Self::Nix2container => "nix2container",
+            Self::Just => "just",
+            Self::Bwrap => "bwrap",
+            Self::Cosign => "cosign",
+            Self::Kyverno => "kyverno",
+            Self::Fulcio => "fulcio",
+            Self::CtLog => "ct-log",
+            Self::RekorServer => "rekor-server",
+            Self::TimestampServer => "timestamp-server",
+            Self::AicsWitness => "aics-witness",
+            Self::AicsTlog => "aics-tlog",
+            Self::ImageSpec => "image-spec",
+            Self::LogEntries => "log-entries",
+            Self::PythonSigstore => "python-sigstore",
+            Self::NodeSigstore => "node-sigstore",
+            Self::Node => "node",
+            Self::Python => "python3",
+            Self::Openssl => "openssl",
+            Self::Bash => "bash",
+            Self::Mandoc => "mandoc",
+            Self::Act => "act",
+            Self::Zizmor => "zizmor",
+            Self::CheckJsonschema => "check-jsonschema",
+            Self::WorkflowParser => "workflow-parser",
+            Self::ForgeModules => "forge-modules",
+            Self::Go => "go",
+            Self::Etcd => "etcd",
+            Self::KubeApiserver => "kube-apiserver",
+            Self::KubeControllerManager => "kube-controller-manager",
+            Self::KubeScheduler => "kube-scheduler",
+            Self::KubeProxy => "kube-proxy",
+            Self::Kubelet => "kubelet",
+            Self::Coredns => "coredns",
+            Self::Kubectl => "kubectl",
+            Self::Containerd => "containerd",
+            Self::ContainerdShim => "containerd-shim-runc-v2",
+            Self::Crictl => "crictl",
+            Self::Gatekeeper => "gatekeeper",
+            Self::Vectors => "vectors",
+            Self::MerkleVectors => "merkle-vectors",
+            Self::UnitTests => "unit-tests",
+        }
+    }
+
+    /// Whether finding the program on `PATH` is enough. The others need packages from a registry,
+    /// which no test fetches unasked, or are files that only cargo can find.
+    fn stands_alone(self) -> bool {
+        !matches!(
+            self,
+            Self::PythonSigstore
+                | Self::NodeSigstore
+                | Self::WorkflowParser
+                | Self::ForgeModules
+                | Self::Node
+                | Self::Python
+                | Self::Vectors
+                | Self::MerkleVectors
+                | Self::UnitTests
+                | Self::Gatekeeper
+                // That of a distribution may be too old.
+                | Self::Containerd
+        )
+    }
+}
+
+/// The peers that were found.
+///
+/// `QUORATE_BED` names a JSON file `{"skopeo": "/usr/bin/skopeo", …}`, and then only what it names
+/// is there; without it, the programs that need nothing more are looked for on `PATH`.
+/// `QUORATE_VECTORS` names the folder of golden data. `QUORATE_BED_REQUIRE=nix,vectors,…` makes
+/// the absence of those a failure.
+pub struct Peers {
+    found: BTreeMap<Peer, PathBuf>,
+    required: Vec<Peer>,
+}
+
+impl Peers {
+    /// Looks for all of them.
+    pub fn find() -> Self {
+        let bed = env::var_os("QUORATE_BED").map(|file| {
+            let text = fs::read(&file).expect("the file that QUORATE_BED names is there");
+            serde_json::from_slice::<BTreeMap<String, PathBuf>>(&text).expect("QUORATE_BED names a JSON file")
+        });
+        let mut found = BTreeMap::new();
+        for &peer in Peer::ALL {
+            let place = match &bed {
+                _ if peer == Peer::Vectors => env::var_os("QUORATE_VECTORS").map(PathBuf::from),
+                Some(bed) => bed.get(&peer.name().replace('-', "_")).cloned(),
+                None if peer.stands_alone() => on_path(peer.name()),
+                None => None,
+            };
+            // Tests change into folders of their own.
+            if let Some(place) = place.and_then(|place| std::path::absolute(place).ok())
+                && place.exists()
+            {
+                found.insert(peer, place);
+            }
+        }
+        let required = env::var("QUORATE_BED_REQUIRE").unwrap_or_default();
+        let required = required
+            .split(',')
+            .map(str::trim)
+            .filter(|name| !name.is_empty())
+            .map(|name| {
+                let known = Peer::ALL.iter().copied().find(|peer| peer.name() == name);
+                known.unwrap_or_else(|| panic!("QUORATE_BED_REQUIRE names `{name}`, which is no peer"))
+            })
+            .collect();
+        Self { found, required }
+    }
+
+    /// Where a peer is, if it is there.
+    pub fn get(&self, peer: Peer) -> Option<&Path> {
+        self.found.get(&peer).map(PathBuf::as_path)
+    }
+
+    /// A trial that needs some peers: their paths are given to it in the same order. Without them
+    /// it is ignored, or fails if they are required. It prints how long it took.
+    pub fn trial<const N: usize>(
+        &self,
+        name: &str,
+        needs: [Peer; N],
+        test: impl FnOnce([&Path; N]) + Send + 'static,
+    ) -> Trial {
+        let name = name.to_owned();
+        let absent: Vec<Peer> = needs.into_iter().filter(|peer| !self.found.contains_key(peer)).collect();
+        if absent.is_empty() {
+            let paths = needs.map(|peer| self.found[&peer].clone());
+            let shown = name.clone();
+            return Trial::test(name, move || {
+                let begun = Instant::now();
+                test(std::array::from_fn(|position| paths[position].as_path()));
+                println!("time {shown} <{:.3}s>", begun.elapsed().as_secs_f64());
+                Ok(())
+            });
+        }
+        let names: Vec<_> = absent.iter().map(|peer| peer.name()).collect();
+        let reason = format!("no {}", names.join(", no "));
+        let required = absent.iter().any(|peer| self.required.contains(peer));
+        let failure = format!("{reason}, and QUORATE_BED_REQUIRE wants it");
+        Trial::test(name, move || Err(failure.into())).with_kind(reason).with_ignored_flag(!required)
+    }
+}
+
+fn on_path(program: &str) -> Option<PathBuf> {
+    let path = env::var_os("PATH")?;
+    env::split_paths(&path).map(|folder| folder.join(program)).find(|file| file.is_file())
+}

@@ -1,0 +1,99 @@
+//! Runs `quorate` and git, and checks their results.
+
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Output, Stdio};
+use std::sync::LazyLock;
+
+use serde_json::Value;
+
+use crate::schema;
+
+/// The `quorate` that cargo has built for the running test program or benchmark.
+pub fn quorate_program() -> &'static Path {
+    static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| {
+        // Cargo sets this variable for a running test since version 1.94.
+        if let Some(program) = std::env::var_os("CARGO_BIN_EXE_quorate") {
+            return program.into();
+        }
+        let mut folder = std::env::current_exe().unwrap();
+        folder.pop();
+        if folder.ends_with("deps") {
+            folder.pop();
+        }
+        folder.join("quorate")
+    });
+    &PROGRAM
+}
+
+/// The result of a program run.
+pub struct Run {
+    pub code: i32,
+    pub stdout: String,
+    pub stderr: String,
+}
+
+impl Run {
+    /// Runs a command, and waits until it exits.
+    #[track_caller]
+    pub fn of(command: &mut Command) -> Self {
+        Self::from(command.stdin(Stdio::null()).output().expect("it runs"))
+    }
+
+    /// Waits until a process exits. Its stdout and stderr must be pipes.
+    #[track_caller]
+    pub fn finished(child: Child) -> Self {
+        Self::from(child.wait_with_output().unwrap())
+    }
+
+    /// The printed JSON. Panics if it does not match its published schema.
+    #[track_caller]
+    pub fn json(&self) -> Value {
+        let document = serde_json::from_str(&self.stdout)
+            .unwrap_or_else(|error| panic!("{error}\nstdout: {}\nstderr: {}", self.stdout, self.stderr));
+        if let Err(why) = schema::check(&schema::file_of(&document), &document) {
+            panic!("{why}\nstdout: {}", self.stdout);
+        }
+        document
+    }
+
+    /// Asserts the exit code, and shows the output if it differs.
+    #[track_caller]
+    pub fn exits(self, code: i32) -> Self {
+        assert_eq!(self.code, code, "stdout: {}\nstderr: {}", self.stdout, self.stderr);
+        self
+    }
+
+    /// Asserts that stderr begins with `error:` and contains `text`.
+    #[track_caller]
+    pub fn says(self, text: &str) -> Self {
+        assert!(self.stderr.starts_with("error: "), "no `error:` first: {}", self.stderr);
+        assert!(self.stderr.contains(text), "{text:?} is not in: {}", self.stderr);
+        self
+    }
+}
+
+impl From<Output> for Run {
+    fn from(output: Output) -> Self {
+        Self {
+            code: output.status.code().unwrap_or(-1),
+            stdout: String::from_utf8(output.stdout).unwrap(),
+            stderr: String::from_utf8(output.stderr).unwrap(),
+        }
+    }
+}
+
+/// Runs git in a folder, without the settings of the user.
+pub fn git(folder: &Path, arguments: &[&str]) -> String {
+    let output = Command::new("git")
+        .args(["-c", "user.name=a", "-c", "user.email=a@r.example"])
+        .args(arguments)
+        .current_dir(folder)
+        .env("HOME", folder)
+        .env("GIT_CONFIG_NOSYSTEM", "1")
+        .env("GIT_COMMITTER_DATE", "1763700000 +0100")
+        .stdin(Stdio::null())
+        .output()
+        .expect("run git");
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap().trim().to_owned()
+}

@@ -1,0 +1,32 @@
+//! Measures the time and memory of a command. Needs GNU time.
+
+use std::fs;
+use std::process::{Command, Output};
+use std::time::{Duration, Instant};
+
+pub struct Timed {
+    pub took: Duration,
+    /// The peak memory in MiB.
+    pub memory: u64,
+    pub output: Output,
+}
+
+/// Runs a command with GNU time, in the command's folder and environment.
+pub fn run(command: &Command) -> Timed {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut timed = Command::new("/usr/bin/time");
+    timed.args(["-q", "-f", "%M", "-o"]).arg(file.path());
+    timed.arg(command.get_program()).args(command.get_args());
+    timed.current_dir(command.get_current_dir().unwrap());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => timed.env(name, value),
+            None => timed.env_remove(name),
+        };
+    }
+    let begun = Instant::now();
+    let output = timed.output().unwrap();
+    let took = begun.elapsed();
+    let memory = fs::read_to_string(file.path()).unwrap().trim().parse::<u64>().unwrap() >> 10;
+    Timed { took, memory, output }
+}

@@ -1,0 +1,156 @@
+//! A project with a git repository and a first builder, `github`. The builder `basement` rebuilds its releases.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::Command;
+
+use crate::{AMD64, Run, SOURCE, TestEnv, git};
+
+pub struct Upstream {
+    pub env: TestEnv,
+}
+
+impl Upstream {
+    /// The policy requires two votes for `linux/amd64`, from one source and for the target `app`.
+    pub fn new() -> Self {
+        let env = TestEnv::open();
+        git(env.folder(), &["init", "--quiet", "--initial-branch", "main", "origin"]);
+        let (origin, address) = (env.path("origin"), SOURCE.trim_start_matches("git+"));
+        env.write(".gitconfig", format!("[url \"{}\"]\ninsteadOf = {address}\n", origin.display()));
+        fs::create_dir(env.path("bin")).unwrap();
+        let upstream = Self { env };
+        let rule = format!("]\noptional = [\"linux/arm64\"]\nsources = [\"{SOURCE}\"]\ntargets = [\"app\"]");
+        upstream.edit_policy(", \"linux/arm64\"]", &rule);
+        upstream
+    }
+
+    pub fn edit_policy(&self, from: &str, to: &str) {
+        let policy = self.read("quorate.toml");
+        assert!(policy.contains(from), "{policy}");
+        self.env.write("quorate.toml", policy.replacen(from, to, 1));
+    }
+
+    /// The text of a file. It is empty if the file does not exist.
+    pub fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.env.path(name)).unwrap_or_default()
+    }
+
+    /// Puts a shell script on the rebuilder's `PATH`.
+    pub fn install(&self, name: &str, script: &str) {
+        let path = self.env.path("bin").join(name);
+        fs::write(&path, format!("#!/bin/sh\nset -eu\n{script}\n")).unwrap();
+        fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
+    }
+
+    pub fn git(&self, arguments: &[&str]) -> String {
+        git(&self.env.path("origin"), arguments)
+    }
+
+    /// Commits the files in `origin`, and returns the commit.
+    pub fn commit(&self, tag: &str) -> String {
+        self.git(&["add", "--all"]);
+        self.git(&["commit", "--quiet", "--allow-empty", "--message", tag]);
+        self.git(&["tag", "--force", "--annotate", "--message", tag, tag]);
+        self.git(&["rev-parse", "HEAD"])
+    }
+
+    pub fn candidate(&self, commit: &str) -> String {
+        self.env.at(&format!("git-{commit}"))
+    }
+
+    /// Pushes and assembles the candidate of a commit.
+    pub fn publish(&self, commit: &str, results: &[&str]) {
+        let pushed = results.iter().map(|result| {
+            let run = self.env.quorate(&["push", result, &self.env.repository(), "-o", "json"]).exits(0);
+            format!("{}@{}", self.env.repository(), run.json()["image"]["digest"].as_str().unwrap())
+        });
+        Run::of(self.env.command(&["assemble", &self.candidate(commit)]).args(pushed)).exits(0);
+    }
+
+    /// Votes as the first builder. `more` replaces options.
+    pub fn vote(&self, commit: &str, git_ref: &str, result: &str, more: &[&str]) {
+        let candidate = self.candidate(commit);
+        let mut arguments = vec!["attest", &candidate, "--no-infer", "--ref", git_ref, "--result", result];
+        let usual = [
+            ["--builder", "github"],
+            ["--key", "github.key"],
+            ["--commit", commit],
+            ["--sequence", "1763700000"],
+            ["--source-uri", SOURCE],
+            ["--target", "app"],
+        ];
+        arguments.extend(usual.iter().filter(|[name, _]| !more.contains(name)).flatten().chain(more));
+        self.env.quorate(&arguments).exits(0);
+    }
+
+    /// A program with the settings of the rebuilder, but without its key.
+    pub fn program(&self, program: &Path, arguments: &[&str]) -> Command {
+        let mut command = self.env.script(program, arguments);
+        let path = command.get_envs().find(|(name, _)| *name == "PATH").unwrap().1.unwrap().to_owned();
+        let path = [self.env.path("bin")].into_iter().chain(std::env::split_paths(&path));
+        command.env("PATH", std::env::join_paths(path).unwrap()).envs([
+            ("QUORATE_BUILDER", "basement"),
+            ("QUORATE_MIN_FREE", "0"),
+            ("QUORATE_OUTPUT", "json"),
+            ("QUORATE_REBUILD_REF", "refs/tags/*"),
+            ("QUORATE_REBUILD_STATE", "state"),
+            ("QUORATE_SINCE", "any"),
+            ("QUORATE_SYSTEM", AMD64.1),
+        ]);
+        command.env_remove("XDG_STATE_HOME");
+        command
+    }
+
+    pub fn without_key(&self, more: &[&str]) -> Command {
+        self.program(crate::quorate_program(), &[&["rebuild"], more].concat())
+    }
+
+    /// Runs the building half as in a container that has no key files.
+    pub fn without_key_files<T>(&self, run: impl FnOnce() -> T) -> T {
+        let (here, away) = (self.env.folder(), self.env.path("away"));
+        let names = fs::read_dir(here).unwrap().map(|entry| entry.unwrap().file_name());
+        let keys: Vec<_> = names.filter(|name| Path::new(name).extension() == Some("key".as_ref())).collect();
+        let shift = |from: &Path, to: &Path| {
+            for key in &keys {
+                fs::rename(from.join(key), to.join(key)).unwrap();
+            }
+        };
+        fs::create_dir_all(&away).unwrap();
+        shift(here, &away);
+        let result = run();
+        shift(&away, here);
+        result
+    }
+
+    pub fn with_key(&self, more: &[&str]) -> Command {
+        self.without_key(&[&["--key", "basement.key"], more].concat())
+    }
+
+    pub fn rebuild(&self, more: &[&str]) -> Run {
+        Run::of(&mut self.with_key(more))
+    }
+
+    pub fn is_approved(&self, commit: &str) -> bool {
+        let run = self.env.quorate(&["verify", &self.candidate(commit)]);
+        assert!(run.code < 2, "{}", run.stderr);
+        run.code == 0
+    }
+}
+
+/// The ref and status of each row of a report, sorted.
+pub fn statuses(run: &Run) -> Vec<String> {
+    let report = run.json();
+    let rows = report["builds"].as_array().unwrap().iter().map(|row| {
+        let name = row["ref"].as_str().unwrap_or("-").rsplit('/').next().unwrap();
+        format!("{name} {}", row["status"].as_str().unwrap())
+    });
+    let mut rows: Vec<String> = rows.collect();
+    rows.sort();
+    rows
+}
+
+/// The detail of the first row of a report.
+pub fn detail(run: &Run) -> String {
+    run.json()["builds"][0]["detail"].as_str().unwrap().to_owned()
+}
