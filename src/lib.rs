@@ -73,9 +73,6 @@ pub mod registry;
 pub mod report;
 #[cfg(feature = "cli")]
 #[doc(hidden)]
-pub mod server;
-#[cfg(feature = "cli")]
-#[doc(hidden)]
 pub mod sigstore;
 #[cfg(feature = "cli")]
 mod sync;
@@ -92,6 +89,9 @@ use quorate_core::{glob, text};
 
 #[cfg(feature = "cli")]
 pub use admission as webhook;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub use admission::server;
 
 /// The library paths of everything that does I/O. They stay the same when the files move.
 #[cfg(feature = "cli")]

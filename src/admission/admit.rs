@@ -45,6 +45,23 @@ pub struct Rules {
     pub evidence_from: Vec<Repository>,
 }
 
+/// The answer for one image.
+pub(crate) struct ImageAnswer {
+    pub(crate) answer: Answer,
+    /// The reason for the answer, in one line. Empty for a plain approval.
+    pub(crate) why: String,
+    /// Whether the registry is down, so that kept votes decided.
+    pub(crate) is_late: bool,
+}
+
+impl ImageAnswer {
+    /// The answer for an image that could not be judged.
+    pub(crate) fn from_error(error: &Error) -> Self {
+        let (answer, why) = failed(error);
+        Self { answer, why, is_late: false }
+    }
+}
+
 /// Decides for a cluster which images may run.
 pub struct Guard {
     generation: RwLock<Arc<Generation>>,
@@ -118,8 +135,8 @@ impl Guard {
         let one = async |one: &'a Use| match &one.image {
             Ok(image) => {
                 let request = ImageRequest { image, name: image, namespace, until };
-                let ((answer, why), late) = self.answer(&generation, request).await;
-                Answered { one, answer, why, late }
+                let ImageAnswer { answer, why, is_late } = self.answer(&generation, request).await;
+                Answered { one, answer, why, late: is_late }
             }
             Err(error) => Answered {
                 one,
@@ -135,6 +152,12 @@ impl Guard {
     /// The answer for an image that a node is about to pull, within `time`; and whether it relies on votes that were
     /// read before the registry went down.
     pub async fn pulled(self: &Arc<Self>, pulled: &Pulled, time: Duration) -> ((Answer, String), bool) {
+        let ImageAnswer { answer, why, is_late } = self.answer_pull(pulled, time).await;
+        ((answer, why), is_late)
+    }
+
+    /// The answer for an image that a node is about to pull, within `time`.
+    pub(crate) async fn answer_pull(&self, pulled: &Pulled, time: Duration) -> ImageAnswer {
         let until = tokio::time::Instant::now() + time;
         let Pulled { image, tag } = pulled;
         let by_tag = tag.as_ref().map(|tag| image.repository.at_tag(tag.clone()));
@@ -142,11 +165,7 @@ impl Guard {
         self.answer(&self.generation(), request).await
     }
 
-    async fn answer(
-        &self,
-        generation: &Arc<Generation>,
-        request: ImageRequest<'_>,
-    ) -> ((Answer, String), bool) {
+    async fn answer(&self, generation: &Arc<Generation>, request: ImageRequest<'_>) -> ImageAnswer {
         let ImageRequest { image, namespace, until, .. } = request;
         let standing = |digest| {
             let Rules { policy, cluster, .. } = &*generation.rules;
@@ -156,14 +175,14 @@ impl Guard {
             Target::Digest(digest) => Some(digest),
             Target::Tag(_) => None,
         };
-        if let Some(answer) = unjudged(standing(digest)) {
-            return (answer, false);
+        if let Some((answer, why)) = unjudged(standing(digest)) {
+            return ImageAnswer { answer, why, is_late: false };
         }
         let found = match self.votes.find(generation, image, namespace, until).await {
             Ok(found) => found,
-            Err(error) => return (failed(&error), false),
+            Err(error) => return ImageAnswer::from_error(&error),
         };
-        let answer = match self.verdict(generation, request, &found).await {
+        let (answer, why) = match self.verdict(generation, request, &found).await {
             Err(error) => failed(&error),
             Ok(verdict) => {
                 let mut judged = judged(&verdict);
@@ -175,7 +194,7 @@ impl Guard {
                 if judged.0.is_yes() { judged } else { exempt().unwrap_or(judged) }
             }
         };
-        (answer, found.is_late)
+        ImageAnswer { answer, why, is_late: found.is_late }
     }
 
     /// The verdict on an image, with the checks of the release logs.
@@ -202,8 +221,10 @@ impl Guard {
         let logs = InCluster { guard: self, generation, namespace, until, kept };
         let check = check_logs(&logs, policy, tag.filter(|_| !is_known), verdict);
         let too_late = "the checks of `[[anchor]]` in the policy took too long; the next request may succeed";
-        let gated = tokio::time::timeout_at(until, check).await;
-        let verdict = gated.map_err(|_| Error::undecided(too_late))??.verdict;
+        let Ok(checked) = tokio::time::timeout_at(until, check).await else {
+            return Err(Error::undecided(too_late));
+        };
+        let verdict = checked?.verdict;
         if let Some(tag) = tag.filter(|_| !is_late && verdict.approval().is_some()) {
             self.votes.remember_tag(name, tag, image).await;
         }

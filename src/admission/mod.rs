@@ -3,15 +3,20 @@
 pub mod admit;
 pub mod certificate;
 pub mod containerd;
+pub(crate) mod install;
 mod log_cache;
 pub mod metrics;
+pub(crate) mod reload;
 pub mod replicas;
+pub(crate) mod serve;
+pub mod server;
 mod shared_read;
 pub mod syslog;
 mod vote_cache;
 pub mod vote_store;
 mod votes_to_keep;
 
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
@@ -22,9 +27,11 @@ use serde_json::{Value, json};
 use crate::clock;
 use crate::cluster::review::{Answered, Response, Review, Subject};
 use crate::cluster::{Cluster, Mode, Workload, provider};
-use crate::server::{Asked, Reply};
+use crate::error::Error;
+use crate::files;
 use admit::Guard;
 use metrics::Metrics;
+use server::{Asked, Reply};
 
 /// The path of the kept votes, for other replicas: `?page=N`, until a page is empty.
 pub const HEARD: &str = "/heard";
@@ -198,6 +205,12 @@ impl Webhook {
             ),
         }
     }
+}
+
+/// Reads a file that an option names.
+fn read_file(path: &Path) -> Result<Vec<u8>, Error> {
+    files::read(path)
+        .map_err(|error| Error::request(format!("cannot read `{}`", path.display())).because(error))
 }
 
 /// The name of the most severe answer.

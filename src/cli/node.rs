@@ -10,7 +10,7 @@ use jiff::SignedDuration;
 
 use super::trust::TrustArguments;
 use super::{Finished, Global, Rules, read};
-use crate::admission::admit::{self, Guard};
+use crate::admission::admit::{self, Guard, ImageAnswer};
 use crate::admission::containerd;
 use crate::admission::syslog;
 use crate::admission::vote_store::Folder;
@@ -20,7 +20,6 @@ use crate::cluster::{Answer, Mode, Pulled, Standing, standing};
 use crate::error::Error;
 use crate::files;
 use crate::oci::Repository;
-use crate::ops::failed;
 use crate::policy::Policy;
 use crate::registry::{Credentials, Registry};
 use crate::report::node as report;
@@ -187,9 +186,9 @@ impl Verify {
         let mode = cluster.as_deref().map_or(Ok(Mode::default()), files::node_mode);
         let asked = match &mode {
             Ok(_) => self.judge(cluster.as_deref(), global, printer).await,
-            Err(error) => (failed(error), false),
+            Err(error) => ImageAnswer::from_error(error),
         };
-        let ((answer, why), is_late) = asked;
+        let ImageAnswer { answer, why, is_late } = asked;
         // If the cluster file cannot be read, it may require refusals.
         let mode = mode.unwrap_or(Mode::Enforce);
         let (line, json) = report::answered(&self.image, answer, &why, is_late, mode);
@@ -206,24 +205,19 @@ impl Verify {
         Finished::no(line, json, error)
     }
 
-    async fn judge(
-        &self,
-        cluster: Option<&Path>,
-        global: &Global,
-        printer: Printer,
-    ) -> ((Answer, String), bool) {
+    async fn judge(&self, cluster: Option<&Path>, global: &Global, printer: Printer) -> ImageAnswer {
         let begun = Instant::now();
         let given = Duration::from_secs(global.timeout.unwrap_or(DEFAULT_TIMEOUT_SECONDS));
         match self.guard(cluster, global, printer).await {
             Ok((guard, pulled)) => {
                 let left = given.saturating_sub(begun.elapsed() + DEADLINE_MARGIN);
-                let answer = guard.pulled(&pulled, left).await;
+                let answer = guard.answer_pull(&pulled, left).await;
                 if let Some(trouble) = guard.trouble() {
                     printer.error(&trouble);
                 }
                 answer
             }
-            Err(error) => (failed(&error), false),
+            Err(error) => ImageAnswer::from_error(&error),
         }
     }
 

@@ -1,5 +1,6 @@
 //! An HTTP/1.1 and HTTP/2 server, with or without TLS. The size and duration of requests are limited.
 
+mod clients;
 mod waiting;
 
 use std::convert::Infallible;
@@ -27,8 +28,9 @@ use tokio::net::TcpListener;
 use tokio::sync::{Notify, Semaphore};
 use tokio_rustls::TlsAcceptor;
 
-use crate::admission::replicas::{AnyClient, Replicas};
 use crate::error::Error;
+use clients::AnyClient;
+pub(crate) use clients::Replicas;
 use waiting::{QueuePlace, Waiting};
 
 /// The most bytes of a request body. The API server sends an object and its previous version, each at most 3
