@@ -1,15 +1,17 @@
 //! `quorate anchor`.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use sigstore_crypto::KeyAlgorithm;
 
-use super::signing::secure;
+use super::command::{Command, Finished, RunSettings};
+use super::help::{HelpPage, NETWORK, VOTES};
+use super::option_files::shown;
+use super::rules::Rules;
+use super::session::Session;
+use super::signing::{PASSPHRASE, secure};
 use super::typed::named;
-use super::verify::refusal;
-use super::{Finished, Global, PASSPHRASE, Rules, shown};
 use crate::attestation::LogKey;
 use crate::error::Error;
 #[cfg(feature = "anchor-evm")]
@@ -20,10 +22,11 @@ use crate::ops::anchor::{Anchoring, proofs, renew, status, submit};
 use crate::policy::{Anchor, Policy};
 use crate::registry::{Access, Registry};
 use crate::report::anchor as report;
+use crate::report::key::KeyReport;
 #[cfg(feature = "anchor-evm")]
-use crate::report::transaction::{CallJson, transactions};
+use crate::report::transaction::{CallJson, TransactionReport};
+use crate::report::verdict::refusal;
 use crate::sigstore::signer::{KeyPair, KeySource};
-use crate::terminal::Printer;
 
 /// Time limit in seconds. Witnesses can be slow.
 const LIMIT: u64 = 120;
@@ -35,11 +38,11 @@ const LIMIT: u64 = 120;
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
-    command: Command,
+    action: Action,
 }
 
 #[derive(Subcommand)]
-enum Command {
+enum Action {
     /// Create the key of a release log, and print its public line
     ///
     /// Add the line to the log file in the policy, and give it to the operators of the witnesses. If FILE exists, only the
@@ -138,25 +141,40 @@ struct Signer {
     key_passphrase_env: String,
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global, printer: Printer) -> Result<Finished, Error> {
-        match &self.command {
-            Command::Key { log, file, key_passphrase_env } => key(log, file, key_passphrase_env),
-            Command::Submit { images, signer, rules } => {
-                let policy = rules.policy_at_hand(printer)?;
-                let registry = begun(global, &policy, Access::Push)?;
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[
+        HelpPage::new("anchor key", &["log", "file"]).without(&[NETWORK]),
+        HelpPage::new("anchor submit", &["images", "keys", "policy"]),
+        HelpPage::new("anchor renew", &["keys", "policy"]).without(&[VOTES]),
+        HelpPage::new("anchor status", &["policy"]).without(&[VOTES]),
+        HelpPage::new("anchor proof", &["image", "policy"]).without(&[VOTES]),
+        #[cfg(feature = "anchor-evm")]
+        HelpPage::new("anchor transaction", &["image", "policy"]),
+        #[cfg(feature = "anchor-evm")]
+        HelpPage::new("anchor contract", &["quorum", "policy"]).without(&[NETWORK, VOTES]),
+    ];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { media_type: report::MEDIA_TYPE, ..defaults }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        match &self.action {
+            Action::Key { log, file, key_passphrase_env } => key(log, file, key_passphrase_env),
+            Action::Submit { images, signer, rules } => {
+                let policy = rules.policy_at_hand(session)?;
+                let registry = begun(session, &policy, Access::Push)?;
                 for image in images {
                     registry.announce(&image.repository, Access::Push)?;
                 }
                 let evidence_from = rules.evidence_from(&registry)?;
-                let trusts = rules.trust.load_for(&policy, &registry, global, printer).await?;
+                let trusts = rules.trust.load_for(&policy, &registry, session).await?;
                 let mut all = report::Report::default();
                 for image in images {
                     let keys = log_keys(&signer.keys, &signer.key_passphrase_env)?;
-                    let anchoring = anchoring(keys, &policy.anchors_of(&image.repository), global)?;
+                    let anchoring = anchoring(keys, &policy.anchors_of(&image.repository), session)?;
                     // Each image has its own time limit.
-                    let registry =
-                        registry.with_deadline(Duration::from_secs(global.timeout.unwrap_or(LIMIT)));
+                    let registry = registry.with_deadline(session.timeout_or(LIMIT));
                     let asked = (image, &evidence_from[..]);
                     let (verdict, done) = submit(&registry, &policy, &trusts, asked, &anchoring).await?;
                     if let Some(error) = refusal(&verdict) {
@@ -165,72 +183,55 @@ impl Arguments {
                     all.notes.extend(done.anchored.iter().flat_map(|anchored| anchored.notes.clone()));
                     all.anchored.extend(done.anchored);
                 }
-                let (text, json) = (report::text(&all), report::json(&all));
-                Ok(Finished { notes: all.notes, ..Finished::yes(text, json) })
+                let notes = all.notes.clone();
+                Ok(Finished::success(all).with_notes(notes))
             }
-            Command::Renew { signer, rules } => {
-                let policy = rules.policy_at_hand(printer)?;
-                let registry = begun(global, &policy, Access::Push)?;
+            Action::Renew { signer, rules } => {
+                let policy = rules.policy_at_hand(session)?;
+                let registry = begun(session, &policy, Access::Push)?;
                 let keys = log_keys(&signer.keys, &signer.key_passphrase_env)?;
                 let all: Vec<&Anchor> = policy.anchors().iter().collect();
-                let anchoring = anchoring(keys, &all, global)?;
+                let anchoring = anchoring(keys, &all, session)?;
                 let done = renew(&registry, &policy, &anchoring).await?;
-                let (text, json) = (report::text(&done), report::json(&done));
-                Ok(Finished { notes: done.notes, ..Finished::yes(text, json) })
+                let notes = done.notes.clone();
+                Ok(Finished::success(done).with_notes(notes))
             }
-            Command::Status { rules } => {
-                let policy = rules.policy_at_hand(printer)?;
-                let registry = begun(global, &policy, Access::Pull)?;
-                let found = status(&registry, &policy).await?;
-                Ok(Finished::yes(report::text(&found), report::json(&found)))
+            Action::Status { rules } => {
+                let policy = rules.policy_at_hand(session)?;
+                let registry = begun(session, &policy, Access::Pull)?;
+                Ok(Finished::success(status(&registry, &policy).await?))
             }
-            Command::Proof { image, rules } => {
-                let policy = rules.policy_at_hand(printer)?;
-                let registry = begun(global, &policy, Access::Pull)?;
-                let found = proofs(&registry, &policy, image).await?;
-                let proofs: Vec<&str> =
-                    found.anchored.iter().filter_map(|one| one.proof.as_deref()).collect();
-                let text = proofs.join("\n");
-                Ok(Finished {
-                    raw: Some(text.into_bytes()),
-                    ..Finished::yes(String::new(), report::json(&found))
-                })
+            Action::Proof { image, rules } => {
+                let policy = rules.policy_at_hand(session)?;
+                let registry = begun(session, &policy, Access::Pull)?;
+                Ok(Finished::success(report::ProofReport(proofs(&registry, &policy, image).await?)))
             }
             #[cfg(feature = "anchor-evm")]
-            Command::Transaction { image, rules } => transaction(image, rules, global, printer).await,
+            Action::Transaction { image, rules } => transaction(image, rules, session).await,
             #[cfg(feature = "anchor-evm")]
-            Command::Contract { quorum, rules } => contract(*quorum, &rules.policy_at_hand(printer)?),
+            Action::Contract { quorum, rules } => contract(*quorum, &rules.policy_at_hand(session)?),
         }
     }
 }
 
 #[cfg(feature = "anchor-evm")]
-async fn transaction(
-    image: &Reference,
-    rules: &Rules,
-    global: &Global,
-    printer: Printer,
-) -> Result<Finished, Error> {
-    let policy = rules.policy_at_hand(printer)?;
+async fn transaction(image: &Reference, rules: &Rules, session: &Session) -> Result<Finished, Error> {
+    let policy = rules.policy_at_hand(session)?;
     if policy.contracts_of(&image.repository).is_empty() {
         return Err(Error::request("the policy has no contract for this image")
             .hint("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));
     }
-    let registry = global.registry(LIMIT)?;
+    let registry = session.registry(LIMIT)?;
     registry.announce(&image.repository, Access::Push)?;
     let evidence_from = rules.evidence_from(&registry)?;
-    let trusts = rules.trust.load_for(&policy, &registry, global, printer).await?;
+    let trusts = rules.trust.load_for(&policy, &registry, session).await?;
     let asked = (image, &evidence_from[..]);
     let (verdict, calls) = crate::ops::contract_votes::calls(&registry, &policy, &trusts, asked).await?;
     let calls: Vec<CallJson> = calls
         .iter()
         .map(|call| CallJson { to: hex(&call.to), chain: Some(call.chain), data: hex(&call.data) })
         .collect();
-    let (text, json) = transactions(&calls, None);
-    Ok(match refusal(&verdict) {
-        None => Finished::yes(text, json),
-        Some(error) => Finished::no(text, json, error),
-    })
+    Ok(Finished::new(TransactionReport { calls, address: None }, refusal(&verdict)))
 }
 
 #[cfg(feature = "anchor-evm")]
@@ -238,18 +239,17 @@ fn contract(quorum: usize, policy: &Policy) -> Result<Finished, Error> {
     let (made, without) = crate::ops::contract_votes::creation(policy, quorum)?;
     let call = CallJson { to: hex(&made.maker), chain: None, data: hex(&made.data) };
     let address = hex(&made.address);
-    let (text, json) = transactions(&[call], Some(&address));
     let mut notes = vec![format!("the contract will be at {address}, on any chain")];
     notes.extend(without.iter().map(|name| format!("`{name}` has no P-256 key, so it cannot vote there")));
-    Ok(Finished { notes, ..Finished::yes(text, json) })
+    Ok(Finished::success(TransactionReport { calls: vec![call], address: Some(address) }).with_notes(notes))
 }
 
 /// The registry client for the release logs of a policy.
-fn begun(global: &Global, policy: &Policy, access: Access) -> Result<Registry, Error> {
+fn begun(session: &Session, policy: &Policy, access: Access) -> Result<Registry, Error> {
     if policy.anchors().is_empty() {
         return Err(Error::request("the policy has no release log").hint(ADD_LOG));
     }
-    let registry = global.registry(LIMIT)?;
+    let registry = session.registry(LIMIT)?;
     for anchor in policy.anchors() {
         registry.announce(&anchor.place().repository, access)?;
     }
@@ -286,7 +286,7 @@ pub(super) fn log_keys(sources: &[KeySource], passphrase: &str) -> Result<Vec<Ke
 pub(super) fn anchoring(
     keys: Vec<KeyPair>,
     anchors: &[&Anchor],
-    global: &Global,
+    session: &Session,
 ) -> Result<Anchoring, Error> {
     let anchoring = Anchoring { keys };
     if anchors.is_empty() {
@@ -302,7 +302,7 @@ pub(super) fn anchoring(
         let url = super::signing::address(url).map_err(|why| {
             Error::request(format!("the URL of the witness `{}` is invalid: {why}", known.witness))
         })?;
-        secure(&url, &global.plain_http)?;
+        secure(&url, &session.options.plain_http)?;
     }
     if anchors.iter().any(|anchor| anchor.log.witnesses().iter().all(|known| known.url.is_none())) {
         return Err(Error::request("the log file has no URL of a witness")
@@ -326,6 +326,5 @@ fn key(log: &str, file: &Path, passphrase: &str) -> Result<Finished, Error> {
         Error::request(format!("`{log}` is not a valid name of a log"))
             .hint("use the repository of the log, such as `ghcr.io/acme/app`")
     })?;
-    let json = crate::report::key::json(pair.public(), Some(&shown(file)), Some(&line));
-    Ok(Finished::yes(format!("log {line}\n"), json))
+    Ok(Finished::success(KeyReport::Log { key: pair.public().clone(), private_file: shown(file), line }))
 }

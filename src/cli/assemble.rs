@@ -8,8 +8,10 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use jiff::Timestamp;
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::HelpPage;
+use super::session::{OutputFormat, Session};
 use super::typed::{AnyPlatform, List, members, named, plain};
-use super::{Finished, Global, Output};
 use crate::attestation::Commit;
 use crate::error::{Error, Kind};
 use crate::files;
@@ -25,7 +27,8 @@ use crate::ops::assemble::{CREATED, IndexType, Request, run};
 use crate::policy::ImageRule;
 use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;
-use crate::report::assemble::{self as report, Assembled, Report};
+use crate::report::assemble::{self as report, AssembleReport, Assembled, Report};
+use crate::report::to_pretty_json;
 
 const LATEST_OF_THE_ACTION: &str = "docker/metadata-action adds this tag by default: set its \
      `flavor: latest=false`; `quorate promote` moves `latest`";
@@ -234,9 +237,15 @@ fn have_one_set_of_platforms(rules: &[&ImageRule]) -> bool {
     rules.windows(2).all(|pair| matches!(pair, [one, other] if one.required == other.required))
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global) -> Result<Finished, Error> {
-        if self.raw && global.output == Output::Json {
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("assemble", &["target", "sources", "policy", "dry_run"])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { media_type: report::MEDIA_TYPE, ..defaults }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        if self.raw && session.options.output == OutputFormat::Json {
             return Err(Error::request("`--raw` and `--output json` cannot be combined")
                 .hint("leave one option out; `-o json` lists every image of the index"));
         }
@@ -249,7 +258,7 @@ impl Arguments {
         let stores = || request.sources.iter().map(|source| source.place.store());
         // Layers may be large.
         let reads_layers = self.check_content || stores().any(|store| store != self.target.store);
-        let registry = global.registry(if reads_layers { 600 } else { 60 })?;
+        let registry = session.registry(if reads_layers { 600 } else { 60 })?;
         for store in stores() {
             if let Store::Repository(repository) = store {
                 registry.announce(&repository, Access::Pull)?;
@@ -259,14 +268,12 @@ impl Arguments {
             registry.announce(repository, if self.dry_run { Access::Pull } else { Access::Push })?;
         }
         let differ = self.names_no_image() && self.platforms.is_empty() && !have_one_set_of_platforms(&rules);
-        let report = run(&registry, request).await.map_err(|error| match error.kind() {
+        let result = run(&registry, request).await.map_err(|error| match error.kind() {
             Kind::Request if differ => error.hint(OTHER_PLATFORMS),
             _ => error,
         })?;
-        let (text, json, summary) = (report::text(&report), report::json(&report), report::markdown(&report));
-        Ok(match &report {
+        let error = match &result {
             Report::Assembled(done) => {
-                let raw = self.raw.then(|| done.index.bytes().to_vec());
                 if self.index_type.is_none() && done.index.media_type == media_type::DOCKER_INDEX {
                     notes.push(
                         "the registry refused an OCI index for Docker images, so this is a Docker manifest list \
@@ -275,24 +282,20 @@ impl Arguments {
                     );
                 }
                 notes.extend(done.notes());
-                let finished = Finished { notes, raw, summary, ..Finished::yes(text, json) };
-                if self.dry_run {
-                    return Ok(finished);
-                }
-                match self.write_files(done) {
-                    Ok(()) => Finished { outputs: outputs(done), ..finished },
-                    Err(error) => Finished { yes: false, error: Some(error), ..finished },
-                }
+                if self.dry_run { None } else { self.write_files(done).err() }
             }
-            Report::Refused(refusal) => {
-                let error = Error::no(format!("the images do not fit together ({})", refusal.fault.code()))
+            Report::Refused(refusal) => Some(
+                Error::no(format!("the images do not fit together ({})", refusal.fault.code()))
                     .because(refusal.detail.clone())
-                    .hint(refusal.fault.hint());
-                Finished { notes, summary, ..Finished::no(text, json, error) }
-            }
-        })
+                    .hint(refusal.fault.hint()),
+            ),
+        };
+        let report = AssembleReport { result, raw: self.raw, is_written: error.is_none() && !self.dry_run };
+        Ok(Finished::new(report, error).with_notes(notes))
     }
+}
 
+impl Arguments {
     /// The request, with notes.
     fn request(&self, rules: &[&ImageRule]) -> Result<(Request, Vec<String>), Error> {
         let repository = || self.target.repository();
@@ -430,7 +433,7 @@ impl Arguments {
     /// Writes the files of the options, after the index.
     fn write_files(&self, done: &Assembled) -> Result<(), Error> {
         let digest = done.index.digest().to_string();
-        let metadata = super::pretty(&report::metadata(done));
+        let metadata = to_pretty_json(&report::metadata(done));
         for (path, text) in [(&self.digest_file, digest), (&self.metadata_file, metadata)] {
             if let Some(path) = path {
                 files::write(path, text.as_bytes()).map_err(|error| {
@@ -445,10 +448,4 @@ impl Arguments {
         }
         Ok(())
     }
-}
-
-/// The step outputs of a CI job.
-fn outputs(done: &Assembled) -> Vec<(&'static str, String)> {
-    let tags: Vec<&str> = done.tags.iter().map(Tag::as_str).collect();
-    vec![("image", done.image()), ("digest", done.index.digest().to_string()), ("tags", tags.join("\n"))]
 }

@@ -6,10 +6,13 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 
 use super::build::BuildArguments;
-use super::signing::SigningArguments;
+use super::command::{Command, Finished, RunSettings};
+use super::help::HelpPage;
+use super::option_files::{public_key, read, shown};
+use super::session::Session;
+use super::signing::{PASSPHRASE, SigningArguments};
 use super::trust::TrustArguments;
 use super::typed::named;
-use super::{Finished, Global, PASSPHRASE, public_key, read, shown};
 use crate::attestation::{MaySign, PublicKey, Trusts};
 use crate::ci;
 use crate::error::Error;
@@ -23,7 +26,6 @@ use crate::registry::{Access, Registry};
 use crate::report::attest::{self as report, Report};
 use crate::sigstore::service::Service;
 use crate::sigstore::signer::KeySource;
-use crate::terminal::Printer;
 
 /// Vote for an image: sign the result of your own build
 ///
@@ -92,32 +94,38 @@ pub(super) struct Arguments {
     build: BuildArguments,
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global, printer: Printer) -> Result<Finished, Error> {
-        let registry = global.registry(600)?;
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("attest", &["image", "result", "key", "builder", "policy"])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { media_type: report::MEDIA_TYPE, ..defaults }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        let registry = session.registry(600)?;
         let store = self.attach_to.as_ref().unwrap_or(&self.image.repository);
         let reports = if let Some(path) = &self.bundle {
-            vec![Box::pin(self.attach_signed(path, &registry, store, global, printer)).await?]
+            vec![Box::pin(self.attach_signed(path, &registry, store, session)).await?]
         } else {
             self.bundle_out.as_deref().map_or(Ok(()), writable)?;
-            let policy = self.policy_at_hand(printer);
+            let policy = self.policy_at_hand(session);
             let trust = self.trust.for_votes_under(policy.as_ref());
-            let (trust, services) = trust.load_to_sign(&self.signing, &registry, global, printer).await?;
+            let (trust, services) = trust.load_to_sign(&self.signing, &registry, session).await?;
             let (key, passphrase) = (self.key.as_ref(), &self.key_passphrase_env);
             let hand = self.signing.hand(key, "QUORATE_KEY", passphrase, &services).await?;
-            let builder = self.builder(policy.as_ref(), hand.key(), printer);
+            let builder = self.builder(policy.as_ref(), hand.key(), session);
             let repository = &self.image.repository;
             let rules = policy.iter().flat_map(|policy| policy.rules(repository));
             let mut build = self.build.clone();
             build.released = rules.flat_map(|rule| rule.names().iter().cloned()).collect();
             build.released.push(repository.clone());
-            let builds = build.builds(builder.as_deref(), &registry, printer).await?;
+            let builds = build.builds(builder.as_deref(), &registry, session.printer).await?;
             for (policy, build) in
                 policy.iter().flat_map(|policy| builds.iter().map(move |build| (policy, build)))
             {
                 if let Some((reason, detail)) = foreseen(policy, repository, build, hand.key()) {
                     let vote = format!("the policy will not count this vote on {}", build.system);
-                    warn(printer, &format!("{vote} ({reason}): {detail}"));
+                    session.warn(&format!("{vote} ({reason}): {detail}"));
                 }
             }
             let several = builds.len() > 1;
@@ -146,50 +154,50 @@ impl Arguments {
             self.announce(&registry, store)?;
             let service = Service::new(&registry);
             let signing = Signing { hand, services: &services, service: &service, trust: &trust };
-            let reports = run(&registry, &signing, &request, |text| warn(printer, text)).await?;
+            let reports = run(&registry, &signing, &request, |text| session.warn(text)).await?;
             if !reports.iter().any(|report| matches!(report, Report::Differs(_) | Report::Unfinished(_))) {
-                self.signing.told_too_much(key, &services).iter().for_each(|text| warn(printer, text));
+                self.signing.told_too_much(key, &services).iter().for_each(|text| session.warn(text));
             }
             reports
         };
-        let (text, json) = (report::text(&reports), report::json(&reports));
-        let outputs = outputs(&reports);
         let (mut notes, mut error) = (Vec::new(), None);
-        for report in reports {
+        for report in &reports {
             match report {
                 Report::Attested(attested) => {
-                    notes.extend(attested.attached.into_iter().flat_map(|attached| attached.notes));
+                    notes.extend(attested.attached.iter().flat_map(|attached| attached.notes.clone()));
                 }
                 Report::Already(_) => {}
                 Report::Differs(difference) => {
                     let why = format!("the build differs from the pushed image ({})", difference.reason);
-                    error = Some(Error::no(why).hint(difference.hint));
+                    error = Some(Error::no(why).hint(difference.hint.to_owned()));
                 }
-                Report::Unfinished(unfinished) => error = error.or(Some(unfinished.error)),
+                Report::Unfinished(unfinished) => error = error.or_else(|| Some(unfinished.error.clone())),
             }
         }
         if *store != self.image.repository && !self.no_attach {
             notes.push(format!("`verify` and `promote` find the vote only with `--evidence-from {store}`"));
         }
         Ok(match error {
-            None => Finished { notes, outputs, ..Finished::yes(text, json) },
-            Some(error) => Finished::no(text, json, error),
+            None => Finished::success(reports).with_notes(notes),
+            error => Finished::new(reports, error),
         })
     }
+}
 
+impl Arguments {
     /// The policy, or `None` with a warning if it cannot be read. It does not change the vote.
-    fn policy_at_hand(&self, printer: Printer) -> Option<Policy> {
-        let read = files::policy(&super::at_hand(self.policy.as_deref(), printer)?);
-        read.map_err(|error| warn(printer, &format!("the vote is not checked with a policy: {error}"))).ok()
+    fn policy_at_hand(&self, session: &Session) -> Option<Policy> {
+        let read = files::policy(&super::rules::at_hand(self.policy.as_deref(), session)?);
+        read.map_err(|error| session.warn(&format!("the vote is not checked with a policy: {error}"))).ok()
     }
 
     /// The builder of `--builder`, or the owner of the key. CI jobs must name the builder: a job with the secret of another
     /// builder must not vote as this builder by accident.
-    fn builder(&self, policy: Option<&Policy>, key: Option<&PublicKey>, printer: Printer) -> Option<String> {
+    fn builder(&self, policy: Option<&Policy>, key: Option<&PublicKey>, session: &Session) -> Option<String> {
         self.build.builder.clone().or_else(|| {
             let builder = policy.zip(key).filter(|_| !ci::is_job());
             let name = builder.and_then(|(policy, key)| policy.builder(&key.clone().into()))?.name.clone();
-            printer.talk(&format!("note: using builder {name}, the owner of the key in the policy"));
+            session.note(&format!("using builder {name}, the owner of the key in the policy"));
             Some(name)
         })
     }
@@ -200,8 +208,7 @@ impl Arguments {
         path: &Path,
         registry: &Registry,
         store: &Repository,
-        global: &Global,
-        printer: Printer,
+        session: &Session,
     ) -> Result<Report, Error> {
         let bundle = read(path)?;
         let key = self.public_key.as_deref().map(public_key).transpose()?;
@@ -215,8 +222,8 @@ impl Arguments {
             policy.filter(|p| key.as_ref().is_none_or(|key| p.builder(&key.clone().into()).is_some()));
         self.announce(registry, store)?;
         let trusts = match &policy {
-            Some(policy) => self.trust.load_for(policy, registry, global, printer).await?,
-            None => Trusts::only(self.trust.load(registry, global, printer).await?),
+            Some(policy) => self.trust.load_for(policy, registry, session).await?,
+            None => Trusts::only(self.trust.load(registry, session).await?),
         };
         let key = key.map(MaySign::Key);
         let may_sign = match (&policy, &key) {
@@ -235,7 +242,7 @@ impl Arguments {
             policy: policy.as_ref(),
             slot: self.slot.clone(),
         };
-        attach_signed(registry, &request, |text| warn(printer, text)).await
+        attach_signed(registry, &request, |text| session.warn(text)).await
     }
 
     /// Requests access to the repositories.
@@ -248,10 +255,6 @@ impl Arguments {
     }
 }
 
-fn warn(printer: Printer, text: &str) {
-    printer.talk(&format!("warning: {text}"));
-}
-
 /// Refuses a path that cannot be written, before anything is signed.
 fn writable(path: &Path) -> Result<(), Error> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
@@ -260,19 +263,4 @@ fn writable(path: &Path) -> Result<(), Error> {
             .hint("use the path of a file in an existing folder"));
     }
     Ok(())
-}
-
-/// The step outputs of a CI job, with one line for each build.
-fn outputs(reports: &[Report]) -> Vec<(&'static str, String)> {
-    let (mut manifests, mut bundles) = (Vec::new(), Vec::new());
-    for report in reports {
-        if let Report::Attested(attested) | Report::Already(attested) = report {
-            manifests.push(attested.statement.manifest().to_string());
-            bundles.push(attested.bundle.to_string());
-        }
-    }
-    if manifests.is_empty() {
-        return Vec::new();
-    }
-    vec![("manifest", manifests.join("\n")), ("bundle", bundles.join("\n"))]
 }

@@ -6,7 +6,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::BoolishValueParser;
 
-use super::{Finished, Global, Judgement, shown};
+use super::command::{Command, Finished, RunSettings};
+use super::help::{HelpPage, POLICY_REQUIRED};
+use super::option_files::shown;
+use super::rules::Judgement;
+use super::session::Session;
 use crate::clock;
 use crate::cluster::object::{complete, may_have_kind, read};
 use crate::cluster::pin::Pins;
@@ -20,9 +24,7 @@ use crate::ops::audit::{Rules, run};
 use crate::ops::verify::{Request, Source};
 use crate::policy::{Policy, Purpose};
 use crate::registry::Access;
-use crate::report::audit::{self as report, Audit};
-use crate::report::style::Style;
-use crate::terminal::Printer;
+use crate::report::audit::{self as report, Audit, AuditReport, ExemptReport};
 use crate::text::unmarked;
 
 /// Check the images of a cluster or of manifests
@@ -55,9 +57,11 @@ pub(super) struct Arguments {
     pin: bool,
     /// Write a report as one HTML file
     #[arg(long, value_name = "FILE", env = "QUORATE_REPORT")]
-    pub(super) report: Option<PathBuf>,
+    report: Option<PathBuf>,
 }
 
+/// The time limit without `--timeout`.
+const TIMEOUT_SECONDS: u64 = 600;
 /// From so many repositories of one owner on, `--exempt` prints one exemption for the owner.
 const MANY: usize = 5;
 
@@ -68,14 +72,25 @@ struct InputFile {
     objects: Objects,
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global, printer: Printer) -> Result<Finished, Error> {
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("audit", &["files", "policy", "cluster", "exempt", "pin"])
+        .with_policy_help(POLICY_REQUIRED)];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings {
+            media_type: report::MEDIA_TYPE,
+            report_file: self.report.clone(),
+            ..defaults.or_time_limit(TIMEOUT_SECONDS)
+        }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let policy = self.judgement.rules.policy()?;
         let cluster = self.cluster.as_deref().map(|path| files::cluster(path, &policy)).transpose()?;
         let read = manifests::read(&self.files)?;
         let found: Vec<InputFile> = read
             .into_iter()
-            .filter_map(|one| self.found(one, printer).transpose())
+            .filter_map(|one| self.found(one, session).transpose())
             .collect::<Result<_, _>>()?;
         if found.iter().all(|one| one.objects.count == 0) {
             return Err(Error::request("the input has no objects")
@@ -89,46 +104,36 @@ impl Arguments {
         }
         if self.exempt {
             let repositories = by_owner(&policy, uncovered(&policy, cluster.as_ref(), &workloads));
-            let (text, json) = report::exemptions(&repositories, cluster.is_none());
-            let notes = report::unchecked(&unchecked).into_iter().collect();
-            return Ok(Finished { notes, ..Finished::yes(text, json) });
+            let exemptions = ExemptReport { repositories, is_new_file: cluster.is_none() };
+            return Ok(Finished::success(exemptions).with_notes(report::unchecked(&unchecked)));
         }
-        let audit = self.judged(global, printer, &policy, cluster.as_ref(), workloads).await?;
+        let audit = self.judged(session, &policy, cluster.as_ref(), workloads).await?;
         let audit = Audit { unchecked, ..audit };
-        let mut finished = Finished {
-            text: report::text(&audit, Style { color: printer.colors() }),
-            json: report::json(&audit),
-            summary: report::summary(&audit),
-            page: report::page(&audit),
-            error: refusal(&audit),
-            outputs: vec![(
-                "answer",
-                audit.most_severe().map_or("met", |image| image.answer.as_str()).to_owned(),
-            )],
-            ..Finished::default()
-        };
-        finished.yes = finished.error.is_none();
+        let (error, mut notes) = (refusal(&audit), Vec::new());
         if audit.images.is_empty() {
             let what = if audit.unchecked.is_empty() { "uses an image" } else { "was checked" };
-            finished.notes.push(format!("no object {what}"));
+            notes.push(format!("no object {what}"));
         }
-        if self.pin {
-            pin(&found, &audit, &mut finished)?;
-        }
-        Ok(finished)
+        let pinned_input = if self.pin { pin(&found, &audit, &mut notes)? } else { None };
+        // The next command in a pipe may ignore the exit code.
+        let pinned_input =
+            pinned_input.map(|text| if error.is_none() { text.into_bytes() } else { Vec::new() });
+        Ok(Finished::new(AuditReport { audit, pinned_input }, error).with_notes(notes))
     }
+}
 
+impl Arguments {
     /// The objects of a manifest, or `None` for a file in a folder that contains none.
     fn found(
         &self,
         Manifest { path, bytes, named }: Manifest,
-        printer: Printer,
+        session: &Session,
     ) -> Result<Option<InputFile>, Error> {
         // With `--pin`, a byte-order mark stays in the file.
         let bytes = if self.pin { bytes } else { unmarked(bytes) };
         let name = shown(&path);
         let skipped = || {
-            printer.talk(&format!("note: skipping `{name}`: it has no Kubernetes object"));
+            session.note(&format!("skipping `{name}`: it has no Kubernetes object"));
             Ok(None)
         };
         let text = match String::from_utf8(bytes) {
@@ -156,7 +161,7 @@ impl Arguments {
         } else {
             read.map(|(objects, skipped)| {
                 for number in skipped {
-                    printer.talk(&format!("note: skipping document {number} of `{name}`: it has no `kind`"));
+                    session.note(&format!("skipping document {number} of `{name}`: it has no `kind`"));
                 }
                 objects
             })
@@ -179,20 +184,19 @@ impl Arguments {
 
     async fn judged(
         &self,
-        global: &Global,
-        printer: Printer,
+        session: &Session,
         policy: &Policy,
         cluster: Option<&Cluster>,
         workloads: Vec<Workload>,
     ) -> Result<Audit, Error> {
-        let registry = global.registry(600)?;
+        let registry = session.registry(TIMEOUT_SECONDS)?;
         let evidence_from = self.judgement.rules.evidence_from(&registry)?;
         let images = workloads.iter().flat_map(|one| &one.uses).filter_map(|one| one.image.as_ref().ok());
         let repositories: BTreeSet<&Repository> = images.map(|image| &image.repository).collect();
         for repository in repositories.into_iter().filter(|repository| policy.image(repository).is_some()) {
             registry.announce(repository, Access::Pull)?;
         }
-        let trusts = self.judgement.rules.trust.load_for(policy, &registry, global, printer).await?;
+        let trusts = self.judgement.rules.trust.load_for(policy, &registry, session).await?;
         let request = |image: &Reference| {
             Ok(Request {
                 image: image.clone(),
@@ -215,8 +219,8 @@ fn is_utf16(bytes: &[u8]) -> bool {
     bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff])
 }
 
-/// Writes digests behind the images whose quorum is met.
-fn pin(found: &[InputFile], audit: &Audit, finished: &mut Finished) -> Result<(), Error> {
+/// Writes digests behind the images whose quorum is met. Returns standard input with its digests.
+fn pin(found: &[InputFile], audit: &Audit, notes: &mut Vec<String>) -> Result<Option<String>, Error> {
     let mut uses = audit.uses();
     let mut written = Vec::new();
     for one in found {
@@ -234,21 +238,21 @@ fn pin(found: &[InputFile], audit: &Audit, finished: &mut Finished) -> Result<()
         })?;
         written.push((&one.path, text, pins.len()));
     }
+    let mut pinned_input = None;
     for (path, text, count) in written {
         if path == Path::new("-") {
-            // The next command in a pipe may ignore the exit code.
-            finished.raw = Some(if finished.yes { text.into_bytes() } else { Vec::new() });
-            finished.notes.extend(report::unchecked(&audit.unchecked));
-            finished.notes.extend(report::refusals(audit));
+            pinned_input = Some(text);
+            notes.extend(report::unchecked(&audit.unchecked));
+            notes.extend(report::refusals(audit));
         } else if count > 0 {
             files::write(path, text.as_bytes()).map_err(|error| {
                 Error::undecided(format!("cannot write `{}`", shown(path))).because(error)
             })?;
             let digests = if count == 1 { "digest" } else { "digests" };
-            finished.notes.push(format!("added {count} {digests} to `{}`", shown(path)));
+            notes.push(format!("added {count} {digests} to `{}`", shown(path)));
         }
     }
-    Ok(())
+    Ok(pinned_input)
 }
 
 /// The repositories without a rule or an exemption, with the namespaces that use them.

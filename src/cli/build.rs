@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use jiff::Timestamp;
 
-use super::shown;
+use super::option_files::shown;
 use crate::attestation::{Build, Commit, Content, Remarks};
 use crate::ci::origin::{self, Given, Origin};
 use crate::error::Error;

@@ -4,8 +4,10 @@ use std::path::Path;
 
 use clap::Args;
 
+use super::command::{Command, Finished};
+use super::help::HelpPage;
+use super::session::Session;
 use super::typed::named;
-use super::{Finished, Global};
 use crate::error::Error;
 use crate::image::built::Built;
 use crate::oci::Place;
@@ -41,20 +43,20 @@ fn source(text: &str) -> Result<Source, String> {
     }
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global) -> Result<Finished, Error> {
-        let registry = global.registry(600)?;
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("compare", &["one", "other"])];
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        let registry = session.registry(600)?;
         for source in [&self.one, &self.other] {
             announce(&registry, source)?;
         }
         let compared = compare(&registry, &self.one, &self.other).await?;
-        let (text, json) = (report::text(&compared), report::json(&compared));
-        if compared.iter().all(report::is_same) {
-            return Ok(Finished::yes(text, json));
-        }
-        let error = Error::no("the images differ")
-            .hint("`quorate explain CODE` has the usual cause and the fix of each difference");
-        Ok(Finished::no(text, json, error))
+        let error = (!compared.iter().all(report::is_same)).then(|| {
+            Error::no("the images differ")
+                .hint("`quorate explain CODE` has the usual cause and the fix of each difference")
+        });
+        Ok(Finished::new(report::CompareReport(compared), error))
     }
 }
 

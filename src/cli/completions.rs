@@ -3,8 +3,12 @@
 use clap::{Args, CommandFactory as _};
 use clap_complete::Shell;
 
-use super::{Cli, Finished};
-use crate::report::completions as report;
+use super::Cli;
+use super::command::{Command, Finished, RunSettings};
+use super::help::{HelpPage, JOB, NETWORK};
+use super::session::Session;
+use crate::error::Error;
+use crate::report::completions::CompletionScript;
 
 /// Print completions for a shell
 #[derive(Args)]
@@ -18,11 +22,17 @@ pub(super) struct Arguments {
     shell: Shell,
 }
 
-impl Arguments {
-    pub(super) fn run(&self) -> Finished {
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("completions", &["shell"]).without(&[NETWORK, JOB])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { shows_progress: false, ..defaults }
+    }
+
+    async fn run(&self, _: &Session) -> Result<Finished, Error> {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut Cli::command(), "quorate", &mut script);
-        let document = report::json(&self.shell.to_string(), &String::from_utf8_lossy(&script));
-        Finished { raw: Some(script), ..Finished::yes(String::new(), document) }
+        let script = String::from_utf8_lossy(&script).into_owned();
+        Ok(Finished::success(CompletionScript { shell: self.shell.to_string(), script }))
     }
 }

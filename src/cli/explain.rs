@@ -2,7 +2,9 @@
 
 use clap::Args;
 
-use super::Finished;
+use super::command::{Command, Finished, RunSettings};
+use super::help::{HelpPage, JOB, NETWORK};
+use super::session::Session;
 use crate::error::Error;
 use crate::report::explain as report;
 
@@ -15,17 +17,19 @@ pub(super) struct Arguments {
     code: Option<String>,
 }
 
-impl Arguments {
-    pub(super) fn run(&self) -> Result<Finished, Error> {
-        let found = report::find(self.code.as_deref());
-        let text = match &self.code {
-            Some(code) if found.is_empty() => {
-                return Err(Error::request(format!("there is no reason code `{code}`"))
-                    .hint("`quorate explain` lists all codes"));
-            }
-            Some(_) => report::text(&found),
-            None => report::list(&found),
-        };
-        Ok(Finished::yes(text, report::json(&found)))
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("explain", &["code"]).without(&[NETWORK, JOB])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { shows_progress: false, ..defaults }
+    }
+
+    async fn run(&self, _: &Session) -> Result<Finished, Error> {
+        let codes = report::find(self.code.as_deref());
+        if let Some(code) = self.code.as_ref().filter(|_| codes.is_empty()) {
+            return Err(Error::request(format!("there is no reason code `{code}`"))
+                .hint("`quorate explain` lists all codes"));
+        }
+        Ok(Finished::success(report::ExplainReport { codes, is_list: self.code.is_none() }))
     }
 }

@@ -5,97 +5,90 @@ use std::fmt::Write as _;
 use clap::builder::styling::Styles;
 use clap::{Arg, Command};
 
-/// The groups of commands in the help of `quorate`. `-h` shows only the names of the last group.
-const GROUPS: [(&str, &[&str]); 4] = [
-    ("Release", &["init", "key", "push", "assemble", "attest", "rebuild", "promote"]),
-    ("Check", &["verify", "inspect", "compare", "policy", "explain"]),
-    ("Cluster", &["audit", "webhook", "node", "monitor"]),
-    ("More", &["anchor", "pack", "resolve", "predicate", "nar-hash", "completions", "man"]),
-];
-
 /// Options of every command that `-h` shows.
 const COMMON: [&str; 2] = ["output", "verbose"];
 
 /// Options that only matter to a command that contacts a registry or a service.
-const NETWORK: &[&str] = &["verbose", "plain_http", "tls", "ca_file", "token_realm", "creds_env", "creds"];
+pub(super) const NETWORK: &[&str] =
+    &["verbose", "plain_http", "tls", "ca_file", "token_realm", "creds_env", "creds"];
 /// Options that only matter to a command that does work in a CI job.
-const JOB: &[&str] = &["ci", "timeout"];
+pub(super) const JOB: &[&str] = &["ci", "timeout"];
 /// Options that only matter to a command that verifies votes.
-const VOTES: &[&str] = &["trust", "trusted_root", "tuf_url", "tuf_root", "offline", "evidence_from"];
+pub(super) const VOTES: &[&str] =
+    &["trust", "trusted_root", "tuf_url", "tuf_root", "offline", "evidence_from"];
 
-/// The path of a command, the arguments that `-h` shows, and the options that have no effect.
-type Page = (&'static str, &'static [&'static str], &'static [&'static [&'static str]]);
+/// The help of `--policy` for a command that never reads the policy in the current folder.
+pub(super) const POLICY_REQUIRED: &str = "Policy file (required)";
 
-/// The pages of all commands. Options without an effect are accepted, because released versions had them, but no page shows
-/// them.
-const PAGES: &[Page] = &[
-    ("init", &["image", "package", "dry_run"], &[NETWORK]),
-    ("key generate", &["file"], &[NETWORK, JOB]),
-    ("key public", &["key"], &[NETWORK, JOB]),
-    ("push", &["source", "targets", "suffix", "tag_commit", "dry_run"], &[]),
-    ("assemble", &["target", "sources", "policy", "dry_run"], &[]),
-    ("attest", &["image", "result", "key", "builder", "policy"], &[]),
-    ("rebuild", &["images", "policy", "key", "build", "every", "dry_run"], &[]),
-    ("promote", &["image", "tags", "policy", "wait", "dry_run"], &[]),
-    ("verify", &["images", "policy", "expect_commit", "report"], &[]),
-    ("inspect", &["image", "policy"], &[]),
-    ("compare", &["one", "other"], &[]),
-    ("policy check", &["file", "image", "cluster", "strict"], &[NETWORK]),
-    ("policy withdraw", &["image", "reason"], &[]),
-    ("policy add-builder", &["name", "operator", "public_key", "issuer", "san"], &[NETWORK]),
-    ("explain", &["code"], &[NETWORK, JOB]),
-    ("audit", &["files", "policy", "cluster", "exempt", "pin"], &[]),
-    ("webhook serve", &["policy", "cluster", "certificate", "certificate_key"], &[]),
-    ("webhook manifests", &["image", "policy", "cluster", "authority"], &[NETWORK]),
-    ("webhook certificate", &["folder"], &[NETWORK]),
-    ("node verify", &["image", "folder"], &[]),
-    ("node check", &["config", "folder"], &[VOTES]),
-    ("monitor", &["policy", "state", "every", "first"], &[]),
-    ("anchor key", &["log", "file"], &[NETWORK]),
-    ("anchor submit", &["images", "keys", "policy"], &[]),
-    ("anchor renew", &["keys", "policy"], &[VOTES]),
-    ("anchor status", &["policy"], &[VOTES]),
-    ("anchor proof", &["image", "policy"], &[VOTES]),
-    #[cfg(feature = "anchor-evm")]
-    ("anchor transaction", &["image", "policy"], &[]),
-    #[cfg(feature = "anchor-evm")]
-    ("anchor contract", &["quorum", "policy"], &[NETWORK, VOTES]),
-    ("pack", &["image", "policy", "out", "attach", "page"], &[]),
-    ("resolve", &["image"], &[]),
-    ("predicate", &["builder", "system", "result"], &[]),
-    ("nar-hash", &["path"], &[NETWORK]),
-    ("completions", &["shell"], &[NETWORK, JOB]),
-    ("man", &["folder"], &[NETWORK, JOB]),
-];
+/// A group of commands in the help of `quorate`.
+pub(super) struct HelpGroup {
+    pub(super) title: &'static str,
+    /// The pages of each command.
+    pub(super) commands: &'static [&'static [HelpPage]],
+}
 
-/// Commands that never read the policy in the current folder.
-const NEED_POLICY: [&str; 3] = ["verify", "audit", "webhook serve"];
+impl HelpGroup {
+    fn command_names(&self) -> Vec<&'static str> {
+        self.commands.iter().filter_map(|pages| pages.first()?.path.split(' ').next()).collect()
+    }
+}
+
+/// The help page of a command.
+pub(super) struct HelpPage {
+    /// The words of the command, such as `key generate`.
+    path: &'static str,
+    /// The arguments that `-h` shows.
+    main_arguments: &'static [&'static str],
+    hidden_options: &'static [&'static [&'static str]],
+    policy_help: Option<&'static str>,
+}
+
+impl HelpPage {
+    pub(super) const fn new(path: &'static str, main_arguments: &'static [&'static str]) -> Self {
+        Self { path, main_arguments, hidden_options: &[], policy_help: None }
+    }
+
+    /// Hides options that have no effect on the command. They are accepted, because released versions had them.
+    pub(super) const fn without(self, hidden_options: &'static [&'static [&'static str]]) -> Self {
+        Self { hidden_options, ..self }
+    }
+
+    /// Replaces the help of `--policy`.
+    pub(super) const fn with_policy_help(self, help: &'static str) -> Self {
+        Self { policy_help: Some(help), ..self }
+    }
+}
+
+fn all_pages(groups: &[HelpGroup]) -> impl Iterator<Item = &HelpPage> {
+    groups.iter().flat_map(|group| group.commands).copied().flatten()
+}
 
 /// The command line with its help pages. `short` is for a run that prints `-h`.
-pub(super) fn pages(command: Command, short: bool) -> Command {
+pub(super) fn pages(command: Command, groups: &[HelpGroup], short: bool) -> Command {
     let command = command.mut_args(|arg| adapted(arg, &COMMON, short));
     let common: Vec<Arg> = command.get_arguments().filter(|arg| arg.is_global_set()).cloned().collect();
-    let command = below(command, "", &common, short);
+    let command = below(command, "", groups, &common, short);
     let template = format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}{}\n{{options}}{{after-help}}",
-        groups(&command, short),
+        list_commands(&command, groups, short),
         heading("Options")
     );
     command.help_template(template)
 }
 
 /// The commands below a command, with their pages.
-fn below(command: Command, path: &str, common: &[Arg], short: bool) -> Command {
+fn below(command: Command, path: &str, groups: &[HelpGroup], common: &[Arg], short: bool) -> Command {
     let names: Vec<String> = command.get_subcommands().map(|one| one.get_name().to_owned()).collect();
     names.into_iter().fold(command, |command, name| {
         let path = format!("{path} {name}").trim_start().to_owned();
-        command
-            .mut_subcommand(name, |command| below(page(command, &path, common, short), &path, common, short))
+        command.mut_subcommand(name, |command| {
+            below(page(command, &path, groups, common, short), &path, groups, common, short)
+        })
     })
 }
 
-fn page(command: Command, path: &str, common: &[Arg], short: bool) -> Command {
-    let Some((_, shown, idle)) = PAGES.iter().find(|(name, ..)| *name == path) else {
+fn page(command: Command, path: &str, groups: &[HelpGroup], common: &[Arg], short: bool) -> Command {
+    let Some(page) = all_pages(groups).find(|page| page.path == path) else {
         // A group of commands, such as `key`. The page of each command has its options.
         let commands = heading("Commands");
         return command.help_template(format!(
@@ -104,14 +97,11 @@ fn page(command: Command, path: &str, common: &[Arg], short: bool) -> Command {
     };
     let long = command.get_after_help().map(ToString::to_string).unwrap_or_default();
     let example = first_example(&long);
-    let mut command = command.mut_args(|arg| adapted(arg, shown, short)).after_long_help(long);
-    if NEED_POLICY.contains(&path) {
-        command = command.mut_arg("policy", |arg| arg.help("Policy file (required)"));
+    let mut command = command.mut_args(|arg| adapted(arg, page.main_arguments, short)).after_long_help(long);
+    if let Some(help) = page.policy_help {
+        command = command.mut_arg("policy", |arg| arg.help(help));
     }
-    if path == "rebuild" {
-        command = command.mut_arg("policy", |arg| arg.help("Policy file (required without `--source`)"));
-    }
-    for id in idle.iter().copied().flatten() {
+    for id in page.hidden_options.iter().copied().flatten() {
         // clap copies a common option into each command that does not have it.
         command = match common.iter().find(|arg| arg.get_id() == id) {
             Some(arg) => command.arg(arg.clone().hide(true)),
@@ -147,11 +137,12 @@ fn heading(text: &str) -> String {
 }
 
 /// The commands in their groups.
-fn groups(command: &Command, short: bool) -> String {
+fn list_commands(command: &Command, groups: &[HelpGroup], short: bool) -> String {
     let mut text = String::new();
-    for (number, (group, names)) in GROUPS.iter().enumerate() {
-        let _ = writeln!(text, "{}", heading(group));
-        if short && number + 1 == GROUPS.len() {
+    for (number, group) in groups.iter().enumerate() {
+        let names = group.command_names();
+        let _ = writeln!(text, "{}", heading(group.title));
+        if short && number + 1 == groups.len() {
             let _ = writeln!(text, "  {}", names.join(", "));
         } else {
             for command in names.iter().filter_map(|name| command.find_subcommand(name)) {
@@ -168,10 +159,8 @@ fn groups(command: &Command, short: bool) -> String {
 mod tests {
     use std::collections::BTreeSet;
 
-    use clap::CommandFactory as _;
-
     use super::*;
-    use crate::cli::Cli;
+    use crate::cli::{Cli, HELP_GROUPS};
 
     /// The commands that do something, with their paths.
     fn leaves(command: &Command, path: &str) -> Vec<(String, Command)> {
@@ -183,9 +172,9 @@ mod tests {
 
     #[test]
     fn every_command_is_in_a_group_and_has_a_short_page() {
-        let mut command = pages(Cli::command(), true).term_width(80);
+        let mut command = Cli::with_help(true).term_width(80);
         command.build();
-        let grouped: BTreeSet<&str> = GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
+        let grouped: BTreeSet<&str> = HELP_GROUPS.iter().flat_map(HelpGroup::command_names).collect();
         let known: BTreeSet<&str> = command.get_subcommands().map(Command::get_name).collect();
         assert_eq!(grouped, known.into_iter().filter(|name| *name != "help").collect());
         let fits = |page: &str, most: usize| {
@@ -195,10 +184,9 @@ mod tests {
         let top = command.render_help().to_string();
         assert!(fits(&top, 38), "{top}");
         let leaves = leaves(&command, "");
-        assert_eq!(leaves.len(), PAGES.len());
+        assert_eq!(leaves.len(), all_pages(HELP_GROUPS).count());
         for (path, mut command) in leaves {
-            let (_, shown, _) = PAGES.iter().find(|(name, ..)| *name == path).unwrap();
-            for id in *shown {
+            for id in all_pages(HELP_GROUPS).find(|page| page.path == path).unwrap().main_arguments {
                 assert!(command.get_arguments().any(|arg| arg.get_id() == id), "{path}: {id}");
             }
             let page = command.render_help().to_string();

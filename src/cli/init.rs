@@ -6,8 +6,11 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::{HelpPage, NETWORK};
+use super::option_files::public_key;
+use super::session::Session;
 use super::typed::{AnyPlatform, List, members, named};
-use super::{Finished, Global, public_key};
 use crate::ci::pieces::{copies, installed_from, released_archives};
 use crate::error::Error;
 use crate::files::new_files::write;
@@ -92,8 +95,14 @@ struct Detected {
 /// An option that must be given, and its explanation.
 type Missing = (&'static str, &'static str);
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global, printer: Printer) -> Result<Finished, Error> {
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("init", &["image", "package", "dry_run"]).without(&[NETWORK])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { media_type: report::MEDIA_TYPE, shows_progress: false, ..defaults }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let checkout = checkout().await?;
         let home = match &self.source_uri {
             Some(given) => given.clone(),
@@ -105,15 +114,15 @@ impl Arguments {
             ["QUORATE_TUF_URL", "QUORATE_SIGNING_CONFIG", "QUORATE_REKOR_URL", "QUORATE_FULCIO_URL"];
         if let Some(name) = private.iter().find(|name| sigstore.files.is_empty() && variable(name).is_some())
         {
-            printer.talk(&format!(
-                "warning: {name} is set, but the jobs will use the public Sigstore. For a private Sigstore, run `init` with \
+            session.warn(&format!(
+                "{name} is set, but the jobs will use the public Sigstore. For a private Sigstore, run `init` with \
                  QUORATE_TRUSTED_ROOT and QUORATE_SIGNING_CONFIG"
             ));
         }
         let old = init::old_workflows(&checkout.top);
         let found = Detected { checkout, home, old, sigstore };
         let top = &found.checkout.top;
-        let prompt = Prompt(is_attended().then_some(printer));
+        let prompt = Prompt(is_attended().then_some(session.printer));
 
         let forge = self.forge.or_else(|| Forge::of(&found.home)).or_else(|| init::forge(top));
         let (forge, questions) = match forge {
@@ -130,10 +139,10 @@ impl Arguments {
         }
         let answers = prompt.answer_all(&self.missing(Some(forge), &found), questions).await?;
         let origin = if self.pieces.is_some() { None } else { installed_from().await };
-        let (project, latest) = self.project(answers, forge, &found, origin.clone(), global).await?;
+        let (project, latest) = self.project(answers, forge, &found, origin.clone(), session).await?;
         if project.build_lacks_result() {
-            printer.talk(&format!(
-                "warning: `--build` does not mention `$RESULT`, and the job fails if the image is not there. For a \
+            session.warn(&format!(
+                "`--build` does not mention `$RESULT`, and the job fails if the image is not there. For a \
                  Dockerfile, use: {}",
                 forge.dockerfile_build()
             ));
@@ -149,17 +158,19 @@ impl Arguments {
             files.extend(init::without_existing(top, copies(forge, archives.as_deref())));
         }
         if self.dry_run {
-            printer.talk(&shown);
+            session.printer.talk(&shown);
             notes.push("nothing was written".to_owned());
         } else {
             write(top, &files)?;
         }
         notes.push(report::readme(&project, found.sigstore.has(TRUSTED_ROOT)));
         notes.push(report::next_steps(&project, &found.old, latest));
-        let json = report::json(top, &files, !self.dry_run);
-        Ok(Finished { notes, ..Finished::yes(report::text(top, &files), json) })
+        let report = report::InitReport { top: top.clone(), files, is_written: !self.dry_run };
+        Ok(Finished::success(report).with_notes(notes))
     }
+}
 
+impl Arguments {
     /// Options that must be given. Without a forge, these are the options that every unknown forge needs.
     fn missing(&self, forge: Option<Forge>, found: &Detected) -> Vec<Missing> {
         let mut missing = Vec::new();
@@ -210,7 +221,7 @@ impl Arguments {
         forge: Forge,
         found: &Detected,
         origin: Option<Pieces>,
-        global: &Global,
+        session: &Session,
     ) -> Result<(Project, Latest), Error> {
         let Detected { checkout, home, old, sigstore } = found;
         let derived = || forge.image(home).and_then(|image| image.parse().ok());
@@ -233,7 +244,7 @@ impl Arguments {
         let latest = if self.offline {
             Latest::Unknown
         } else {
-            init::latest(&global.registry(REGISTRY_TIMEOUT_SECONDS)?, &image).await
+            init::latest(&session.registry(REGISTRY_TIMEOUT_SECONDS)?, &image).await
         };
         let extras = Extras {
             key: key.as_deref().map(public_key).transpose()?,

@@ -4,16 +4,17 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::HelpPage;
+use super::session::{CHECK_TIMEOUT_SECONDS, Session};
 use super::trust::TrustArguments;
 use super::typed::named;
-use super::{Finished, Global};
 use crate::error::Error;
 use crate::files;
 use crate::oci::Reference;
 use crate::ops::inspect::{Request, run};
 use crate::registry::Access;
 use crate::report::inspect as report;
-use crate::terminal::Printer;
 
 /// Show an image with its platforms, votes and other attachments
 ///
@@ -33,22 +34,24 @@ pub(super) struct Arguments {
     trust: TrustArguments,
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global, printer: Printer) -> Result<Finished, Error> {
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("inspect", &["image", "policy"])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(CHECK_TIMEOUT_SECONDS) }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let policy = self.policy.as_deref().map(files::policy).transpose()?;
         let verified = policy.is_some();
-        let registry = global.registry(60)?;
+        let registry = session.registry(CHECK_TIMEOUT_SECONDS)?;
         let trusts = match &policy {
-            Some(policy) => Some(self.trust.load_for(policy, &registry, global, printer).await?),
+            Some(policy) => Some(self.trust.load_for(policy, &registry, session).await?),
             None => None,
         };
         registry.announce(&self.image.repository, Access::Pull)?;
         let found = run(&registry, &Request { image: self.image.clone(), policy, trusts }).await?;
-        let mut finished = Finished::yes(report::text(&found), report::json(&found));
-        if !verified {
-            let note = "the votes are not verified; add `--policy FILE` to verify them";
-            finished.notes.push(note.to_owned());
-        }
-        Ok(finished)
+        let note = "the votes are not verified; add `--policy FILE` to verify them";
+        Ok(Finished::success(found).with_notes((!verified).then(|| note.to_owned())))
     }
 }

@@ -4,10 +4,14 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 
-use super::{Finished, PASSPHRASE, shown};
+use super::command::{Command, Finished, RunSettings};
+use super::help::{HelpPage, JOB, NETWORK};
+use super::option_files::shown;
+use super::session::Session;
+use super::signing::PASSPHRASE;
 use crate::error::Error;
 use crate::files;
-use crate::report::key as report;
+use crate::report::key::KeyReport;
 use crate::sigstore::program::Program;
 use crate::sigstore::signer::{KeyPair, KeySource};
 
@@ -15,11 +19,11 @@ use crate::sigstore::signer::{KeyPair, KeySource};
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
-    command: Command,
+    action: Action,
 }
 
 #[derive(Subcommand)]
-enum Command {
+enum Action {
     /// Create a key pair (ECDSA P-256)
     ///
     /// Writes the private key to FILE, and the public key to FILE.pub. The private key is not encrypted; `openssl pkcs8
@@ -41,10 +45,19 @@ enum Command {
     },
 }
 
-impl Arguments {
-    pub(super) async fn run(&self) -> Result<Finished, Error> {
-        match &self.command {
-            Command::Generate { file } => {
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[
+        HelpPage::new("key generate", &["file"]).without(&[NETWORK, JOB]),
+        HelpPage::new("key public", &["key"]).without(&[NETWORK, JOB]),
+    ];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { shows_progress: false, ..defaults }
+    }
+
+    async fn run(&self, _: &Session) -> Result<Finished, Error> {
+        match &self.action {
+            Action::Generate { file } => {
                 let mut public = file.clone().into_os_string();
                 public.push(".pub");
                 let public = PathBuf::from(public);
@@ -60,15 +73,18 @@ impl Arguments {
                 };
                 write(file, pem.as_bytes(), true)?;
                 write(&public, signer.public().to_pem().as_bytes(), false)?;
-                let text = format!("{}\n{}\n", shown(file), shown(&public));
-                Ok(Finished::yes(text, report::json(signer.public(), Some(&shown(file)), None)))
+                Ok(Finished::success(KeyReport::Generated {
+                    key: signer.public().clone(),
+                    private_file: shown(file),
+                    public_file: shown(&public),
+                }))
             }
-            Command::Public { key, key_passphrase_env } => {
+            Action::Public { key, key_passphrase_env } => {
                 let public = match key {
                     KeySource::Program(path) => Program::new(path).await?.public().clone(),
                     key => KeyPair::load(key, key_passphrase_env)?.public().clone(),
                 };
-                Ok(Finished::yes(public.to_pem(), report::json(&public, None, None)))
+                Ok(Finished::success(KeyReport::Public(public)))
             }
         }
     }

@@ -2,13 +2,17 @@
 
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Command, CommandFactory as _};
+use clap::Args;
 use clap_mangen::Man;
 
-use super::{Cli, Finished, help, shown};
+use super::Cli;
+use super::command::{Command, Finished, RunSettings};
+use super::help::{HelpPage, JOB, NETWORK};
+use super::option_files::shown;
+use super::session::Session;
 use crate::error::Error;
 use crate::files;
-use crate::report::man::{self as report, ManPage};
+use crate::report::man::{ManPage, ManReport};
 
 /// Print or write manual pages
 #[derive(Args)]
@@ -22,15 +26,20 @@ pub(super) struct Arguments {
     folder: Option<PathBuf>,
 }
 
-impl Arguments {
-    pub(super) fn run(&self) -> Result<Finished, Error> {
-        let mut command = help::pages(Cli::command(), false).disable_help_subcommand(true);
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("man", &["folder"]).without(&[NETWORK, JOB])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { shows_progress: false, ..defaults }
+    }
+
+    async fn run(&self, _: &Session) -> Result<Finished, Error> {
+        let mut command = Cli::with_help(false).disable_help_subcommand(true);
         command.build();
         let Some(folder) = &self.folder else {
             let (name, page) = page(&command)?;
             let text = String::from_utf8_lossy(&page).into_owned();
-            let document = report::json(&[ManPage { file: name, text: Some(text) }]);
-            return Ok(Finished { raw: Some(page), ..Finished::yes(String::new(), document) });
+            return Ok(Finished::success(ManReport(vec![ManPage { file: name, text: Some(text) }])));
         };
         let cannot = |path: &Path, error: std::io::Error| {
             Error::request(format!("cannot write `{}`", shown(path))).because(error)
@@ -46,14 +55,13 @@ impl Arguments {
             rest.extend(command.get_subcommands());
         }
         written.sort();
-        let text = written.join("\n");
-        let pages: Vec<ManPage> = written.into_iter().map(|file| ManPage { file, text: None }).collect();
-        Ok(Finished::yes(text, report::json(&pages)))
+        let pages = written.into_iter().map(|file| ManPage { file, text: None }).collect();
+        Ok(Finished::success(ManReport(pages)))
     }
 }
 
 /// The file name and the content of a command's page.
-fn page(command: &Command) -> Result<(String, Vec<u8>), Error> {
+fn page(command: &clap::Command) -> Result<(String, Vec<u8>), Error> {
     let man =
         // With an empty date, readers would show the source as the date.
         Man::new(command.clone()).date(" ").source(concat!("quorate ", env!("CARGO_PKG_VERSION")));

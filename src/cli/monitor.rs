@@ -9,10 +9,14 @@ use clap::builder::BoolishValueParser;
 use jiff::SignedDuration;
 use url::Url;
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::HelpPage;
+use super::option_files::shown;
+use super::rules::Rules;
 use super::service::ServiceArguments;
+use super::session::Session;
 use super::signing::secure;
 use super::typed::{named, time};
-use super::{Finished, Global, Rules, shown};
 use crate::attestation::Observed;
 use crate::error::Error;
 use crate::files;
@@ -20,14 +24,11 @@ use crate::monitor::{Record, State, gossip};
 use crate::oci::Repository;
 use crate::ops::monitor::{Request, run};
 use crate::report::monitor::{self as report, Round};
-use crate::report::style::Style;
 use crate::sigstore::service::Service;
-use crate::terminal::Printer;
-use crate::terminal::interrupt::Interrupt;
 use crate::text::unmarked;
 
 /// Time limit in seconds for reading all new log entries.
-pub(super) const LIMIT: u64 = 3_600;
+const LIMIT: u64 = 3_600;
 
 /// Watch the logs for votes that no release explains
 ///
@@ -48,7 +49,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FILE", env = "QUORATE_STATE")]
     state: PathBuf,
     #[command(flatten)]
-    pub(super) service: ServiceArguments,
+    service: ServiceArguments,
     /// Start monitoring a new log. Without this option, missing state is an error (exit code 3)
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_FIRST")]
     first: bool,
@@ -83,28 +84,31 @@ fn address(text: &str) -> Result<(String, Url), String> {
     Ok((log.trim().to_owned(), url))
 }
 
-impl Arguments {
-    pub(super) async fn run(
-        &self,
-        global: &Global,
-        printer: Printer,
-        interrupt: &Interrupt,
-    ) -> Result<Finished, Error> {
-        self.service
-            .run(global, printer, interrupt, async || self.once(global, printer).await, report::ended)
-            .await
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("monitor", &["policy", "state", "every", "first"])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        let time_limit = defaults.time_limit.unwrap_or(Duration::from_secs(LIMIT));
+        let time_limit = self.service.every.is_none().then_some(time_limit);
+        RunSettings { media_type: report::MEDIA_TYPE, time_limit, ..defaults }
     }
 
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        self.service.run(session, async || self.once(session).await, report::ended).await
+    }
+}
+
+impl Arguments {
     /// The result of one run, and its metrics.
-    async fn once(&self, global: &Global, printer: Printer) -> Result<(Finished, String), Error> {
-        if global.timeout.is_some_and(|timeout| Duration::from_secs(timeout) <= self.settle) {
+    async fn once(&self, session: &Session) -> Result<(Finished, String), Error> {
+        if session.options.timeout.is_some_and(|timeout| Duration::from_secs(timeout) <= self.settle) {
             return Err(
                 Error::request("`--timeout` must be longer than `--settle`").hint("use a shorter `--settle`")
             );
         }
-        let policy = self.rules.policy_at_hand(printer)?;
-        let registry = global.registry(LIMIT)?;
-        let trusts = self.rules.trust.load_for(&policy, &registry, global, printer).await?;
+        let policy = self.rules.policy_at_hand(session)?;
+        let registry = session.registry(LIMIT)?;
+        let trusts = self.rules.trust.load_for(&policy, &registry, session).await?;
         let (logs, _) = trusts.logs();
         if logs.is_empty() {
             return Err(Error::request("the policy requires no log entries, so there is nothing to monitor")
@@ -119,7 +123,7 @@ impl Arguments {
         }
         let also = self.rules.evidence_from(&registry)?;
         for (_, url) in &self.log_url {
-            secure(url, &global.plain_http)?;
+            secure(url, &session.options.plain_http)?;
         }
         let request = Request {
             state: state(&self.state)?,
@@ -137,24 +141,18 @@ impl Arguments {
         let told = self.tell(&Service::new(&registry), &mut state, &round).await;
         let metrics = report::metrics(&round);
         // If no log could be read, the next run is a first run too.
-        let kept = if state.trees.is_empty() { Ok(()) } else { super::write(&self.state, &state.to_bytes()) };
+        let kept = if state.trees.is_empty() {
+            Ok(())
+        } else {
+            super::option_files::write(&self.state, &state.to_bytes())
+        };
         let counted = self.service.write_metrics(&metrics);
         // Findings are the first error, also if a notification failed.
         let mut errors =
             refusal(&round).into_iter().chain([told, kept, counted].into_iter().filter_map(Result::err));
         let error = errors.next();
-        errors.for_each(|error| printer.error(&error));
-        let finished = Finished {
-            text: report::text(&round, Style { color: printer.colors() }),
-            page: report::text(&round, Style { color: false }),
-            json: report::json(&round),
-            summary: report::summary(&round),
-            yes: error.is_none(),
-            error,
-            outputs: vec![("outcome", round.outcome().to_owned())],
-            ..Finished::default()
-        };
-        Ok((finished, metrics))
+        errors.for_each(|error| session.printer.error(&error));
+        Ok((Finished::new(round, error), metrics))
     }
 
     /// Sends notifications about new findings. After an error, the next run sends them again.
@@ -214,7 +212,8 @@ fn refusal(round: &Round) -> Option<Error> {
 }
 
 fn text(path: &Path) -> Result<String, Error> {
-    String::from_utf8(unmarked(super::read(path)?)).map_err(|error| refused(path, &error.to_string()))
+    String::from_utf8(unmarked(super::option_files::read(path)?))
+        .map_err(|error| refused(path, &error.to_string()))
 }
 
 fn refused(path: &Path, why: &str) -> Error {

@@ -4,10 +4,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::{Finished, shown};
+use super::command::{Command, Finished};
+use super::help::{HelpPage, NETWORK};
+use super::option_files::shown;
+use super::session::Session;
 use crate::error::Error;
 use crate::image::tree;
-use crate::report::nar_hash as report;
+use crate::report::nar_hash::NarHashReport;
 
 /// Print the narHash of a path
 ///
@@ -20,11 +23,12 @@ pub(super) struct Arguments {
     path: PathBuf,
 }
 
-impl Arguments {
-    pub(super) fn run(&self) -> Result<Finished, Error> {
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("nar-hash", &["path"]).without(&[NETWORK])];
+
+    async fn run(&self, _: &Session) -> Result<Finished, Error> {
         let hash = tree::nar_hash(&self.path)
             .map_err(|error| Error::request(format!("cannot hash `{}`", shown(&self.path))).because(error))?;
-        let document = report::json(&shown(&self.path), &hash);
-        Ok(Finished::yes(hash.to_string(), document))
+        Ok(Finished::success(NarHashReport { path: shown(&self.path), hash }))
     }
 }

@@ -8,8 +8,12 @@ use std::time::{Duration, Instant};
 use clap::{Args, Subcommand};
 use jiff::SignedDuration;
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::{HelpPage, VOTES};
+use super::option_files::read;
+use super::rules::Rules;
+use super::session::Session;
 use super::trust::TrustArguments;
-use super::{Finished, Global, Rules, read};
 use crate::admission::admit::{self, Guard, ImageAnswer};
 use crate::admission::containerd;
 use crate::admission::syslog;
@@ -22,11 +26,10 @@ use crate::files;
 use crate::oci::Repository;
 use crate::policy::Policy;
 use crate::registry::{Credentials, Registry};
-use crate::report::node as report;
-use crate::terminal::Printer;
+use crate::report::node::{NodeAnswer, NodeCheck, is_allowed};
 
 /// Time limit in seconds. By default, containerd stops an image verifier after 10 seconds and ignores its output.
-pub(super) const DEFAULT_TIMEOUT_SECONDS: u64 = 8;
+const DEFAULT_TIMEOUT_SECONDS: u64 = 8;
 /// The answer comes this much before the time limit.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(250);
 /// Time limit for the download of a trusted root, if there is a cached one.
@@ -38,11 +41,11 @@ const TRUSTED_ROOT_REFRESH_AFTER: Duration = Duration::from_secs(6 * 3_600);
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
-    pub(super) command: Command,
+    action: Action,
 }
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+enum Action {
     Verify(Verify),
     Check(Check),
 }
@@ -76,7 +79,7 @@ struct Settings {
 #[command(after_help = "\
 Example:
   quorate node verify ghcr.io/acme/app:1.4.2@sha256:…")]
-pub(super) struct Verify {
+struct Verify {
     /// Image with its digest
     #[arg(value_name = "IMAGE")]
     image: String,
@@ -97,7 +100,7 @@ pub(super) struct Verify {
 #[command(after_help = "\
 Example:
   containerd config dump | quorate node check")]
-pub(super) struct Check {
+struct Check {
     /// Output of `containerd config dump`; `-` reads it from stdin
     #[arg(value_name = "FILE", default_value = "-")]
     config: PathBuf,
@@ -105,11 +108,23 @@ pub(super) struct Check {
     settings: Settings,
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global, printer: Printer) -> Result<Finished, Error> {
-        match &self.command {
-            Command::Verify(arguments) => Ok(arguments.run(global, printer).await),
-            Command::Check(arguments) => arguments.run(global),
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[
+        HelpPage::new("node verify", &["image", "folder"]),
+        HelpPage::new("node check", &["config", "folder"]).without(&[VOTES]),
+    ];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        let timeout = defaults.time_limit.unwrap_or(Duration::from_secs(DEFAULT_TIMEOUT_SECONDS));
+        // containerd waits only a little longer.
+        let time_limit = Some(timeout.saturating_sub(Duration::from_secs(1)));
+        RunSettings { time_limit, shows_progress: false, ..defaults }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        match &self.action {
+            Action::Verify(arguments) => Ok(arguments.run(session).await),
+            Action::Check(arguments) => arguments.run(session),
         }
     }
 }
@@ -132,13 +147,13 @@ impl Settings {
         }
     }
 
-    fn registry(&self, global: &Global) -> Result<Registry, Error> {
+    fn registry(&self, session: &Session) -> Result<Registry, Error> {
         let credentials = match self.file("config.json") {
             Some(file) => Credentials::none().with_file(file),
             None => Credentials::from_environment(),
         };
-        let ca_file = global.ca_file.clone().or_else(|| self.file("ca.crt"));
-        global.registry_with(DEFAULT_TIMEOUT_SECONDS, credentials, ca_file)
+        let ca_file = session.options.ca_file.clone().or_else(|| self.file("ca.crt"));
+        session.registry_with(DEFAULT_TIMEOUT_SECONDS, credentials, ca_file)
     }
 
     /// An optional file in the folder. If it cannot be read, its settings are unknown, and reading it fails.
@@ -148,10 +163,10 @@ impl Settings {
 }
 
 impl Check {
-    fn run(&self, global: &Global) -> Result<Finished, Error> {
+    fn run(&self, session: &Session) -> Result<Finished, Error> {
         let policy = self.settings.policy()?;
         let cluster = self.settings.cluster().map(|path| files::cluster(&path, &policy)).transpose()?;
-        self.settings.registry(global)?;
+        self.settings.registry(session)?;
         let dump = if self.config == Path::new("-") {
             files::stdin().map_err(|error| Error::request("cannot read stdin").because(error))?
         } else {
@@ -162,58 +177,57 @@ impl Check {
                 .because(error)
                 .hint("run `containerd config dump | quorate node check`")
         })?;
-        let needed = global.timeout.unwrap_or(DEFAULT_TIMEOUT_SECONDS);
+        let needed = session.options.timeout.unwrap_or(DEFAULT_TIMEOUT_SECONDS);
         let needed = SignedDuration::from_secs(i64::try_from(needed).unwrap_or(i64::MAX));
         containerd.look(containerd::in_folder(Path::new(&containerd.folder))?, needed);
         if cluster.as_ref().is_some_and(|cluster| cluster.on_nodes() == Mode::Enforce) {
             let standing = |one: &Repository| standing(&policy, cluster.as_ref(), one, None, clock::now());
             containerd.refuse_sandbox(|one| !matches!(standing(one), Standing::Uncovered));
         }
-        let (text, json) = report::checked(&containerd, &policy, cluster.as_ref());
-        if containerd.problems.is_empty() {
-            return Ok(Finished::yes(text, json));
-        }
-        let error = Error::no("containerd does not check all images with quorate")
-            .hint("`quorate explain CODE` has the fix of each problem");
-        Ok(Finished::no(text, json, error))
+        let error = (!containerd.problems.is_empty()).then(|| {
+            Error::no("containerd does not check all images with quorate")
+                .hint("`quorate explain CODE` has the fix of each problem")
+        });
+        Ok(Finished::new(NodeCheck::new(&containerd, &policy, cluster.as_ref()), error))
     }
 }
 
 impl Verify {
     /// Errors reach containerd in the same way as refusals.
-    async fn run(&self, global: &Global, printer: Printer) -> Finished {
+    async fn run(&self, session: &Session) -> Finished {
         let cluster = self.settings.cluster();
         let mode = cluster.as_deref().map_or(Ok(Mode::default()), files::node_mode);
         let asked = match &mode {
-            Ok(_) => self.judge(cluster.as_deref(), global, printer).await,
+            Ok(_) => self.judge(cluster.as_deref(), session).await,
             Err(error) => ImageAnswer::from_error(error),
         };
         let ImageAnswer { answer, why, is_late } = asked;
         // If the cluster file cannot be read, it may require refusals.
         let mode = mode.unwrap_or(Mode::Enforce);
-        let (line, json) = report::answered(&self.image, answer, &why, is_late, mode);
-        if report::is_allowed(answer, mode) {
+        let report = NodeAnswer::new(&self.image, answer, &why, is_late, mode);
+        let line = &report.line;
+        if is_allowed(answer, mode) {
             if mode != Mode::Audit && (is_late || !answer.is_yes()) {
                 syslog::warn(&self.log, &format!("{}: {line}", self.image));
             }
-            return Finished::yes(line, json);
+            return Finished::success(report);
         }
         let error = match answer {
-            Answer::Undecided(kind) => Error::new(kind, &line),
-            _ => Error::no(&line),
+            Answer::Undecided(kind) => Error::new(kind, line),
+            _ => Error::no(line),
         };
-        Finished::no(line, json, error)
+        Finished::new(report, Some(error))
     }
 
-    async fn judge(&self, cluster: Option<&Path>, global: &Global, printer: Printer) -> ImageAnswer {
+    async fn judge(&self, cluster: Option<&Path>, session: &Session) -> ImageAnswer {
         let begun = Instant::now();
-        let given = Duration::from_secs(global.timeout.unwrap_or(DEFAULT_TIMEOUT_SECONDS));
-        match self.guard(cluster, global, printer).await {
+        let given = session.timeout_or(DEFAULT_TIMEOUT_SECONDS);
+        match self.guard(cluster, session).await {
             Ok((guard, pulled)) => {
                 let left = given.saturating_sub(begun.elapsed() + DEADLINE_MARGIN);
                 let answer = guard.answer_pull(&pulled, left).await;
                 if let Some(trouble) = guard.trouble() {
-                    printer.error(&trouble);
+                    session.printer.error(&trouble);
                 }
                 answer
             }
@@ -221,19 +235,13 @@ impl Verify {
         }
     }
 
-    async fn guard(
-        &self,
-        cluster: Option<&Path>,
-        global: &Global,
-        printer: Printer,
-    ) -> Result<(Arc<Guard>, Pulled), Error> {
+    async fn guard(&self, cluster: Option<&Path>, session: &Session) -> Result<(Arc<Guard>, Pulled), Error> {
         let pulled = self.pulled()?;
         let policy = self.settings.policy()?;
         let cluster = cluster.map(|path| files::cluster(path, &policy)).transpose()?;
-        let registry = self.settings.registry(global)?;
+        let registry = self.settings.registry(session)?;
         let trust = self.settings.trust().kept(self.keep.join("tuf"), TRUSTED_ROOT_REFRESH_AFTER);
-        let trusts =
-            trust.load_for(&policy, &registry.with_deadline(TRUSTED_ROOT_TIMEOUT), global, printer).await?;
+        let trusts = trust.load_for(&policy, &registry.with_deadline(TRUSTED_ROOT_TIMEOUT), session).await?;
         let evidence_from = self.settings.rules.evidence_from(&registry)?;
         let rules = admit::Rules { policy, cluster, trusts, evidence_from };
         Ok((Guard::new(rules, registry, Folder::open(&self.keep.join("heard"))?), pulled))

@@ -7,9 +7,12 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use url::Url;
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::HelpPage;
+use super::option_files::shown;
+use super::rules::Judgement;
+use super::session::{CHECK_TIMEOUT_SECONDS, Session};
 use super::typed::{named, web_address};
-use super::verify::refusal;
-use super::{Finished, Global, Judgement, shown};
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
 use crate::ops::pack::{Request, run_with_notes};
@@ -17,9 +20,7 @@ use crate::page::{Base64, EmptyPage, PageData};
 use crate::policy::{Policy, Purpose};
 use crate::registry::Access;
 use crate::report::pack as report;
-use crate::report::style::Style;
-use crate::report::verdict::Note;
-use crate::terminal::Printer;
+use crate::report::verdict::{Note, refusal};
 use crate::{clock, files};
 
 /// Save an approved image's manifests and votes in one file
@@ -57,11 +58,17 @@ pub(super) struct Arguments {
     current_url: Option<Url>,
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global, printer: Printer) -> Result<Finished, Error> {
-        let policy = self.judgement.rules.policy_at_hand(printer)?;
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("pack", &["image", "policy", "out", "attach", "page"])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(CHECK_TIMEOUT_SECONDS) }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        let policy = self.judgement.rules.policy_at_hand(session)?;
         let empty = self.page.as_deref().map(empty_page).transpose()?;
-        let registry = global.registry(60)?;
+        let registry = session.registry(CHECK_TIMEOUT_SECONDS)?;
         let repository = &self.image.repository;
         registry.announce(repository, if self.attach { Access::Push } else { Access::Pull })?;
         let request = Request {
@@ -72,7 +79,7 @@ impl Arguments {
             attach: self.attach,
         };
         let trust = &self.judgement.rules.trust;
-        let (trusts, roots) = trust.load_with_roots(&policy, &registry, global, printer).await?;
+        let (trusts, roots) = trust.load_with_roots(&policy, &registry, session).await?;
         let mut notes = Vec::new();
         let keep = |bundle: &[u8]| match (&self.out, &empty) {
             (None, _) => Ok(()),
@@ -87,16 +94,16 @@ impl Arguments {
                 write("release page", path, page.as_bytes())
             }
         };
-        let note = |note: Note| printer.talk(&format!("note: {}", note.text()));
+        let note = |note: Note| session.note(note.text());
         let report = Box::pin(run_with_notes(&registry, &policy, &trusts, &request, keep, note)).await?;
-        let style = Style { color: printer.colors() };
-        let (text, json) = (report::text(&report, style), report::json(&report));
         Ok(match refusal(&report.verdict) {
-            None => Finished { notes, ..Finished::yes(text, json) },
-            Some(error) => Finished::no(text, json, error),
+            None => Finished::success(report).with_notes(notes),
+            error => Finished::new(report, error),
         })
     }
+}
 
+impl Arguments {
     /// The data for a release page. It is an error if a browser would not approve it under `policy`.
     fn page_data(
         &self,

@@ -5,27 +5,29 @@ use std::path::{Path, PathBuf};
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::{HelpPage, NETWORK};
+use super::option_files::shown;
+use super::session::{CHECK_TIMEOUT_SECONDS, Session};
 use super::typed::named;
-use super::{Finished, Global, shown};
 use crate::clock;
 use crate::error::Error;
 use crate::files;
 use crate::oci::{Reference, Repository, Target};
 use crate::ops::withdraw::run as withdraw;
 use crate::policy::version::Version;
-use crate::policy::{ImageRule, weak_spots};
 use crate::registry::Access;
-use crate::report::policy as report;
+use crate::report::policy::{self as report, NewBuilder, PolicyCheck, WithdrawReport};
 
 /// Check or extend a policy
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
-    command: Command,
+    action: Action,
 }
 
 #[derive(Subcommand)]
-enum Command {
+enum Action {
     /// Show the rules of a policy and their weak spots
     ///
     /// Weak spots are allowed, and marked with `!`. An invalid policy is an error (exit code 2).
@@ -101,33 +103,41 @@ Examples:
     },
 }
 
-impl Arguments {
-    pub(super) fn media_type(&self) -> &'static str {
-        match &self.command {
-            Command::Check { .. } => report::MEDIA_TYPE,
-            Command::Withdraw { .. } | Command::AddBuilder { .. } => "application/vnd.quorate.error.v1+json",
-        }
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[
+        HelpPage::new("policy check", &["file", "image", "cluster", "strict"]).without(&[NETWORK]),
+        HelpPage::new("policy withdraw", &["image", "reason"]),
+        HelpPage::new("policy add-builder", &["name", "operator", "public_key", "issuer", "san"])
+            .without(&[NETWORK]),
+    ];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        let media_type = if matches!(self.action, Action::Check { .. }) {
+            report::MEDIA_TYPE
+        } else {
+            defaults.media_type
+        };
+        RunSettings { media_type, shows_progress: false, ..defaults.or_time_limit(CHECK_TIMEOUT_SECONDS) }
     }
 
-    pub(super) async fn run(&self, global: &Global) -> Result<Finished, Error> {
-        match &self.command {
-            Command::Check { file, image, cluster, strict } => {
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        match &self.action {
+            Action::Check { file, image, cluster, strict } => {
                 check(file, image.as_ref(), cluster.as_deref(), *strict)
             }
-            Command::Withdraw { image, reason } => {
-                let registry = global.registry(60)?;
+            Action::Withdraw { image, reason } => {
+                let registry = session.registry(CHECK_TIMEOUT_SECONDS)?;
                 registry.announce(&image.repository, Access::Pull)?;
                 let (digest, configs) = withdraw(&registry, image).await?;
-                let (mut text, json) = report::withdrawal(&image.repository, digest, &configs, reason);
-                if let Target::Tag(tag) = &image.target
-                    && Version::of_tag(tag).is_some()
-                {
-                    text.insert_str(0, &format!("# {tag}\n"));
-                }
-                Ok(Finished::yes(text, json))
+                let version = match &image.target {
+                    Target::Tag(tag) => Version::of_tag(tag).map(|_| tag.clone()),
+                    Target::Digest(_) => None,
+                };
+                let (repository, reason) = (image.repository.clone(), reason.clone());
+                Ok(Finished::success(WithdrawReport { repository, digest, version, configs, reason }))
             }
-            Command::AddBuilder { name, operator, public_key, issuer, san, policy } => {
-                let key = public_key.as_deref().map(super::public_key).transpose()?;
+            Action::AddBuilder { name, operator, public_key, issuer, san, policy } => {
+                let key = public_key.as_deref().map(super::option_files::public_key).transpose()?;
                 let known_by = match (&key, issuer, san) {
                     (Some(key), ..) => vec![("key", key.to_pem())],
                     (None, issuer, san) => {
@@ -135,13 +145,13 @@ impl Arguments {
                         given.into_iter().filter_map(|(field, value)| Some((field, value.clone()?))).collect()
                     }
                 };
-                let (text, json) = report::builder(name, operator, &known_by);
-                let with_it = files::policy_with(policy, &format!("\n{text}"))?;
+                let builder = NewBuilder::new(name, operator, &known_by);
+                let with_it = files::policy_with(policy, &format!("\n{}", builder.to_toml()))?;
                 let operators = with_it.images().iter().map(|image| image.voices).min().unwrap_or_default();
                 let note = format!(
                     "{operators} operators can vote with this builder; `quorum` is the number that must agree"
                 );
-                Ok(Finished { notes: vec![note], ..Finished::yes(text, json) })
+                Ok(Finished::success(builder).with_notes([note]))
             }
         }
     }
@@ -154,29 +164,21 @@ fn check(
     strict: bool,
 ) -> Result<Finished, Error> {
     let policy = files::policy(file)?;
-    let rules: Vec<&ImageRule> = match image {
-        None => policy.images().iter().collect(),
-        Some(image) => policy.rules(image),
-    };
-    if let Some(image) = image.filter(|_| rules.is_empty()) {
+    if let Some(image) = image.filter(|image| policy.rules(image).is_empty()) {
         return Err(Error::no(format!("the policy `{}` has no rule for `{image}` (no-rule)", shown(file)))
             .hint("add an `[[image]]`; without it, every release of this repository is refused"));
     }
-    let (mut text, mut json) = (report::text(&policy, &rules), report::json(&policy, &rules));
-    let mut weak: usize = rules.iter().map(|rule| weak_spots(&policy, rule).len()).sum();
-    if let Some(path) = cluster {
-        let cluster = files::cluster(path, &policy)?;
+    let cluster = cluster.map(|path| files::cluster(path, &policy)).transpose()?.map(|cluster| {
         let spots = cluster.weak_spots(&policy, clock::now());
-        weak += spots.len();
-        let (lines, fields) = report::cluster(&cluster, &spots);
-        text.push_str(&lines);
-        json["cluster"] = fields;
-    }
+        (cluster, spots)
+    });
+    let report = PolicyCheck { policy, image: image.cloned(), cluster };
+    let weak = report.count_weak_spots();
     if strict && weak > 0 {
         let s = if weak == 1 { "" } else { "s" };
         let error = Error::no(format!("the policy `{}` has {weak} weak spot{s}", shown(file)))
             .hint("`quorate explain CODE` has the fix of each weak spot; without `--strict`, weak spots are allowed");
-        return Ok(Finished::no(text, json, error));
+        return Ok(Finished::new(report, Some(error)));
     }
-    Ok(Finished::yes(text, json))
+    Ok(Finished::success(report))
 }

@@ -3,9 +3,11 @@
 use clap::Args;
 
 use super::build::BuildArguments;
-use super::{Finished, Global};
+use super::command::{Command, Finished};
+use super::help::HelpPage;
+use super::session::Session;
 use crate::error::Error;
-use crate::terminal::Printer;
+use crate::report::predicate::PredicateReport;
 
 /// Print the predicate of a vote, for another signing tool
 ///
@@ -20,12 +22,14 @@ pub(super) struct Arguments {
     build: BuildArguments,
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global, printer: Printer) -> Result<Finished, Error> {
-        let build = self.build.build(&global.registry(600)?, printer).await?;
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("predicate", &["builder", "system", "result"])];
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        let build = self.build.build(&session.registry(600)?, session.printer).await?;
         let json = build
             .to_predicate()
             .map_err(|why| Error::request(format!("these values do not make a valid vote: {why}")))?;
-        Ok(Finished::yes(super::pretty(&json), json))
+        Ok(Finished::success(PredicateReport(json)))
     }
 }

@@ -12,10 +12,12 @@ use clap::builder::BoolishValueParser;
 use url::Url;
 
 use super::anchor::{anchoring, log_keys};
-use super::signing::SigningArguments;
+use super::command::{Command, Finished, RunSettings};
+use super::help::HelpPage;
+use super::rules::Judgement;
+use super::session::Session;
+use super::signing::{PASSPHRASE, SigningArguments};
 use super::typed::{List, members, named, time, web_address};
-use super::verify::{outputs, refusal};
-use super::{Finished, Global, Judgement, PASSPHRASE};
 use crate::attestation::{Trust, Verifier};
 use crate::ci::git;
 use crate::error::Error;
@@ -30,9 +32,8 @@ use crate::reason::Reason;
 use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;
 use crate::report::explain::fix;
-use crate::report::html;
-use crate::report::promote::{self as report, Action, LINES, Outcome, Report, TagReport};
-use crate::report::style::Style;
+use crate::report::promote::{self as report, LINES, Outcome, Report, TagReport};
+use crate::report::verdict::refusal;
 use crate::sigstore::service::Service;
 use crate::sigstore::signer::KeySource;
 use crate::sigstore::signing_config::Services;
@@ -135,27 +136,26 @@ pub(super) struct Arguments {
     page_url: Option<Url>,
     /// Write a report as one HTML file
     #[arg(long, value_name = "FILE", env = "QUORATE_REPORT")]
-    pub(super) report: Option<PathBuf>,
+    report: Option<PathBuf>,
     #[command(flatten)]
     signing: SigningArguments,
 }
 
-impl Arguments {
-    /// The longest time that a promotion can take: waiting, copying and several checks.
-    pub(super) fn limit(&self, given: Option<Duration>) -> Duration {
-        let look = given.unwrap_or(Duration::from_secs(LOOK));
-        let copying = self.to.as_ref().map(|_| given.unwrap_or(Duration::from_secs(COPYING)));
-        self.wait.unwrap_or_default() + copying.unwrap_or_default() + look * MAX_STEPS
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("promote", &["image", "tags", "policy", "wait", "dry_run"])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings {
+            media_type: report::MEDIA_TYPE,
+            report_file: self.report.clone(),
+            time_limit: Some(self.limit(defaults.time_limit)),
+            ..defaults
+        }
     }
 
-    pub(super) async fn run(
-        &self,
-        global: &Global,
-        printer: Printer,
-        interrupt: &Interrupt,
-    ) -> Result<Finished, Error> {
-        let policy = self.judgement.rules.policy_at_hand(printer)?;
-        let registry = global.registry(LOOK)?;
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        let policy = self.judgement.rules.policy_at_hand(session)?;
+        let registry = session.registry(LOOK)?;
         let access = if self.dry_run { Access::Pull } else { Access::Push };
         let place = self.to.as_ref().unwrap_or(&self.image.repository);
         if *place != self.image.repository {
@@ -166,12 +166,12 @@ impl Arguments {
         let raised = self.judgement.raised(&policy, place, &Purpose::Promote(members(&self.tags)))?;
         let (old, untag) = (self.old()?, self.untag(&policy)?);
         let options = &self.judgement.rules.trust;
-        let trusts = options.load_for(&policy, &registry, global, printer).await?;
+        let trusts = options.load_for(&policy, &registry, session).await?;
         let service = Service::new(&registry);
         let given;
         let mut warning = None;
         let recording = if self.record {
-            given = options.load_to_sign(&self.signing, &registry, global, printer).await?;
+            given = options.load_to_sign(&self.signing, &registry, session).await?;
             warning = self.signing.told_too_much(self.key.as_ref(), &given.1);
             Some(self.recording(&policy, &given.1, &service, &given.0).await?)
         } else {
@@ -181,7 +181,7 @@ impl Arguments {
             None
         } else {
             let keys = log_keys(&self.anchor, &self.key_passphrase_env)?;
-            Some(anchoring(keys, &policy.anchors_of(place), global)?)
+            Some(anchoring(keys, &policy.anchors_of(place), session)?)
         };
         let request = Request {
             anchoring,
@@ -195,49 +195,45 @@ impl Arguments {
             allow: Allowances { rollback: self.allow_rollback, adopt: None },
             adopt: members(&self.adopt),
             wait: self.wait,
-            look: Duration::from_secs(global.timeout.unwrap_or(LOOK)),
-            copying: Duration::from_secs(global.timeout.unwrap_or(COPYING)),
+            look: session.timeout_or(LOOK),
+            copying: session.timeout_or(COPYING),
             recording,
             journal: self.journal.clone(),
             untag,
             dry_run: self.dry_run,
-            interrupt,
+            interrupt: &session.interrupt,
         };
         let options = self.extra_options().await;
-        let tell = |text: &str| printer.talk(text);
+        let tell = |text: &str| session.printer.talk(text);
         let mut report = tokio::select! {
             report = run_with_options(&registry, &policy, &trusts, &request, &options, &tell) => report?,
-            never = acknowledge(interrupt, printer) => match never {},
+            never = acknowledge(&session.interrupt, session.printer) => match never {},
         };
         if let Some(text) = warning.filter(|_| report.record.is_some()) {
-            printer.talk(&format!("warning: {text}"));
+            session.warn(&text);
         }
         report.page_url =
             self.page_url.clone().filter(|_| report.is_released() && !self.dry_run).map(String::from);
-        let style = Style { color: printer.colors() };
-        let (text, json) = (report::text(&report, style), report::json(&report));
-        let outcome = report.outcome();
-        let (summary, page) = (report::markdown(&report), html::promote(&report));
-        let mut outputs = outputs(&report.verdict);
-        if !report.is_released() || self.dry_run {
-            // Later steps of the job only get an image with its tags.
-            outputs.retain(|(name, _)| *name == "verdict");
-        }
-        outputs.push(("outcome", outcome.as_str().to_owned()));
-        if outcome.is_yes() && !self.dry_run {
-            outputs.push(("tags", report.naming().join("\n")));
-        }
-        let error = match outcome {
+        let error = match report.outcome() {
             Outcome::Moved | Outcome::Unchanged => {
-                let changed = moved(&report);
                 let mut notes = report.notes();
-                notes.extend(report.record.into_iter().flat_map(|record| record.notes().to_vec()));
-                return Ok(Finished { notes, outputs, summary, page, changed, ..Finished::yes(text, json) });
+                notes.extend(report.record.iter().flat_map(|record| record.notes().to_vec()));
+                return Ok(Finished::success(report).with_notes(notes));
             }
-            Outcome::Undecided => report.unfinished.take(),
+            Outcome::Undecided => report.unfinished.clone(),
             Outcome::Refused => refusal(&report.verdict).or_else(|| tags_refused(&report)),
         };
-        Ok(Finished { text, json, error, outputs, summary, page, ..Finished::default() })
+        let error = error.unwrap_or_else(|| Error::no("no tag moved: no tag can name this release"));
+        Ok(Finished::new(report, Some(error)))
+    }
+}
+
+impl Arguments {
+    /// The longest time that a promotion can take: waiting, copying and several checks.
+    fn limit(&self, given: Option<Duration>) -> Duration {
+        let look = given.unwrap_or(Duration::from_secs(LOOK));
+        let copying = self.to.as_ref().map(|_| given.unwrap_or(Duration::from_secs(COPYING)));
+        self.wait.unwrap_or_default() + copying.unwrap_or_default() + look * MAX_STEPS
     }
 
     async fn extra_options(&self) -> ExtraOptions {
@@ -311,15 +307,6 @@ impl FromStr for Expectation {
         };
         Ok(Self(tag, old))
     }
-}
-
-/// The tags that moved, in words.
-fn moved(report: &Report) -> Option<String> {
-    let moved = report.tags.iter().filter(|tag| matches!(tag.action, Action::Created | Action::Moved));
-    let moved: Vec<String> = moved.map(|tag| format!("`{}`", tag.tag)).collect();
-    let verb = if moved.len() == 1 { "has" } else { "have" };
-    let digest = report.verdict.digest;
-    (!moved.is_empty() && !report.dry_run).then(|| format!("{} {verb} moved to {digest}", moved.join(", ")))
 }
 
 /// Why an approved release has no tag.

@@ -6,8 +6,10 @@ use std::str::FromStr as _;
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::HelpPage;
+use super::session::Session;
 use super::typed::{List, members, plain};
-use super::{Finished, Global};
 use crate::attestation::Commit;
 use crate::error::Error;
 use crate::files;
@@ -17,7 +19,8 @@ use crate::oci::reference::ReferenceError;
 use crate::oci::{Reference, Repository, System, Tag, Target};
 use crate::ops::push::{Request, Suffix, run};
 use crate::registry::Access;
-use crate::report::push::{self as report, Pushed, Report};
+use crate::report::push::{self as report, PushReport, Pushed, Report};
+use crate::report::to_pretty_json;
 
 /// Push the image of a build, without a daemon
 ///
@@ -138,8 +141,15 @@ fn target(text: &str) -> Result<(Repository, Option<Tag>), String> {
     }
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global) -> Result<Finished, Error> {
+impl Command for Arguments {
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("push", &["source", "targets", "suffix", "tag_commit", "dry_run"])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { media_type: report::MEDIA_TYPE, ..defaults }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let request = Request {
             source: self.source.clone(),
             targets: self.targets()?,
@@ -160,36 +170,35 @@ impl Arguments {
             policy: self.policy.as_deref().map(files::policy).transpose()?,
             dry_run: self.dry_run,
         };
-        let registry = global.registry(600)?;
+        let registry = session.registry(600)?;
         if !self.dry_run {
             for (repository, _) in &request.targets {
                 registry.announce(repository, Access::Push)?;
             }
         }
-        let report = run(&registry, &request).await?;
-        let (text, json, summary) = (report::text(&report), report::json(&report), report::markdown(&report));
-        Ok(match &report {
-            Report::Refused(refusal) => {
-                let error = Error::no(format!("the image is not pushed ({})", refusal.fault.code()))
+        let result = run(&registry, &request).await?;
+        let mut notes = Vec::new();
+        let error = match &result {
+            Report::Refused(refusal) => Some(
+                Error::no(format!("the image is not pushed ({})", refusal.fault.code()))
                     .because(refusal.detail.clone())
-                    .hint(refusal.fault.hint());
-                Finished { summary, ..Finished::no(text, json, error) }
-            }
+                    .hint(refusal.fault.hint()),
+            ),
+            Report::Pushed(pushed) if self.dry_run => failure(pushed),
             Report::Pushed(pushed) => {
-                let failed = failure(pushed)
-                    .or_else(|| if self.dry_run { None } else { self.write_files(pushed).err() });
-                match failed {
-                    Some(error) => Finished { summary, ..Finished::no(text, json, error) },
-                    None if self.dry_run => Finished { summary, ..Finished::yes(text, json) },
-                    None => {
-                        let (outputs, notes) = (outputs(pushed), pushed.notes());
-                        Finished { notes, outputs, summary, ..Finished::yes(text, json) }
-                    }
+                let error = failure(pushed).or_else(|| self.write_files(pushed).err());
+                if error.is_none() {
+                    notes = pushed.notes();
                 }
+                error
             }
-        })
+        };
+        let report = PushReport { result, is_written: error.is_none() && !self.dry_run };
+        Ok(Finished::new(report, error).with_notes(notes))
     }
+}
 
+impl Arguments {
     /// Each repository once, with its tags.
     fn targets(&self) -> Result<Vec<(Repository, Vec<Tag>)>, Error> {
         let mut common = members(&self.tags);
@@ -241,7 +250,7 @@ impl Arguments {
             write(&folder.join(digest.hex()), b"")?;
         }
         if let Some(folder) = &self.descriptor {
-            let descriptor = super::pretty(&report::descriptor(pushed));
+            let descriptor = to_pretty_json(&report::descriptor(pushed));
             let end = pushed.system.map_or_else(|| digest.hex(), |system| system.suffix().to_owned());
             for target in &pushed.targets {
                 let name = target.repository.path().rsplit('/').next().unwrap_or_default();
@@ -268,21 +277,4 @@ fn failure(pushed: &Pushed) -> Option<Error> {
     let causes = first.with_causes();
     let hint = first.next().unwrap_or("run the same command again: it continues with the missing parts");
     Some(error.because(causes).hint(hint))
-}
-
-/// The step outputs of a CI job.
-fn outputs(pushed: &Pushed) -> Vec<(&'static str, String)> {
-    let tags = pushed
-        .targets
-        .iter()
-        .flat_map(|target| target.tags.iter().map(|tag| target.repository.at_tag(tag.clone()).to_string()));
-    let mut outputs = vec![
-        ("image", pushed.image()),
-        ("digest", pushed.manifest.digest().to_string()),
-        ("tags", tags.collect::<Vec<_>>().join("\n")),
-    ];
-    if let Some(system) = pushed.system {
-        outputs.push(("system", system.to_string()));
-    }
-    outputs
 }

@@ -2,13 +2,15 @@
 
 use clap::Args;
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::HelpPage;
+use super::session::{CHECK_TIMEOUT_SECONDS, Session};
 use super::typed::named;
-use super::{Finished, Global};
 use crate::error::Error;
 use crate::oci::{Descriptor, Reference};
 use crate::ops::resolve;
 use crate::registry::Access;
-use crate::report::resolve as report;
+use crate::report::resolve::ResolveReport;
 
 /// Print the digest of an image
 ///
@@ -21,12 +23,18 @@ pub(super) struct Arguments {
     image: Reference,
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global) -> Result<Finished, Error> {
-        let registry = global.registry(60)?;
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("resolve", &["image"])];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        defaults.or_time_limit(CHECK_TIMEOUT_SECONDS)
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        let registry = session.registry(CHECK_TIMEOUT_SECONDS)?;
         registry.announce(&self.image.repository, Access::Pull)?;
         let found = resolve(&registry, &self.image).await?;
-        let document = report::json(&self.image.repository, &Descriptor::of(&found.media_type, &found.bytes));
-        Ok(Finished::yes(found.digest.to_string(), document))
+        let manifest = Descriptor::of(&found.media_type, &found.bytes);
+        Ok(Finished::success(ResolveReport { repository: self.image.repository.clone(), manifest }))
     }
 }

@@ -11,17 +11,18 @@ use hyper::{Method, StatusCode};
 use serde_json::Value;
 use url::Url;
 
+use super::command::Finished;
+use super::session::{OutputFormat, Session};
 use super::signing::secure;
 use super::typed::time;
-use super::{Finished, Global, Output};
 use crate::admission::server::{Answers, Reply, Server};
 use crate::error::{Error, Kind};
 use crate::notify;
+use crate::report::ServiceEnded;
 use crate::report::monitor::METRICS;
+use crate::report::style::Style;
 use crate::sigstore::service::Service;
 use crate::sync::lock;
-use crate::terminal::Printer;
-use crate::terminal::interrupt::Interrupt;
 
 #[derive(Args)]
 pub(super) struct ServiceArguments {
@@ -54,41 +55,39 @@ impl ServiceArguments {
     /// JSON document of a service.
     pub(super) async fn run(
         &self,
-        global: &Global,
-        printer: Printer,
-        interrupt: &Interrupt,
+        session: &Session,
         mut once: impl AsyncFnMut() -> Result<(Finished, String), Error>,
         ended: impl FnOnce() -> Value,
     ) -> Result<Finished, Error> {
-        self.notify_url.iter().try_for_each(|url| secure(url, &global.plain_http))?;
+        self.notify_url.iter().try_for_each(|url| secure(url, &session.options.plain_http))?;
         let Some(every) = self.every else { return Ok(once().await?.0) };
         let last = Arc::new(Mutex::new(LastRun::default()));
         if let Some(address) = self.status {
             let server = Server::listen(address, None).await?;
             if let Ok(address) = server.address() {
-                printer.talk(&format!("status: listening on {address}"));
+                session.printer.talk(&format!("status: listening on {address}"));
             }
             // The server runs until the process ends.
             tokio::spawn(server.serve(status(last.clone()), std::future::pending(), Duration::ZERO));
         }
-        interrupt.hold();
+        session.interrupt.hold();
         loop {
             match once().await {
                 Ok((finished, metrics)) => {
-                    *lock(&last) = LastRun { text: finished.page.clone(), metrics };
-                    print(&finished, global, printer)?;
+                    *lock(&last) = LastRun { text: finished.report.text(Style { color: false }), metrics };
+                    print(&finished, session)?;
                     if let Some(error) = &finished.error {
-                        printer.error(error);
+                        session.printer.error(error);
                     }
                 }
                 Err(error) if error.kind() == Kind::Interrupted => {}
                 Err(error) => {
                     lock(&last).text = format!("error: {error}");
-                    printer.error(&error);
+                    session.printer.error(&error);
                 }
             }
             tokio::select! {
-                () = interrupt.coming() => return Ok(Finished::yes(String::new(), ended())),
+                () = session.interrupt.coming() => return Ok(Finished::success(ServiceEnded(ended()))),
                 () = tokio::time::sleep(every) => {}
             }
         }
@@ -109,7 +108,7 @@ impl ServiceArguments {
     }
 
     pub(super) fn write_metrics(&self, metrics: &str) -> Result<(), Error> {
-        self.metrics.as_ref().map_or(Ok(()), |path| super::write(path, metrics.as_bytes()))
+        self.metrics.as_ref().map_or(Ok(()), |path| super::option_files::write(path, metrics.as_bytes()))
     }
 }
 
@@ -130,14 +129,14 @@ fn status(last: Arc<Mutex<LastRun>>) -> Answers {
 }
 
 /// Prints the result of one of several runs: a line of JSON, or the findings.
-fn print(finished: &Finished, global: &Global, printer: Printer) -> Result<(), Error> {
-    let text = match global.output {
-        Output::Json => finished.json.to_string(),
-        Output::Text if finished.yes => {
-            printer.talk(finished.text.lines().last().unwrap_or_default());
+fn print(finished: &Finished, session: &Session) -> Result<(), Error> {
+    let text = match session.options.output {
+        OutputFormat::Json => finished.report.json().to_string(),
+        OutputFormat::Text if finished.error.is_none() => {
+            session.printer.talk(finished.report.text(session.style()).lines().last().unwrap_or_default());
             return Ok(());
         }
-        Output::Text => finished.text.clone(),
+        OutputFormat::Text => finished.report.text(session.style()),
     };
-    printer.data(&text).map_err(|error| Error::undecided("cannot print the findings").because(error))
+    session.printer.data(&text).map_err(|error| Error::undecided("cannot print the findings").because(error))
 }

@@ -6,7 +6,7 @@ use clap::Args;
 use sigstore_crypto::KeyAlgorithm;
 use url::Url;
 
-use super::read;
+use super::option_files::read;
 use crate::clock;
 use crate::error::Error;
 use crate::ops::sign::Hand;
@@ -19,6 +19,9 @@ use crate::sigstore::signer::{KeyPair, KeySource};
 use crate::sigstore::signing_config::Services;
 use crate::sigstore::trust::Instance;
 use crate::terminal::Printer;
+
+/// The default environment variable for the passphrase of an encrypted key.
+pub(super) const PASSPHRASE: &str = "QUORATE_KEY_PASSPHRASE";
 
 /// Options for the signing services.
 #[derive(Args)]

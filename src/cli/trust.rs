@@ -7,7 +7,7 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use url::Url;
 
-use super::Global;
+use super::session::Session;
 use super::signing::{SigningArguments, secure};
 use crate::attestation::{Transparency, Trust, Trusts};
 use crate::error::Error;
@@ -17,7 +17,6 @@ use crate::policy::{self, Policy};
 use crate::registry::Registry;
 use crate::sigstore::signing_config::Services;
 use crate::sigstore::trust::{Instance, Roots, TrustSource};
-use crate::terminal::Printer;
 
 /// Options for the trusted logs and timestamp authorities.
 #[derive(Args, Clone)]
@@ -111,11 +110,11 @@ impl TrustArguments {
         files::read(self.trusted_root.as_deref()?).ok().map(|bytes| Digest::of(&bytes))
     }
 
-    fn source(&self, global: &Global) -> Result<TrustSource, Error> {
+    fn source(&self, session: &Session) -> Result<TrustSource, Error> {
         Ok(match (&self.trusted_root, &self.tuf_url, &self.tuf_root) {
             (Some(path), ..) => TrustSource::File(path.clone()),
             (_, Some(url), Some(root)) => {
-                secure(url, &global.plain_http)?;
+                secure(url, &session.options.plain_http)?;
                 let root = files::read(root).map_err(|error| {
                     Error::request(format!("cannot read the TUF root `{}`", root.display())).because(error)
                 })?;
@@ -130,10 +129,9 @@ impl TrustArguments {
         &self,
         policy: &Policy,
         registry: &Registry,
-        global: &Global,
-        printer: Printer,
+        session: &Session,
     ) -> Result<Trusts, Error> {
-        Ok(self.load_with_roots(policy, registry, global, printer).await?.0)
+        Ok(self.load_with_roots(policy, registry, session).await?.0)
     }
 
     /// Every trust of the policy, and the JSON of the trusted root of each trust.
@@ -141,14 +139,13 @@ impl TrustArguments {
         &self,
         policy: &Policy,
         registry: &Registry,
-        global: &Global,
-        printer: Printer,
+        session: &Session,
     ) -> Result<(Trusts, Vec<(String, Vec<u8>)>), Error> {
-        let note = |text: &str| printer.talk(&format!("note: {text}"));
+        let note = |text: &str| session.note(text);
         let (mut named, mut files) = (Vec::new(), Vec::new());
         for (name, rule) in policy.trusts() {
             let source = match &rule.source {
-                policy::TrustSource::Given => self.source(global)?,
+                policy::TrustSource::Given => self.source(session)?,
                 policy::TrustSource::PublicGood => TrustSource::Instance(Instance::PublicGood),
                 policy::TrustSource::Staging => TrustSource::Instance(Instance::Staging),
                 policy::TrustSource::Json(bytes) => TrustSource::Json(bytes.clone()),
@@ -157,7 +154,7 @@ impl TrustArguments {
                         Error::request(format!("`tuf` in [trust.{name}] of the policy is not a URL: `{url}`"))
                             .because(error)
                     })?;
-                    secure(&url, &global.plain_http)?;
+                    secure(&url, &session.options.plain_http)?;
                     TrustSource::Tuf { url, root: root.clone() }
                 }
             };
@@ -171,14 +168,9 @@ impl TrustArguments {
     }
 
     /// The trust of the options.
-    pub(super) async fn load(
-        &self,
-        registry: &Registry,
-        global: &Global,
-        printer: Printer,
-    ) -> Result<Trust, Error> {
-        let note = |text: &str| printer.talk(&format!("note: {text}"));
-        self.roots(registry).load(&self.source(global)?, Transparency::default(), note).await
+    pub(super) async fn load(&self, registry: &Registry, session: &Session) -> Result<Trust, Error> {
+        let note = |text: &str| session.note(text);
+        self.roots(registry).load(&self.source(session)?, Transparency::default(), note).await
     }
 
     /// The trust of the options, and the signing services. They come from the TUF repository unless `signing` names them.
@@ -186,16 +178,15 @@ impl TrustArguments {
         &self,
         signing: &SigningArguments,
         registry: &Registry,
-        global: &Global,
-        printer: Printer,
+        session: &Session,
     ) -> Result<(Trust, Services), Error> {
         let (trust, published) = if signing.names_services() {
-            (self.load(registry, global, printer).await?, None)
+            (self.load(registry, session).await?, None)
         } else {
-            let note = |text: &str| printer.talk(&format!("note: {text}"));
+            let note = |text: &str| session.note(text);
             let roots = self.roots(registry);
             let roots = if self.only_v2 { roots.only_v2() } else { roots };
-            let (trust, published) = roots.load_to_sign(&self.source(global)?, note).await?;
+            let (trust, published) = roots.load_to_sign(&self.source(session)?, note).await?;
             if self.only_v2 && published.is_none() {
                 return Err(Error::request(
                     "the policy accepts only Rekor v2, but the trusted instance publishes no such log",
@@ -204,8 +195,12 @@ impl TrustArguments {
             }
             (trust, published)
         };
-        let services =
-            signing.services(self.instance(), published.as_deref(), &global.plain_http, printer)?;
+        let services = signing.services(
+            self.instance(),
+            published.as_deref(),
+            &session.options.plain_http,
+            session.printer,
+        )?;
         Ok((trust.for_signing(), services))
     }
 }

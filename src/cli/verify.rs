@@ -6,19 +6,20 @@ use std::time::Duration;
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::{HelpPage, POLICY_REQUIRED};
+use super::rules::Judgement;
+use super::session::{CHECK_TIMEOUT_SECONDS, Session};
 use super::typed::{AnyPlatform, List, members, named};
-use super::{Finished, Global, Judgement};
 use crate::error::Error;
 use crate::files::{self, Bundles};
 use crate::oci::{Reference, Repository};
 use crate::ops::parent_index::{is_part, parent_indexes};
 use crate::ops::verify::{Request, Source, several};
-use crate::policy::{Outcome, Policy, Purpose, Verdict};
-use crate::registry::Access;
-use crate::report::style::Style;
-pub(super) use crate::report::verdict::refusal;
-use crate::report::{html, markdown, verdict as report};
-use crate::terminal::Printer;
+use crate::policy::{Policy, Purpose, Verdict};
+use crate::registry::{Access, Registry};
+use crate::report::verdict::{self as report, refusal};
+use crate::report::verify::VerifyReport;
 
 /// Time limit for the search for the index that contains an image of one platform.
 const HINT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -68,7 +69,7 @@ pub(super) struct Arguments {
     explain_split: bool,
     /// Write a report as one HTML file
     #[arg(long, value_name = "FILE", env = "QUORATE_REPORT")]
-    pub(super) report: Option<PathBuf>,
+    report: Option<PathBuf>,
 }
 
 /// Where to read votes.
@@ -81,76 +82,54 @@ enum Evidence {
     Pack,
 }
 
-impl Arguments {
-    pub(super) async fn run(&self, global: &Global, printer: Printer) -> Result<Finished, Error> {
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[HelpPage::new("verify", &["images", "policy", "expect_commit", "report"])
+        .with_policy_help(POLICY_REQUIRED)];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        let media_type = if self.images.len() > 1 { report::LIST_MEDIA_TYPE } else { report::MEDIA_TYPE };
+        RunSettings {
+            media_type,
+            report_file: self.report.clone(),
+            ..defaults.or_time_limit(CHECK_TIMEOUT_SECONDS)
+        }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let policy = self.judgement.rules.policy()?;
         let source = self.source()?;
         let bundles = files::bundles(&self.bundle)?;
-        let registry = global.registry(60)?;
+        let registry = session.registry(CHECK_TIMEOUT_SECONDS)?;
         let evidence_from = self.judgement.rules.evidence_from(&registry)?;
         let trust = &self.judgement.rules.trust;
         let trusts = if matches!(source, Source::Registry | Source::AttachedPack) {
             for image in &self.images {
                 registry.announce(&image.repository, Access::Pull)?;
             }
-            trust.load_for(&policy, &registry, global, printer).await?
+            trust.load_for(&policy, &registry, session).await?
         } else {
             // Files are checked without a network.
-            trust.unconnected().load_for(&policy, &registry, global, printer).await?
+            trust.unconnected().load_for(&policy, &registry, session).await?
         };
         let request = |image| self.request(image, &policy, &source, &evidence_from, &bundles);
         let requests = self.images.iter().map(request).collect();
         let answers = several(&registry, &policy, &trusts, requests, Duration::MAX).await;
-        let mut all: Vec<report::Asked> = self.images.iter().cloned().zip(answers).collect();
-        let style = Style { color: printer.colors() };
-        let page = html::verify(&all);
-        if let [_] = all.as_slice()
-            && let Some((_, result)) = all.pop()
-        {
-            let verified = result?;
-            let (text, json) = (report::verified(&verified, style), report::json(&verified));
-            let mut finished = match refusal(&verified.verdict) {
-                None => Finished::yes(text, json),
-                Some(error) => Finished::no(text, json, error),
-            };
-            if matches!(source, Source::Registry) && is_part(&verified) {
-                let (repository, digest) = (&verified.verdict.repository, verified.verdict.digest);
-                let registry = registry.with_deadline(HINT_TIMEOUT.min(registry.time_left()));
-                let parents = parent_indexes(&registry, repository, &[digest].into()).await;
-                if let Some(index) = parents.get(&digest).and_then(|indexes| indexes.first()) {
-                    let hint = format!(
-                        "name the index that contains it: `{repository}@{index}`. Or set `single = true` in the image rule"
-                    );
-                    finished.error = finished.error.map(|error| error.hint(hint));
+        let results: Vec<report::Asked> = self.images.iter().cloned().zip(answers).collect();
+        let error = match results.as_slice() {
+            [(_, Err(error))] => return Err(error.clone()),
+            [(_, Ok(verified))] => match refusal(&verified.verdict) {
+                Some(error) if matches!(source, Source::Registry) && is_part(verified) => {
+                    Some(point_to_index(error, &registry, &verified.verdict).await)
                 }
-            }
-            let summary = report::markdown(&verified.verdict);
-            let mut outputs = outputs(&verified.verdict);
-            if !self.platform.is_empty() {
-                // Not all platforms were checked, so later steps of the job must not use the image.
-                outputs.retain(|(name, _)| *name == "verdict");
-            }
-            return Ok(Finished { outputs, summary, page, ..finished });
-        }
-        let (text, json) = (report::list(&all, style), report::list_json(&all));
-        let summary = all.iter().map(|(_, result)| match result {
-            Ok(verified) => report::markdown(&verified.verdict),
-            Err(error) => markdown::error(error),
-        });
-        let summary = summary.collect::<Vec<_>>().join("\n");
-        let verdict = json["verdict"].as_str().unwrap_or("undecided").to_owned();
-        let outputs = vec![("verdict", verdict)];
-        let finished = match most_severe(all) {
-            None => Finished::yes(text, json),
-            Some(error) => Finished::no(text, json, error),
+                error => error,
+            },
+            all => most_severe_error(all),
         };
-        Ok(Finished { outputs, summary, page, ..finished })
+        Ok(Finished::new(VerifyReport { results, is_partial: !self.platform.is_empty() }, error))
     }
+}
 
-    pub(super) fn media_type(&self) -> &'static str {
-        if self.images.len() > 1 { report::LIST_MEDIA_TYPE } else { report::MEDIA_TYPE }
-    }
-
+impl Arguments {
     fn source(&self) -> Result<Source, Error> {
         Ok(match (&self.pack, &self.layout) {
             (Some(_), _) if self.images.len() > 1 => {
@@ -191,27 +170,27 @@ impl Arguments {
     }
 }
 
+/// Adds a hint to the refusal of a single platform's image, if an index in the repository contains it.
+async fn point_to_index(refusal: Error, registry: &Registry, verdict: &Verdict) -> Error {
+    let (repository, digest) = (&verdict.repository, verdict.digest);
+    let registry = registry.with_deadline(HINT_TIMEOUT.min(registry.time_left()));
+    let parents = parent_indexes(&registry, repository, &[digest].into()).await;
+    match parents.get(&digest).and_then(|indexes| indexes.first()) {
+        Some(index) => refusal.hint(format!(
+            "name the index that contains it: `{repository}@{index}`. Or set `single = true` in the image rule"
+        )),
+        None => refusal,
+    }
+}
+
 /// The most severe error, with its image; `None` if all images are approved.
-fn most_severe(mut all: Vec<report::Asked>) -> Option<Error> {
-    let is_worst =
-        |one: &report::Asked| report::most_severe(&all).is_some_and(|worst| std::ptr::eq(worst, one));
-    let at = all.iter().position(is_worst)?;
-    match all.swap_remove(at) {
+fn most_severe_error(all: &[report::Asked]) -> Option<Error> {
+    match report::most_severe(all)? {
         (image, Ok(verified)) => {
             let error = refusal(&verified.verdict)?;
             let hint = error.next().unwrap_or_default().to_owned();
             Some(Error::no(format!("{image}: {error}")).hint(hint))
         }
-        (_, Err(error)) => Some(error),
+        (_, Err(error)) => Some(error.clone()),
     }
-}
-
-/// The step outputs of a CI job. They name the image only if it is approved.
-pub(super) fn outputs(verdict: &Verdict) -> Vec<(&'static str, String)> {
-    let mut outputs = vec![("verdict", verdict.outcome.as_str().to_owned())];
-    if matches!(verdict.outcome, Outcome::Met(_)) {
-        outputs.push(("image", format!("{}@{}", verdict.repository, verdict.digest)));
-        outputs.push(("digest", verdict.digest.to_string()));
-    }
-    outputs
 }

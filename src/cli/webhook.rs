@@ -6,33 +6,35 @@ use std::path::PathBuf;
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand, value_parser};
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::{HelpPage, NETWORK, POLICY_REQUIRED};
+use super::option_files::shown;
+use super::rules::Rules;
+use super::session::{DAY, Session};
 use super::typed::{List, members, named};
-use super::{DAY, Finished, Global, Rules, shown};
 use crate::admission::certificate;
 use crate::admission::install::{DEFAULT_PORT, InstallRequest, plan_install};
 use crate::admission::reload::{CertificateFiles, RulesSource, Settings};
 use crate::admission::serve::{ServeRequest, serve_webhook};
 use crate::clock;
 use crate::cluster::install::NAME;
-use crate::cluster::yaml;
 use crate::error::Error;
 use crate::files;
 use crate::oci::Reference;
 use crate::policy::Policy;
 use crate::registry::Registry;
-use crate::report::webhook as report;
-use crate::terminal::Printer;
-use crate::terminal::interrupt::Interrupt;
+use crate::report::ServiceEnded;
+use crate::report::webhook::{self as report, CertificateReport, ManifestsReport};
 
 /// Check images when Kubernetes creates objects
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
-    pub(super) command: Command,
+    action: Action,
 }
 
 #[derive(Subcommand)]
-pub(super) enum Command {
+enum Action {
     Serve(Serve),
     Manifests(Manifests),
     Certificate(Certificate),
@@ -47,7 +49,7 @@ pub(super) enum Command {
 Example:
   quorate webhook serve --policy quorate.toml --cluster cluster.toml \\
       --certificate tls.crt --certificate-key tls.key")]
-pub(super) struct Serve {
+struct Serve {
     #[command(flatten)]
     rules: Rules,
     /// Cluster file (TOML): exemptions, and namespaces that refuse images
@@ -85,7 +87,7 @@ pub(super) struct Serve {
 Example:
   quorate webhook manifests --image ghcr.io/acme/quorate@sha256:… --policy quorate.toml \\
       --cluster cluster.toml --authority webhook/ca.crt | kubectl apply -f -")]
-pub(super) struct Manifests {
+struct Manifests {
     /// Image of quorate, by digest
     #[arg(long, value_name = "IMAGE", value_parser = named::<Reference>, env = "QUORATE_WEBHOOK_IMAGE")]
     image: Reference,
@@ -125,7 +127,7 @@ Example:
   quorate webhook certificate webhook
   kubectl create secret tls quorate-webhook --namespace quorate \\
       --cert webhook/tls.crt --key webhook/tls.key --dry-run=client -o yaml | kubectl apply -f -")]
-pub(super) struct Certificate {
+struct Certificate {
     /// Folder for `ca.crt`, `ca.key`, `tls.crt` and `tls.key`
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
@@ -134,43 +136,52 @@ pub(super) struct Certificate {
     namespace: String,
 }
 
-impl Arguments {
-    pub(super) async fn run(
-        &self,
-        global: &Global,
-        printer: Printer,
-        interrupt: &Interrupt,
-    ) -> Result<Finished, Error> {
-        match &self.command {
-            Command::Serve(arguments) => arguments.run(global, printer, interrupt).await,
-            Command::Manifests(arguments) => arguments.run(global),
-            Command::Certificate(arguments) => arguments.run(printer),
+impl Command for Arguments {
+    const HELP: &[HelpPage] = &[
+        HelpPage::new("webhook serve", &["policy", "cluster", "certificate", "certificate_key"])
+            .with_policy_help(POLICY_REQUIRED),
+        HelpPage::new("webhook manifests", &["image", "policy", "cluster", "authority"]).without(&[NETWORK]),
+        HelpPage::new("webhook certificate", &["folder"]).without(&[NETWORK]),
+    ];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { time_limit: None, shows_progress: false, ..defaults }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        match &self.action {
+            Action::Serve(arguments) => arguments.run(session).await,
+            Action::Manifests(arguments) => arguments.run(session),
+            Action::Certificate(arguments) => arguments.run(session),
         }
     }
 }
 
 impl Certificate {
-    fn run(&self, printer: Printer) -> Result<Finished, Error> {
+    fn run(&self, session: &Session) -> Result<Finished, Error> {
         let folder = certificate::Folder::new(&self.folder);
         let name = format!("{NAME}.{}.svc", self.namespace);
         let written = folder.issue(&name)?;
         if let Some(end) = written.authority_ended {
             let (verb, when) = if end < clock::now() { ("ended", "now") } else { ("ends", "before that") };
-            printer.talk(&format!(
-                "warning: the certificate authority of the webhook {verb} {end}, so `{}` is a new one; print the manifests again \
+            session.warn(&format!(
+                "the certificate authority of the webhook {verb} {end}, so `{}` is a new one; print the manifests again \
                  with `--authority`, and apply them {when}",
                 shown(&folder.file("ca.crt"))
             ));
         }
-        let (text, json) =
-            report::certificate(&shown(&self.folder), &self.namespace, &written.until, written.new_authority);
-        Ok(Finished::yes(text, json))
+        Ok(Finished::success(CertificateReport {
+            folder: shown(&self.folder),
+            namespace: self.namespace.clone(),
+            until: written.until,
+            is_new_authority: written.new_authority,
+        }))
     }
 }
 
 impl Manifests {
-    fn run(&self, global: &Global) -> Result<Finished, Error> {
-        refuse_unused_options(global)?;
+    fn run(&self, session: &Session) -> Result<Finished, Error> {
+        refuse_unused_options(session)?;
         let install = plan_install(InstallRequest {
             image: &self.image,
             policy: &self.policy,
@@ -181,26 +192,24 @@ impl Manifests {
             left_out: members(&self.leave_out),
             port: self.port,
             has_monitor: self.monitor,
-            ca_file: global.ca_file.as_deref(),
-            plain_http: &global.plain_http,
-            tls: &global.tls,
-            token_realm: &global.token_realm,
+            ca_file: session.options.ca_file.as_deref(),
+            plain_http: &session.options.plain_http,
+            tls: &session.options.tls,
+            token_realm: &session.options.token_realm,
         })?;
-        let objects = install.objects();
-        let text = yaml::documents(&objects);
-        Ok(Finished::yes(text.trim_end().to_owned(), report::manifests(&objects)))
+        Ok(Finished::success(ManifestsReport(install.objects())))
     }
 }
 
 /// Refuses options of every command that the installed webhook cannot have. Variables may be for other commands.
-fn refuse_unused_options(global: &Global) -> Result<(), Error> {
+fn refuse_unused_options(session: &Session) -> Result<(), Error> {
     let login = "create the Secret `quorate-registry` with `kubectl create secret docker-registry`: the webhook reads \
                  registries with the login in it";
     let time = "leave it out: the API server sets how long the webhook may take";
     for (option, is_given, variable, hint) in [
-        ("--creds", !global.creds.is_empty(), "QUORATE_CREDS", login),
-        ("--creds-env", !global.creds_env.is_empty(), "QUORATE_CREDS_ENV", login),
-        ("--timeout", global.timeout.is_some(), "QUORATE_TIMEOUT", time),
+        ("--creds", !session.options.creds.is_empty(), "QUORATE_CREDS", login),
+        ("--creds-env", !session.options.creds_env.is_empty(), "QUORATE_CREDS_ENV", login),
+        ("--timeout", session.options.timeout.is_some(), "QUORATE_TIMEOUT", time),
     ] {
         if is_given && std::env::var_os(variable).is_none() {
             return Err(Error::request(format!("`{option}` has no effect on the printed objects")).hint(hint));
@@ -210,12 +219,12 @@ fn refuse_unused_options(global: &Global) -> Result<(), Error> {
 }
 
 impl Serve {
-    async fn run(&self, global: &Global, printer: Printer, interrupt: &Interrupt) -> Result<Finished, Error> {
-        let registry = global.registry(DAY)?;
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        let registry = session.registry(DAY)?;
         let source = RulesSource {
             read_settings: || self.read_settings(),
             load_trusts: async |policy: &Policy, registry: &Registry| {
-                self.rules.trust.load_for(policy, registry, global, printer).await
+                self.rules.trust.load_for(policy, registry, session).await
             },
             evidence_from: self.rules.evidence_from(&registry)?,
         };
@@ -230,8 +239,8 @@ impl Serve {
             keep: self.keep.as_deref(),
             twins: self.twins.as_deref(),
         };
-        serve_webhook(request, source, printer, interrupt).await?;
-        Ok(Finished::yes(String::new(), report::ended()))
+        serve_webhook(request, source, session.printer, &session.interrupt).await?;
+        Ok(Finished::success(ServiceEnded(report::ended())))
     }
 
     fn read_settings(&self) -> Result<Settings, Error> {

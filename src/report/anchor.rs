@@ -7,7 +7,8 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::json::{document, json_types, optional};
-use super::style::{commit, count, wrap};
+use super::render::Render;
+use super::style::{Style, commit, count, wrap};
 
 use crate::anchor::{Held, Release};
 use crate::oci::{Reference, Repository};
@@ -234,5 +235,29 @@ fn release_json((index, (release, repository)): (usize, &(Release, Option<Reposi
         target: optional(release.target()),
         r#ref: optional(release.git_ref()),
         systems: release.images().keys().cloned().zip(images).collect(),
+    }
+}
+
+impl Render for Report {
+    fn text(&self, _: Style) -> String {
+        text(self)
+    }
+
+    fn json(&self) -> Value {
+        json(self)
+    }
+}
+
+/// The result of `anchor proof`.
+pub(crate) struct ProofReport(pub(crate) Report);
+
+impl Render for ProofReport {
+    fn bytes(&self) -> Option<Vec<u8>> {
+        let proofs: Vec<&str> = self.0.anchored.iter().filter_map(|one| one.proof.as_deref()).collect();
+        Some(proofs.join("\n").into_bytes())
+    }
+
+    fn json(&self) -> Value {
+        json(&self.0)
     }
 }

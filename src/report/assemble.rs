@@ -8,7 +8,8 @@ use serde_json::Value;
 use super::attachments::{self, AttachmentJson, AttachmentResult, describe_skipped};
 use super::json::{DescriptorJson, ImageJson, RefusedJson, document, json_types, strings, value};
 use super::markdown;
-use super::style::{short, shortened, wrap};
+use super::render::{Render, StepOutputs};
+use super::style::{Style, short, shortened, wrap};
 use crate::oci::release::Refusal;
 use crate::oci::{Descriptor, Digest, ImageIndex, Place, Platform, Reference, Store, Tag, Target};
 use crate::text::in_line;
@@ -203,4 +204,48 @@ pub fn metadata(done: &Assembled) -> Value {
         digest: descriptor.digest.to_string(),
         name: if names.is_empty() { done.store.to_string() } else { names.join(",") },
     })
+}
+
+/// The result of `assemble`, with the options that change its output.
+pub(crate) struct AssembleReport {
+    pub(crate) result: Report,
+    /// Whether to print the index itself.
+    pub(crate) raw: bool,
+    /// Whether the index and all files are written, so that later steps of a job can use them.
+    pub(crate) is_written: bool,
+}
+
+impl Render for AssembleReport {
+    fn text(&self, _: Style) -> String {
+        text(&self.result)
+    }
+
+    fn bytes(&self) -> Option<Vec<u8>> {
+        match &self.result {
+            Report::Assembled(done) if self.raw => Some(done.index.bytes().to_vec()),
+            _ => None,
+        }
+    }
+
+    fn json(&self) -> Value {
+        json(&self.result)
+    }
+
+    fn markdown(&self) -> Option<String> {
+        Some(markdown(&self.result))
+    }
+
+    fn step_outputs(&self) -> StepOutputs {
+        match &self.result {
+            Report::Assembled(done) if self.is_written => {
+                let tags: Vec<&str> = done.tags.iter().map(Tag::as_str).collect();
+                vec![
+                    ("image", done.image()),
+                    ("digest", done.index.digest().to_string()),
+                    ("tags", tags.join("\n")),
+                ]
+            }
+            _ => Vec::new(),
+        }
+    }
 }

@@ -7,7 +7,8 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::json::{ErrorJson, Typed, document, json_types, optional, typed};
-use super::style::{commit, short, shortened, wrap};
+use super::render::{Render, StepOutputs};
+use super::style::{Style, commit, short, shortened, wrap};
 use crate::attestation::{Claim, Signer, Statement};
 use crate::error::Error;
 use crate::oci::Digest;
@@ -241,5 +242,29 @@ fn build_json(report: &Report) -> BuildJson<'_> {
             statement: payload.to_string(),
             message: message.to_string(),
         },
+    }
+}
+
+impl Render for Vec<Report> {
+    fn text(&self, _: Style) -> String {
+        text(self)
+    }
+
+    fn json(&self) -> Value {
+        json(self)
+    }
+
+    /// One line for each build, if all builds have a vote.
+    fn step_outputs(&self) -> StepOutputs {
+        let (mut manifests, mut bundles) = (Vec::new(), Vec::new());
+        for report in self {
+            let (Report::Attested(attested) | Report::Already(attested)) = report else { return Vec::new() };
+            manifests.push(attested.statement.manifest().to_string());
+            bundles.push(attested.bundle.to_string());
+        }
+        if manifests.is_empty() {
+            return Vec::new();
+        }
+        vec![("manifest", manifests.join("\n")), ("bundle", bundles.join("\n"))]
     }
 }

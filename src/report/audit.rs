@@ -9,6 +9,7 @@ use super::document::Field;
 use super::html::Page;
 use super::json::{DigestJson, Typed, document, json_types};
 use super::markdown;
+use super::render::{Render, StepOutputs};
 use super::style::{Headline, Mark, Style, count, shortened, wrap};
 use super::verdict::Verified;
 use super::verify::{VerifyResultJson, result_json};
@@ -442,28 +443,80 @@ pub fn page(audit: &Audit) -> String {
 /// The exemptions for a cluster file, as text and as JSON: the repositories, each with the namespaces that use it. With
 /// `whole`, the text is a new file.
 pub fn exemptions(repositories: &BTreeMap<String, BTreeSet<String>>, whole: bool) -> (String, Value) {
-    let mut text = if whole { "version = 1\n".to_owned() } else { String::new() };
-    let reason = |namespaces: &BTreeSet<String>| {
-        let mut reason = "runs in ".to_owned();
-        for (number, namespace) in namespaces.iter().enumerate() {
-            if reason.len() + namespace.len() > 250 {
-                let _ = write!(reason, " and {} more", namespaces.len() - number);
-                break;
+    let report = ExemptReport { repositories: repositories.clone(), is_new_file: whole };
+    (report.text(Style { color: false }), report.json())
+}
+
+/// The result of `audit --exempt`.
+pub(crate) struct ExemptReport {
+    /// The repositories, each with the namespaces that use it.
+    pub(crate) repositories: BTreeMap<String, BTreeSet<String>>,
+    /// Whether the text is a whole cluster file.
+    pub(crate) is_new_file: bool,
+}
+
+impl Render for ExemptReport {
+    fn text(&self, _: Style) -> String {
+        let mut text = if self.is_new_file { "version = 1\n".to_owned() } else { String::new() };
+        let reason = |namespaces: &BTreeSet<String>| {
+            let mut reason = "runs in ".to_owned();
+            for (number, namespace) in namespaces.iter().enumerate() {
+                if reason.len() + namespace.len() > 250 {
+                    let _ = write!(reason, " and {} more", namespaces.len() - number);
+                    break;
+                }
+                let _ = write!(reason, "{}{}", if number == 0 { "" } else { ", " }, in_line(namespace));
             }
-            let _ = write!(reason, "{}{}", if number == 0 { "" } else { ", " }, in_line(namespace));
+            reason
+        };
+        for (repository, namespaces) in &self.repositories {
+            // A TOML string is written like a JSON string.
+            let reason = Value::from(reason(namespaces));
+            let _ = write!(
+                text,
+                "\n[[exempt]]\nrepository = {}\nreason = {reason}\n",
+                Value::from(repository.as_str())
+            );
         }
-        reason
-    };
-    for (repository, namespaces) in repositories {
-        // A TOML string is written like a JSON string.
-        let reason = Value::from(reason(namespaces));
-        let _ = write!(
-            text,
-            "\n[[exempt]]\nrepository = {}\nreason = {reason}\n",
-            Value::from(repository.as_str())
-        );
+        text.trim_end().to_owned()
     }
-    let exempt = repositories.iter().map(|(repository, namespaces)| UncoveredJson { repository, namespaces });
-    let json = document("application/vnd.quorate.exempt.v1+json", ExemptJson { exempt: exempt.collect() });
-    (text.trim_end().to_owned(), json)
+
+    fn json(&self) -> Value {
+        let exempt =
+            self.repositories.iter().map(|(repository, namespaces)| UncoveredJson { repository, namespaces });
+        document("application/vnd.quorate.exempt.v1+json", ExemptJson { exempt: exempt.collect() })
+    }
+}
+
+/// The result of `audit`.
+pub(crate) struct AuditReport {
+    pub(crate) audit: Audit,
+    /// With `--pin`, the manifests of standard input, which are printed instead of the text.
+    pub(crate) pinned_input: Option<Vec<u8>>,
+}
+
+impl Render for AuditReport {
+    fn text(&self, style: Style) -> String {
+        text(&self.audit, style)
+    }
+
+    fn bytes(&self) -> Option<Vec<u8>> {
+        self.pinned_input.clone()
+    }
+
+    fn json(&self) -> Value {
+        json(&self.audit)
+    }
+
+    fn markdown(&self) -> Option<String> {
+        Some(summary(&self.audit))
+    }
+
+    fn html(&self) -> Option<String> {
+        Some(page(&self.audit))
+    }
+
+    fn step_outputs(&self) -> StepOutputs {
+        vec![("answer", self.audit.most_severe().map_or("met", |image| image.answer.as_str()).to_owned())]
+    }
 }

@@ -3,8 +3,9 @@
 use serde_json::Value;
 
 use super::json::{document, json_types};
+use super::render::Render;
 use super::split::{Split, differences};
-use super::style::wrap;
+use super::style::{Style, wrap};
 use crate::oci::difference::Cause;
 
 /// Whether both images run the same files with the same configuration. Compression may differ.
@@ -61,4 +62,17 @@ pub fn json(compared: &[Split]) -> Value {
     });
     let body = CompareJson { same: compared.iter().all(is_same), platforms: platforms.collect() };
     document("application/vnd.quorate.compare.v1+json", body)
+}
+
+/// The result of `compare`, for each platform.
+pub(crate) struct CompareReport(pub(crate) Vec<Split>);
+
+impl Render for CompareReport {
+    fn text(&self, _: Style) -> String {
+        text(&self.0)
+    }
+
+    fn json(&self) -> Value {
+        json(&self.0)
+    }
 }

@@ -9,7 +9,8 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::json::{document, json_types};
-use super::style::wrap;
+use super::render::Render;
+use super::style::{Style, wrap};
 
 const PAGE: &str = include_str!("reasons.md");
 
@@ -72,7 +73,7 @@ fn plain(cell: &str) -> String {
 }
 
 /// The explanations of one code.
-pub(crate) fn text(found: &[&Explanation]) -> String {
+fn text(found: &[&Explanation]) -> String {
     let one = |Explanation { code, topic, meaning, cause, fix }: &&Explanation| {
         let mut text = String::new();
         let topic = if found.len() > 1 { format!(" ({topic})") } else { String::new() };
@@ -87,7 +88,7 @@ pub(crate) fn text(found: &[&Explanation]) -> String {
 }
 
 /// The list of codes by topic.
-pub(crate) fn list(all: &[&Explanation]) -> String {
+fn list(all: &[&Explanation]) -> String {
     let width = all.iter().map(|one| one.code.len()).max().unwrap_or(0) + 4;
     let (mut text, mut last) = (String::new(), "");
     for Explanation { code, topic, meaning, .. } in all {
@@ -107,9 +108,21 @@ json_types! {
     pub(super) struct ExplainJson<'a> { codes: &'a [&'a Explanation] }
 }
 
-/// The JSON document.
-pub(crate) fn json(found: &[&Explanation]) -> Value {
-    document("application/vnd.quorate.explain.v1+json", ExplainJson { codes: found })
+/// The result of `explain`.
+pub(crate) struct ExplainReport {
+    pub(crate) codes: Vec<&'static Explanation>,
+    /// Whether all codes are listed, each only with its meaning.
+    pub(crate) is_list: bool,
+}
+
+impl Render for ExplainReport {
+    fn text(&self, _: Style) -> String {
+        if self.is_list { list(&self.codes) } else { text(&self.codes) }
+    }
+
+    fn json(&self) -> Value {
+        document("application/vnd.quorate.explain.v1+json", ExplainJson { codes: &self.codes })
+    }
 }
 
 #[cfg(test)]

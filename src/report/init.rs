@@ -1,11 +1,13 @@
 //! `init`: what is written, and what is next.
 
 use std::fmt::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
 use super::json::{document, json_types};
+use super::render::Render;
+use super::style::Style;
 use crate::attestation::summary::SUMMARY_V1;
 use crate::oci::System;
 use crate::project::{BuildTool, Forge, Latest, NewFile, OldWorkflow, POLICY, Project, TRUSTED_ROOT};
@@ -290,4 +292,22 @@ fn lines_to_remove(old: &[OldWorkflow]) -> String {
         }
     }
     text
+}
+
+/// The result of `init`.
+pub(crate) struct InitReport {
+    /// The top folder of the checkout.
+    pub(crate) top: PathBuf,
+    pub(crate) files: Vec<NewFile>,
+    pub(crate) is_written: bool,
+}
+
+impl Render for InitReport {
+    fn text(&self, _: Style) -> String {
+        text(&self.top, &self.files)
+    }
+
+    fn json(&self) -> Value {
+        json(&self.top, &self.files, self.is_written)
+    }
 }

@@ -6,7 +6,8 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::json::{DescriptorJson, ImageJson, document, json_types, optional};
-use super::style::{commit, count, short, shortened};
+use super::render::Render;
+use super::style::{Style, commit, count, short, shortened};
 
 use crate::attestation::{Claim, Statement};
 use crate::oci::attachment::{PREDICATE_TYPE, find_attested_image};
@@ -258,4 +259,14 @@ fn seen_json(seen: &Seen) -> SeenJson<'_> {
         config_digest: statement.build.content.config_digest.to_string(),
     });
     SeenJson { bundle: seen.bundle.to_string(), standing, builder, time, reason, detail, statement }
+}
+
+impl Render for Inspected {
+    fn text(&self, _: Style) -> String {
+        text(self)
+    }
+
+    fn json(&self) -> Value {
+        json(self)
+    }
 }

@@ -3,6 +3,8 @@
 use serde_json::Value;
 
 use super::json::{document, json_types};
+use super::render::Render;
+use super::style::Style;
 use crate::attestation::PublicKey;
 
 json_types! {
@@ -15,8 +17,35 @@ json_types! {
     }
 }
 
-/// The JSON document of a key. `private_key` is the name of its file, and `log_key` its line in a policy of logs.
-pub(crate) fn json(key: &PublicKey, private_key: Option<&str>, log_key: Option<&str>) -> Value {
-    let (public_key, fingerprint) = (key.to_pem(), key.fingerprint().to_string());
-    document("application/vnd.quorate.key.v1+json", KeyJson { private_key, public_key, fingerprint, log_key })
+/// A key of a builder or of a release log.
+pub(crate) enum KeyReport {
+    /// A new key pair, with the names of its files.
+    Generated { key: PublicKey, private_file: String, public_file: String },
+    /// The public key of an existing private key.
+    Public(PublicKey),
+    /// The key of a release log, with its line for a policy of logs.
+    Log { key: PublicKey, private_file: String, line: String },
+}
+
+impl Render for KeyReport {
+    fn text(&self, _: Style) -> String {
+        match self {
+            Self::Generated { private_file, public_file, .. } => format!("{private_file}\n{public_file}\n"),
+            Self::Public(key) => key.to_pem(),
+            Self::Log { line, .. } => format!("log {line}\n"),
+        }
+    }
+
+    fn json(&self) -> Value {
+        let (key, private_key, log_key) = match self {
+            Self::Generated { key, private_file, .. } => (key, Some(private_file.as_str()), None),
+            Self::Public(key) => (key, None, None),
+            Self::Log { key, private_file, line } => (key, Some(private_file.as_str()), Some(line.as_str())),
+        };
+        let (public_key, fingerprint) = (key.to_pem(), key.fingerprint().to_string());
+        document(
+            "application/vnd.quorate.key.v1+json",
+            KeyJson { private_key, public_key, fingerprint, log_key },
+        )
+    }
 }

@@ -1,6 +1,7 @@
 //! Results as text, JSON, Markdown and HTML: one file for each command.
 //!
-//! A verdict becomes one `document`, which `text`, `markdown` and `html` render. JSON is derived from types (`json`).
+//! Each report implements `Render`. A verdict becomes one `document`, which `text`, `markdown` and `html` render.
+//! JSON is derived from types (`json`).
 
 pub mod anchor;
 pub mod assemble;
@@ -24,23 +25,46 @@ pub mod node;
 pub mod pack;
 pub(crate) mod page;
 pub mod policy;
+pub(crate) mod predicate;
 pub mod promote;
 pub mod push;
 pub(crate) mod rebuild;
+mod render;
 pub(crate) mod resolve;
 pub mod split;
 pub mod style;
 mod text;
+#[cfg_attr(not(feature = "anchor-evm"), allow(dead_code, reason = "the schema is generated in every build"))]
 pub(crate) mod transaction;
 pub mod verdict;
-mod verify;
+pub(crate) mod verify;
 pub mod webhook;
 
 use serde_json::Value;
 
 use self::json::{NoAnswer, NoFields, NoPromotion, NoVerdict, UndecidedJson, document};
+pub(crate) use self::render::{Render, ServiceEnded, to_pretty_json};
 use crate::error::Error;
 use crate::oci::Tag;
+
+/// The media type of a run without a result, for commands whose own document cannot hold an error.
+pub(crate) const ERROR_MEDIA_TYPE: &str = "application/vnd.quorate.error.v1+json";
+
+/// The report of a run without a result.
+pub(crate) struct Failure {
+    pub(crate) media_type: &'static str,
+    pub(crate) error: Error,
+}
+
+impl Render for Failure {
+    fn json(&self) -> Value {
+        undecided(self.media_type, &self.error)
+    }
+
+    fn html(&self) -> Option<String> {
+        Some(html::undecided(&self.error))
+    }
+}
 
 /// The JSON document of a run without a result. Fields such as `verdict` are null.
 pub fn undecided(media_type: &str, error: &Error) -> Value {

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::json::{DigestJson, ErrorJson, document, json_types, optional};
 use super::markdown;
+use super::render::{Render, StepOutputs};
 use super::style::{Style, shortened, wrap};
 use crate::error::Error;
 use crate::monitor::state::Standing;
@@ -401,4 +402,22 @@ pub fn summary(round: &Round) -> String {
         let _ = writeln!(text, "\nThe log {} is {}.", markdown::escape(&log.log), log.word());
     }
     text
+}
+
+impl Render for Round {
+    fn text(&self, style: Style) -> String {
+        text(self, style)
+    }
+
+    fn json(&self) -> Value {
+        json(self)
+    }
+
+    fn markdown(&self) -> Option<String> {
+        Some(summary(self))
+    }
+
+    fn step_outputs(&self) -> StepOutputs {
+        vec![("outcome", self.outcome().to_owned())]
+    }
 }

@@ -5,8 +5,11 @@ use std::fmt::Write as _;
 use serde_json::Value;
 
 use super::json::{DigestJson, NoteJson, document, json_types};
+use super::render::Render;
+use super::style::Style;
 use crate::cluster::containerd::Containerd;
 use crate::cluster::{Answer, Cluster, Mode};
+use crate::oci::Digest;
 use crate::policy::{Policy, WeakSpot};
 use crate::text::{in_line, shortened};
 
@@ -28,54 +31,116 @@ pub fn is_allowed(answer: Answer, mode: Mode) -> bool {
 /// The answer as JSON and as one line, which Kubernetes shows in the events of the Pod. With `is_late`, the registry did
 /// not answer, and cached votes decided.
 pub fn answered(image: &str, answer: Answer, why: &str, is_late: bool, mode: Mode) -> (String, Value) {
-    let mut line = match answer {
-        Answer::Met(_) if why.is_empty() => "approved".to_owned(),
-        Answer::Met(_) => format!("approved; {why}"),
-        Answer::Exempt(_) => format!("exempt: {why}"),
-        _ => why.to_owned(),
-    };
-    if is_late {
-        line.push_str("; the registry does not answer, so cached votes decided");
-    }
-    if !answer.is_yes() {
-        if mode != Mode::Enforce {
-            let mode = if mode == Mode::Audit { "audit" } else { "warn" };
-            line = format!("allowed (mode `{mode}`): {line}");
+    let report = NodeAnswer::new(image, answer, why, is_late, mode);
+    (report.line.clone(), report.json())
+}
+
+/// The result of `node verify`.
+pub(crate) struct NodeAnswer {
+    image: String,
+    answer: Answer,
+    mode: Mode,
+    /// The answer in one line, which Kubernetes shows in the events of the Pod.
+    pub(crate) line: String,
+}
+
+impl NodeAnswer {
+    /// With `is_late`, the registry did not answer, and cached votes decided.
+    pub(crate) fn new(image: &str, answer: Answer, why: &str, is_late: bool, mode: Mode) -> Self {
+        let mut line = match answer {
+            Answer::Met(_) if why.is_empty() => "approved".to_owned(),
+            Answer::Met(_) => format!("approved; {why}"),
+            Answer::Exempt(_) => format!("exempt: {why}"),
+            _ => why.to_owned(),
+        };
+        if is_late {
+            line.push_str("; the registry does not answer, so cached votes decided");
         }
-        if let Some(next) = answer.next(image) {
-            line = format!("{line}; next: {next}");
+        if !answer.is_yes() {
+            if mode != Mode::Enforce {
+                let mode = if mode == Mode::Audit { "audit" } else { "warn" };
+                line = format!("allowed (mode `{mode}`): {line}");
+            }
+            if let Some(next) = answer.next(image) {
+                line = format!("{line}; next: {next}");
+            }
         }
+        Self { image: image.to_owned(), answer, mode, line: shortened(in_line(&line)) }
     }
-    let line = shortened(in_line(&line));
-    let body =
-        NodeAnswerJson { image, answer: answer.as_str(), allowed: is_allowed(answer, mode), detail: &line };
-    let json = document("application/vnd.quorate.node.v1+json", body);
-    (line, json)
+}
+
+impl Render for NodeAnswer {
+    fn text(&self, _: Style) -> String {
+        self.line.clone()
+    }
+
+    fn json(&self) -> Value {
+        let Self { image, answer, mode, line } = self;
+        let body = NodeAnswerJson {
+            image,
+            answer: answer.as_str(),
+            allowed: is_allowed(*answer, *mode),
+            detail: line,
+        };
+        document("application/vnd.quorate.node.v1+json", body)
+    }
 }
 
 /// The configuration of containerd, and whether this node refuses images.
 pub fn checked(containerd: &Containerd, policy: &Policy, cluster: Option<&Cluster>) -> (String, Value) {
-    let mode = cluster.map_or_else(Mode::default, Cluster::on_nodes);
-    let mut text = format!("policy {}\n", policy.digest());
-    if let Some(cluster) = cluster {
-        let _ = writeln!(text, "cluster {}", cluster.digest());
+    let report = NodeCheck::new(containerd, policy, cluster);
+    (report.text(Style { color: false }), report.json())
+}
+
+/// The result of `node check`.
+pub(crate) struct NodeCheck {
+    policy: Digest,
+    cluster: Option<Digest>,
+    refuses: bool,
+    /// The folder of containerd's image verifiers.
+    folder: String,
+    problems: Vec<WeakSpot>,
+}
+
+impl NodeCheck {
+    pub(crate) fn new(containerd: &Containerd, policy: &Policy, cluster: Option<&Cluster>) -> Self {
+        Self {
+            policy: policy.digest(),
+            cluster: cluster.map(Cluster::digest),
+            refuses: cluster.map_or_else(Mode::default, Cluster::on_nodes) == Mode::Enforce,
+            folder: containerd.folder.clone(),
+            problems: containerd.problems.clone(),
+        }
     }
-    text.push_str(if mode == Mode::Enforce {
-        "this node refuses images that are not approved\n"
-    } else {
-        "this node refuses nothing: the cluster file has no `node = \"enforce\"`\n"
-    });
-    if containerd.problems.is_empty() {
-        let _ = writeln!(text, "containerd runs quorate (`{}`)", in_line(&containerd.folder));
+}
+
+impl Render for NodeCheck {
+    fn text(&self, _: Style) -> String {
+        let mut text = format!("policy {}\n", self.policy);
+        if let Some(cluster) = self.cluster {
+            let _ = writeln!(text, "cluster {cluster}");
+        }
+        text.push_str(if self.refuses {
+            "this node refuses images that are not approved\n"
+        } else {
+            "this node refuses nothing: the cluster file has no `node = \"enforce\"`\n"
+        });
+        if self.problems.is_empty() {
+            let _ = writeln!(text, "containerd runs quorate (`{}`)", in_line(&self.folder));
+        }
+        for WeakSpot { code, detail } in &self.problems {
+            let _ = writeln!(text, "  ! {code}: {}", in_line(detail));
+        }
+        text.trim_end().to_owned()
     }
-    for WeakSpot { code, detail } in &containerd.problems {
-        let _ = writeln!(text, "  ! {code}: {}", in_line(detail));
+
+    fn json(&self) -> Value {
+        let body = NodeCheckJson {
+            policy: self.policy.into(),
+            cluster: self.cluster.map(Into::into),
+            refuses: self.refuses,
+            problems: self.problems.iter().map(Into::into).collect(),
+        };
+        document("application/vnd.quorate.node-check.v1+json", body)
     }
-    let body = NodeCheckJson {
-        policy: policy.digest().into(),
-        cluster: cluster.map(|cluster| cluster.digest().into()),
-        refuses: mode == Mode::Enforce,
-        problems: containerd.problems.iter().map(Into::into).collect(),
-    };
-    (text.trim_end().to_owned(), document("application/vnd.quorate.node-check.v1+json", body))
 }

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use serde_json::Value;
 
 use super::json::{DigestJson, ImageJson, document, json_types, optional};
+use super::render::Render;
 use super::style::{Headline, Mark, Style};
 use super::verdict;
 use crate::oci::{Digest, Tag};
@@ -74,4 +75,14 @@ pub fn json(report: &Report) -> Value {
         }),
     };
     document(MEDIA_TYPE, body)
+}
+
+impl Render for Report {
+    fn text(&self, style: Style) -> String {
+        text(self, style)
+    }
+
+    fn json(&self) -> Value {
+        json(self)
+    }
 }

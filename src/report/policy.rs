@@ -8,11 +8,12 @@ use jiff::SignedDuration;
 use serde_json::Value;
 
 use super::json::{DigestJson, ImageJson, NoteJson, document, json_types, optional, strings, value};
-use super::style::{short, shortened, wrap};
+use super::render::Render;
+use super::style::{Style, short, shortened, wrap};
 use crate::attestation::{MaySign, Transparency, Witnesses};
 use crate::cluster::Cluster;
 use crate::glob::Glob;
-use crate::oci::{Digest, Platform, Repository};
+use crate::oci::{Digest, Platform, Repository, Tag};
 use crate::policy::builder::{Credential, Revocation};
 use crate::policy::version::GitTags;
 use crate::policy::{
@@ -248,6 +249,10 @@ fn credential(credential: &Credential) -> String {
 
 /// The exemptions of a cluster file and their weak spots, as text and as JSON.
 pub fn cluster(cluster: &Cluster, spots: &[WeakSpot]) -> (String, Value) {
+    (cluster_text(cluster, spots), value(cluster_json(cluster, spots)))
+}
+
+fn cluster_text(cluster: &Cluster, spots: &[WeakSpot]) -> String {
     let mut text = format!("\ncluster file {}\n", cluster.digest());
     for exemption in cluster.exemptions() {
         let of = exemption.digest.map(|digest| format!("@{digest}")).unwrap_or_default();
@@ -256,6 +261,10 @@ pub fn cluster(cluster: &Cluster, spots: &[WeakSpot]) -> (String, Value) {
         wrap(&mut text, "  ", 4, &shortened(&in_line(&line)));
     }
     weak(&mut text, spots);
+    text
+}
+
+fn cluster_json<'a>(cluster: &'a Cluster, spots: &[WeakSpot]) -> ClusterJson<'a> {
     let exempt = cluster.exemptions().iter().map(|exemption| ExemptionJson {
         repository: exemption.repository(),
         reason: &exemption.reason,
@@ -263,7 +272,7 @@ pub fn cluster(cluster: &Cluster, spots: &[WeakSpot]) -> (String, Value) {
         digest: optional(exemption.digest),
     });
     let weak = spots.iter().map(Into::into).collect();
-    (text, value(ClusterJson { digest: cluster.digest().to_string(), exempt: exempt.collect(), weak }))
+    ClusterJson { digest: cluster.digest().to_string(), exempt: exempt.collect(), weak }
 }
 
 /// The lines for the policy that withdraw a release, as text and as JSON.
@@ -273,28 +282,85 @@ pub fn withdrawal(
     configs: &[(Option<Platform>, Digest)],
     reason: &str,
 ) -> (String, Value) {
-    let mut text = format!("# {repository}@{digest}\n[[image.withdrawn]]\nconfigs = [\n");
-    for (platform, config) in configs {
-        let of = platform.as_ref().map(|platform| format!("  # {platform}")).unwrap_or_default();
-        let _ = writeln!(text, "  \"{config}\",{of}");
+    let (repository, configs, reason) = (repository.clone(), configs.to_vec(), reason.to_owned());
+    let report = WithdrawReport { repository, digest, version: None, configs, reason };
+    (report.text(Style { color: false }), report.json())
+}
+
+/// The result of `policy withdraw`: the lines for the policy that withdraw a release.
+pub(crate) struct WithdrawReport {
+    pub(crate) repository: Repository,
+    pub(crate) digest: Digest,
+    /// The tag that named the release, if it is a version.
+    pub(crate) version: Option<Tag>,
+    /// The configuration digest of each image.
+    pub(crate) configs: Vec<(Option<Platform>, Digest)>,
+    pub(crate) reason: String,
+}
+
+impl Render for WithdrawReport {
+    fn text(&self, _: Style) -> String {
+        let Self { repository, digest, version, configs, reason } = self;
+        let mut text = version.as_ref().map(|tag| format!("# {tag}\n")).unwrap_or_default();
+        let _ = writeln!(text, "# {repository}@{digest}\n[[image.withdrawn]]\nconfigs = [");
+        for (platform, config) in configs {
+            let of = platform.as_ref().map(|platform| format!("  # {platform}")).unwrap_or_default();
+            let _ = writeln!(text, "  \"{config}\",{of}");
+        }
+        // A TOML string is written like a JSON string.
+        let _ = write!(text, "]\nreason = {}", Value::from(in_line(reason)));
+        text
     }
-    // A TOML string is written like a JSON string.
-    let _ = write!(text, "]\nreason = {}", Value::from(in_line(reason)));
-    let configs = strings(configs.iter().map(|(_, config)| config));
-    let body = WithdrawJson { image: ImageJson::new(repository, digest), configs, reason };
-    (text, document("application/vnd.quorate.withdraw.v1+json", body))
+
+    fn json(&self) -> Value {
+        let configs = strings(self.configs.iter().map(|(_, config)| config));
+        let body = WithdrawJson {
+            image: ImageJson::new(&self.repository, self.digest),
+            configs,
+            reason: &self.reason,
+        };
+        document("application/vnd.quorate.withdraw.v1+json", body)
+    }
 }
 
 /// The lines for the policy that add a builder, as text and as JSON.
 pub fn builder(name: &str, operator: &str, known_by: &[(&str, String)]) -> (String, Value) {
-    // A TOML string is written like a JSON string.
-    let fields = [("name", name), ("operator", operator)].into_iter();
-    let fields = fields.chain(known_by.iter().map(|(field, value)| (*field, value.as_str())));
-    let mut text = "\n[[builder]]\n".to_owned();
-    for (field, value) in fields.clone() {
-        let _ = writeln!(text, "{field} = {}", Value::from(value));
+    let report = NewBuilder::new(name, operator, known_by);
+    (report.to_toml(), report.json())
+}
+
+/// The result of `policy add-builder`: the fields of a `[[builder]]`, in their order.
+pub(crate) struct NewBuilder(Vec<(String, String)>);
+
+impl NewBuilder {
+    /// `known_by` has the fields that identify the builder: its key, or its issuer and identity.
+    pub(crate) fn new(name: &str, operator: &str, known_by: &[(&str, String)]) -> Self {
+        let fields = [("name", name), ("operator", operator)].into_iter();
+        let fields = fields.chain(known_by.iter().map(|(field, value)| (*field, value.as_str())));
+        Self(fields.map(|(field, value)| (field.to_owned(), value.to_owned())).collect())
     }
-    (text, document("application/vnd.quorate.builder.v1+json", fields.collect::<BTreeMap<_, _>>()))
+
+    pub(crate) fn to_toml(&self) -> String {
+        let mut text = "\n[[builder]]\n".to_owned();
+        for (field, value) in &self.0 {
+            // A TOML string is written like a JSON string.
+            let _ = writeln!(text, "{field} = {}", Value::from(value.as_str()));
+        }
+        text
+    }
+}
+
+impl Render for NewBuilder {
+    fn text(&self, _: Style) -> String {
+        self.to_toml()
+    }
+
+    fn json(&self) -> Value {
+        document(
+            "application/vnd.quorate.builder.v1+json",
+            self.0.iter().cloned().collect::<BTreeMap<_, _>>(),
+        )
+    }
 }
 
 json_types! {
@@ -304,7 +370,7 @@ json_types! {
         builders: Vec<BuilderJson<'a>>,
         anchors: Vec<LogRuleJson<'a>>,
         trusts: Vec<TrustJson<'a>>,
-        /// With `--cluster`, the command adds the result of [`cluster`] here.
+        /// Only with `--cluster`.
         #[serde(skip_serializing_if = "Option::is_none")]
         cluster: Option<ClusterJson<'a>>,
     }
@@ -363,6 +429,10 @@ json_types! {
 
 /// The JSON document.
 pub fn json(policy: &Policy, rules: &[&ImageRule]) -> Value {
+    document(MEDIA_TYPE, policy_json(policy, rules))
+}
+
+fn policy_json<'a>(policy: &'a Policy, rules: &[&'a ImageRule]) -> PolicyJson<'a> {
     let anchors = policy.anchors().iter().map(|anchor| LogRuleJson {
         log: anchor.key().name(),
         place: anchor.place().to_string(),
@@ -370,15 +440,14 @@ pub fn json(policy: &Policy, rules: &[&ImageRule]) -> Value {
         max_age: anchor.max_age.as_secs(),
         witnesses: strings(anchor.log.witnesses().iter().map(|known| &known.witness)),
     });
-    let body = PolicyJson {
+    PolicyJson {
         policy: policy.digest().into(),
         images: rules.iter().map(|rule| rule_json(policy, rule)).collect(),
         builders: policy.builders().iter().map(builder_json).collect(),
         anchors: anchors.collect(),
         trusts: policy.trusts().iter().map(|(name, rule)| trust_json(name, rule)).collect(),
         cluster: None,
-    };
-    document(MEDIA_TYPE, body)
+    }
 }
 
 fn rule_json<'a>(policy: &Policy, rule: &'a ImageRule) -> ImageRuleJson<'a> {
@@ -448,5 +517,41 @@ fn trust_json<'a>(name: &'a str, rule: &TrustRule) -> TrustJson<'a> {
         logs,
         operators: rule.operators.wanted(),
         witnesses,
+    }
+}
+
+/// The result of `policy check`.
+pub(crate) struct PolicyCheck {
+    pub(crate) policy: Policy,
+    /// The only repository whose rules are shown.
+    pub(crate) image: Option<Repository>,
+    /// The cluster file, with its weak spots.
+    pub(crate) cluster: Option<(Cluster, Vec<WeakSpot>)>,
+}
+
+impl PolicyCheck {
+    /// The image rules that are shown.
+    pub(crate) fn rules(&self) -> Vec<&ImageRule> {
+        match &self.image {
+            None => self.policy.images().iter().collect(),
+            Some(image) => self.policy.rules(image),
+        }
+    }
+
+    pub(crate) fn count_weak_spots(&self) -> usize {
+        let of_rules: usize = self.rules().iter().map(|rule| weak_spots(&self.policy, rule).len()).sum();
+        of_rules + self.cluster.as_ref().map_or(0, |(_, spots)| spots.len())
+    }
+}
+
+impl Render for PolicyCheck {
+    fn text(&self, _: Style) -> String {
+        let cluster = self.cluster.as_ref().map(|(cluster, spots)| cluster_text(cluster, spots));
+        text(&self.policy, &self.rules()) + &cluster.unwrap_or_default()
+    }
+
+    fn json(&self) -> Value {
+        let cluster = self.cluster.as_ref().map(|(cluster, spots)| cluster_json(cluster, spots));
+        document(MEDIA_TYPE, PolicyJson { cluster, ..policy_json(&self.policy, &self.rules()) })
     }
 }

@@ -10,8 +10,9 @@ use super::attachments::{self, AttachmentJson, AttachmentResult};
 use super::attest::Attached;
 use super::document::{Document, Field, Table};
 use super::json::{ErrorJson, document, json_types, optional, value};
+use super::render::{Render, StepOutputs};
 use super::style::{Headline, Mark, Style, count, short, shortened, wrap};
-use super::verify::{VerdictJson, verdict_json};
+use super::verify::{VerdictJson, verdict_json, verdict_outputs};
 use super::{markdown, text, verdict};
 use crate::error::Error;
 use crate::oci::{Digest, Repository, Tag};
@@ -680,5 +681,42 @@ fn record_json(record: &Record) -> RecordJson<'_> {
             manifest: attached.manifest.to_string(),
             place: &attached.place,
         },
+    }
+}
+
+impl Render for Report {
+    fn text(&self, style: Style) -> String {
+        text(self, style)
+    }
+
+    fn json(&self) -> Value {
+        json(self)
+    }
+
+    fn markdown(&self) -> Option<String> {
+        Some(markdown(self))
+    }
+
+    fn html(&self) -> Option<String> {
+        Some(super::html::promote(self))
+    }
+
+    fn step_outputs(&self) -> StepOutputs {
+        // Later steps of the job only get an image with its tags.
+        let mut outputs = verdict_outputs(&self.verdict, self.is_released() && !self.dry_run);
+        outputs.push(("outcome", self.outcome().as_str().to_owned()));
+        if self.outcome().is_yes() && !self.dry_run {
+            outputs.push(("tags", self.naming().join("\n")));
+        }
+        outputs
+    }
+
+    fn describe_changes(&self) -> Option<String> {
+        let moved = self.tags.iter().filter(|tag| matches!(tag.action, Action::Created | Action::Moved));
+        let moved: Vec<String> = moved.map(|tag| format!("`{}`", tag.tag)).collect();
+        let verb = if moved.len() == 1 { "has" } else { "have" };
+        let digest = self.verdict.digest;
+        (!moved.is_empty() && !self.dry_run && self.outcome().is_yes())
+            .then(|| format!("{} {verb} moved to {digest}", moved.join(", ")))
     }
 }

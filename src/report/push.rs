@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use super::json::{DescriptorJson, RefusedJson, document, json_types, optional, strings, value};
 use super::markdown;
-use super::style::{shortened, wrap};
+use super::render::{Render, StepOutputs};
+use super::style::{Style, shortened, wrap};
 use crate::error::Error;
 use crate::oci::release::Refusal;
 use crate::oci::{Config, Descriptor, Manifest, Repository, System, Tag};
@@ -209,4 +210,49 @@ pub fn markdown(report: &Report) -> String {
             text
         }
     }
+}
+
+/// The result of `push`.
+pub(crate) struct PushReport {
+    pub(crate) result: Report,
+    /// Whether the image is in all repositories and all files are written, so that later steps of a job can use them.
+    pub(crate) is_written: bool,
+}
+
+impl Render for PushReport {
+    fn text(&self, _: Style) -> String {
+        text(&self.result)
+    }
+
+    fn json(&self) -> Value {
+        json(&self.result)
+    }
+
+    fn markdown(&self) -> Option<String> {
+        Some(markdown(&self.result))
+    }
+
+    fn step_outputs(&self) -> StepOutputs {
+        match &self.result {
+            Report::Pushed(pushed) if self.is_written => step_outputs(pushed),
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// The step outputs of a CI job.
+fn step_outputs(pushed: &Pushed) -> StepOutputs {
+    let tags = pushed
+        .targets
+        .iter()
+        .flat_map(|target| target.tags.iter().map(|tag| target.repository.at_tag(tag.clone()).to_string()));
+    let mut outputs = vec![
+        ("image", pushed.image()),
+        ("digest", pushed.manifest.digest().to_string()),
+        ("tags", tags.collect::<Vec<_>>().join("\n")),
+    ];
+    if let Some(system) = pushed.system {
+        outputs.push(("system", system.to_string()));
+    }
+    outputs
 }

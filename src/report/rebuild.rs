@@ -6,8 +6,11 @@ use std::path::PathBuf;
 
 use jiff::Timestamp;
 use serde::{Serialize, Serializer};
+use serde_json::Value;
 
+use super::json::value;
 use super::markdown::escape;
+use super::render::{Render, StepOutputs};
 use super::style::{Style, count, shortened, wrap};
 use crate::attestation::Commit;
 use crate::error::{Error, Kind};
@@ -203,47 +206,12 @@ impl Rebuilt {
         ))
     }
 
-    /// One line for each row, and a last line with the totals.
-    pub(crate) fn text(&self, style: Style) -> String {
-        let width = |column: usize| {
-            self.builds.iter().map(|row| row.cells()[column].chars().count()).max().unwrap_or(0)
-        };
-        let (mut text, names, platforms) = (String::new(), width(0), width(1));
-        for rows in self.builds.chunk_by(|one, next| one.repository == next.repository) {
-            let _ = writeln!(text, "{}", rows.first().map_or("", |row| &row.repository));
-            for row in rows {
-                let ([name, platform, detail], (sign, color)) = (row.cells(), row.status.sign());
-                let mut line = String::new();
-                wrap(&mut line, &format!("{sign} {name:names$}  {platform:platforms$}  "), 4, &detail);
-                text.push_str(&line.replacen(sign, &style.paint(color, sign), 1));
-                let _ = match &row.files[..] {
-                    [one, other] => writeln!(text, "    quorate compare \\\n      {one} \\\n      {other}"),
-                    [log] => writeln!(text, "    log: {log}"),
-                    _ => Ok(()),
-                };
-            }
-        }
-        text + &self.totals()
-    }
-
     fn totals(&self) -> String {
         if self.builds.is_empty() {
             return "nothing to build: no branch or recent tag has a candidate for this system".to_owned();
         }
         let (new, earlier) = (self.rows(Progress::Voted).count(), self.rows(Progress::Already).count());
         format!("{}, {earlier} earlier, {} open", count(new, "new vote"), self.builds.len() - new - earlier)
-    }
-
-    pub(crate) fn markdown(&self) -> String {
-        let mut text = format!(
-            "### {}\n\n| | image | ref | platform | result |\n|---|---|---|---|---|\n",
-            self.totals()
-        );
-        for row in &self.builds {
-            let cells = row.cells().map(|cell| escape(&cell)).join(" | ");
-            let _ = writeln!(text, "| {} | {} | {cells} |", row.status.sign().0, escape(&row.repository));
-        }
-        text
     }
 
     /// The metrics in the text format of Prometheus.
@@ -268,5 +236,49 @@ impl Rebuilt {
             let _ = writeln!(text, "{}quorate_rebuild_{name} {value}", head(name, kind, help));
         }
         text
+    }
+}
+
+impl Render for Rebuilt {
+    fn text(&self, style: Style) -> String {
+        let width = |column: usize| {
+            self.builds.iter().map(|row| row.cells()[column].chars().count()).max().unwrap_or(0)
+        };
+        let (mut text, names, platforms) = (String::new(), width(0), width(1));
+        for rows in self.builds.chunk_by(|one, next| one.repository == next.repository) {
+            let _ = writeln!(text, "{}", rows.first().map_or("", |row| &row.repository));
+            for row in rows {
+                let ([name, platform, detail], (sign, color)) = (row.cells(), row.status.sign());
+                let mut line = String::new();
+                wrap(&mut line, &format!("{sign} {name:names$}  {platform:platforms$}  "), 4, &detail);
+                text.push_str(&line.replacen(sign, &style.paint(color, sign), 1));
+                let _ = match &row.files[..] {
+                    [one, other] => writeln!(text, "    quorate compare \\\n      {one} \\\n      {other}"),
+                    [log] => writeln!(text, "    log: {log}"),
+                    _ => Ok(()),
+                };
+            }
+        }
+        text + &self.totals()
+    }
+
+    fn json(&self) -> Value {
+        value(self)
+    }
+
+    fn markdown(&self) -> Option<String> {
+        let mut text = format!(
+            "### {}\n\n| | image | ref | platform | result |\n|---|---|---|---|---|\n",
+            self.totals()
+        );
+        for row in &self.builds {
+            let cells = row.cells().map(|cell| escape(&cell)).join(" | ");
+            let _ = writeln!(text, "| {} | {} | {cells} |", row.status.sign().0, escape(&row.repository));
+        }
+        Some(text)
+    }
+
+    fn step_outputs(&self) -> StepOutputs {
+        vec![("outcome", self.outcome.code().to_owned())]
     }
 }

@@ -3,6 +3,8 @@
 use serde_json::Value;
 
 use super::json::{document, json_types};
+use super::render::Render;
+use super::style::Style;
 
 json_types! {
     pub(super) struct TransactionJson<'a> {
@@ -14,10 +16,21 @@ json_types! {
     pub(crate) struct CallJson { pub to: String, pub chain: Option<u64>, pub data: String }
 }
 
-/// One line for each transaction, and the JSON document. `address` is the contract that the transactions create.
-#[cfg_attr(not(feature = "anchor-evm"), allow(dead_code, reason = "the schema is tested in every build"))]
-pub(crate) fn transactions(calls: &[CallJson], address: Option<&str>) -> (String, Value) {
-    let lines: Vec<String> = calls.iter().map(|call| format!("{} {}", call.to, call.data)).collect();
-    let json = document("application/vnd.quorate.transaction.v1+json", TransactionJson { calls, address });
-    (lines.join("\n") + "\n", json)
+/// Transactions for a contract. The text has one line for each.
+pub(crate) struct TransactionReport {
+    pub(crate) calls: Vec<CallJson>,
+    /// The address of the contract that the transactions create.
+    pub(crate) address: Option<String>,
+}
+
+impl Render for TransactionReport {
+    fn text(&self, _: Style) -> String {
+        let lines: Vec<String> = self.calls.iter().map(|call| format!("{} {}", call.to, call.data)).collect();
+        lines.join("\n") + "\n"
+    }
+
+    fn json(&self) -> Value {
+        let body = TransactionJson { calls: &self.calls, address: self.address.as_deref() };
+        document("application/vnd.quorate.transaction.v1+json", body)
+    }
 }

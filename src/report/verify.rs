@@ -1,4 +1,4 @@
-//! The JSON documents of `verify`. `promote` and `audit` print parts of them.
+//! The report of `verify`, and its JSON documents. `promote` and `audit` print parts of them.
 
 use serde_json::Value;
 
@@ -6,8 +6,11 @@ use super::json::{
     DigestJson, ImageJson, NoVerdict, NoteJson, Typed, UndecidedJson, document, json_types, optional,
     strings, typed,
 };
+use super::render::{Render, StepOutputs};
 use super::split::{SplitJson, split_json};
+use super::style::Style;
 use super::verdict::{Asked, LIST_MEDIA_TYPE, MEDIA_TYPE, Verified, most_severe};
+use super::{html, markdown, verdict};
 use crate::error::Error;
 use crate::oci::Tag;
 use crate::policy::{Cell, PlatformRow, Verdict};
@@ -178,4 +181,62 @@ fn cell_json(cell: &Cell) -> CellJson<'_> {
         nar_hash: cell.content.map(|content| content.nar_hash.to_string()),
         config_digest: cell.content.map(|content| content.config_digest.to_string()),
     }
+}
+
+/// The result of `verify`, for one image or several.
+pub(crate) struct VerifyReport {
+    pub(crate) results: Vec<Asked>,
+    /// Whether only some platforms were checked. Later steps of a job must not use the image then.
+    pub(crate) is_partial: bool,
+}
+
+impl VerifyReport {
+    /// The result, if the user named only one image.
+    fn single(&self) -> Option<&Verified> {
+        if let [(_, Ok(verified))] = self.results.as_slice() { Some(verified) } else { None }
+    }
+}
+
+impl Render for VerifyReport {
+    fn text(&self, style: Style) -> String {
+        match self.single() {
+            Some(verified) => verdict::verified(verified, style),
+            None => verdict::list(&self.results, style),
+        }
+    }
+
+    fn json(&self) -> Value {
+        self.single().map_or_else(|| list_json(&self.results), json)
+    }
+
+    fn markdown(&self) -> Option<String> {
+        let summaries = self.results.iter().map(|(_, result)| match result {
+            Ok(verified) => verdict::markdown(&verified.verdict),
+            Err(error) => markdown::error(error),
+        });
+        Some(summaries.collect::<Vec<_>>().join("\n"))
+    }
+
+    fn html(&self) -> Option<String> {
+        Some(html::verify(&self.results))
+    }
+
+    fn step_outputs(&self) -> StepOutputs {
+        match most_severe(&self.results) {
+            Some((_, Ok(worst))) => {
+                verdict_outputs(&worst.verdict, self.results.len() == 1 && !self.is_partial)
+            }
+            _ => vec![("verdict", "undecided".to_owned())],
+        }
+    }
+}
+
+/// The step outputs of a verdict. They name the image only if it is approved and `may_name_image` is set.
+pub(super) fn verdict_outputs(verdict: &Verdict, may_name_image: bool) -> StepOutputs {
+    let mut outputs = vec![("verdict", verdict.outcome.as_str().to_owned())];
+    if may_name_image && verdict.approval().is_some() {
+        outputs.push(("image", format!("{}@{}", verdict.repository, verdict.digest)));
+        outputs.push(("digest", verdict.digest.to_string()));
+    }
+    outputs
 }

@@ -4,7 +4,10 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::json::{document, json_types, value};
+use super::render::Render;
+use super::style::Style;
 use crate::cluster::install::{CERTIFICATE, NAME};
+use crate::cluster::yaml;
 use crate::error::Error;
 use crate::text::in_line;
 
@@ -16,22 +19,59 @@ json_types! {
 
 /// A new certificate, and the command that stores it in the cluster.
 pub fn certificate(folder: &str, namespace: &str, until: &Timestamp, new_authority: bool) -> (String, Value) {
-    let authority = if new_authority {
-        "a new certificate authority (keep `ca.key` secret)"
-    } else {
-        "the existing certificate authority"
+    let report = CertificateReport {
+        folder: folder.to_owned(),
+        namespace: namespace.to_owned(),
+        until: *until,
+        is_new_authority: new_authority,
     };
-    let text = format!(
-        "The certificate is valid until {until}. It was issued by {authority}.\n\n\
-         kubectl create secret tls {CERTIFICATE} --namespace {namespace} --cert {folder}/tls.crt \\\n    \
-         --key {folder}/tls.key --dry-run=client -o yaml | kubectl apply -f -"
-    );
-    let body = CertificateJson {
-        server: format!("{NAME}.{namespace}.svc"),
-        until: until.to_string(),
-        new_authority,
-    };
-    (text, document("application/vnd.quorate.webhook-certificate.v1+json", body))
+    (report.text(Style { color: false }), report.json())
+}
+
+/// The result of `webhook certificate`. The text has the command that stores the certificate in the cluster.
+pub(crate) struct CertificateReport {
+    pub(crate) folder: String,
+    pub(crate) namespace: String,
+    pub(crate) until: Timestamp,
+    pub(crate) is_new_authority: bool,
+}
+
+impl Render for CertificateReport {
+    fn text(&self, _: Style) -> String {
+        let Self { folder, namespace, until, is_new_authority } = self;
+        let authority = if *is_new_authority {
+            "a new certificate authority (keep `ca.key` secret)"
+        } else {
+            "the existing certificate authority"
+        };
+        format!(
+            "The certificate is valid until {until}. It was issued by {authority}.\n\n\
+             kubectl create secret tls {CERTIFICATE} --namespace {namespace} --cert {folder}/tls.crt \\\n    \
+             --key {folder}/tls.key --dry-run=client -o yaml | kubectl apply -f -"
+        )
+    }
+
+    fn json(&self) -> Value {
+        let body = CertificateJson {
+            server: format!("{NAME}.{}.svc", self.namespace),
+            until: self.until.to_string(),
+            new_authority: self.is_new_authority,
+        };
+        document("application/vnd.quorate.webhook-certificate.v1+json", body)
+    }
+}
+
+/// The result of `webhook manifests`: the objects for the cluster.
+pub(crate) struct ManifestsReport(pub(crate) Vec<Value>);
+
+impl Render for ManifestsReport {
+    fn text(&self, _: Style) -> String {
+        yaml::documents(&self.0).trim_end().to_owned()
+    }
+
+    fn json(&self) -> Value {
+        manifests(&self.0)
+    }
 }
 
 /// The objects for the cluster as one JSON document.

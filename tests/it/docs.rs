@@ -289,7 +289,7 @@ fn limits_are_as_in_the_code() {
         ("vote tags of one builder for one image", "src/registry/vote_tags.rs", "MAX_SLOT_TAGS"),
         ("manifests and votes in one run", "src/registry/mod.rs", "MAX_HELD_BYTES"),
         ("tags that `promote` searches for a newer release", "src/registry/tags.rs", "MAX_TAGS"),
-        ("repositories for `--evidence-from`", "src/cli/mod.rs", "MAX_PLACES"),
+        ("repositories for `--evidence-from`", "src/cli/rules.rs", "MAX_PLACES"),
         ("votes from files", "src/files/mod.rs", "MAX_BUNDLES"),
         ("size of votes from files", "src/files/mod.rs", "MAX_BUNDLE_BYTES"),
         ("offline bundle", "crates/core/src/oci/pack.rs", "MAX_BYTES"),

@@ -144,6 +144,23 @@ impl Error {
     }
 }
 
+impl Clone for Error {
+    /// The copy has the text of each cause, but not its type.
+    fn clone(&self) -> Self {
+        let source = self.causes().into_iter().rev().fold(None, |source, message| {
+            Some(Box::new(Self { source, ..Self::new(self.kind, message) }) as _)
+        });
+        Self {
+            kind: self.kind,
+            message: self.message.clone(),
+            source,
+            hint: self.hint.clone(),
+            is_outage: self.is_outage(),
+            is_awaitable: self.is_awaitable,
+        }
+    }
+}
+
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)

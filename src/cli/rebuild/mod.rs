@@ -10,12 +10,15 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use futures_util::FutureExt as _;
-use serde::Serialize;
 
+use super::command::{Command, Finished, RunSettings};
+use super::help::HelpPage;
+use super::option_files::{read, shown};
+use super::rules::Rules;
 use super::service::ServiceArguments;
-use super::signing::SigningArguments;
+use super::session::Session;
+use super::signing::{PASSPHRASE, SigningArguments};
 use super::typed::named;
-use super::{Finished, Global, PASSPHRASE, Rules, read, shown};
 use crate::attestation::{PublicKey, Remarks, Trust};
 use crate::error::Error;
 use crate::oci::{Repository, Slot};
@@ -30,13 +33,11 @@ use crate::rebuild::state::StateFolder;
 use crate::rebuild::unwritable;
 use crate::rebuild::work_list::WorkList;
 use crate::registry::{Access, Registry};
+use crate::report::Render as _;
 use crate::report::rebuild::Rebuilt;
-use crate::report::style::Style;
 use crate::sigstore::service::Service;
 use crate::sigstore::signer::KeySource;
 use crate::sigstore::signing_config::Services;
-use crate::terminal::Printer;
-use crate::terminal::interrupt::Interrupt;
 use crate::{clock, files, report};
 use machine::MachineArguments;
 use scope::ScopeArguments;
@@ -117,17 +118,27 @@ pub(super) struct Arguments {
     signing: SigningArguments,
 }
 
-impl Arguments {
-    pub(super) async fn run(
-        &self,
-        global: &Global,
-        printer: Printer,
-        interrupt: &Interrupt,
-    ) -> Result<Finished, Error> {
+impl Command for Arguments {
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("rebuild", &["images", "policy", "key", "build", "every", "dry_run"])
+            .with_policy_help("Policy file (required without `--source`)")];
+
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings {
+            media_type: report::rebuild::MEDIA_TYPE,
+            time_limit: None,
+            shows_progress: false,
+            ..defaults
+        }
+    }
+
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
         if self.work.is_some() && self.handover().is_none() {
             return Err(Error::request("`--work` needs `--build-only` or `--sign-only`"));
         }
-        if self.build_only.is_some() && !(global.creds.is_empty() && global.creds_env.is_empty()) {
+        if self.build_only.is_some()
+            && !(session.options.creds.is_empty() && session.options.creds_env.is_empty())
+        {
             return Err(Error::request("with `--build-only`, the build could read the registry login")
                 .hint("remove the login from this container or job; for a private registry, see `--work`"));
         }
@@ -145,15 +156,17 @@ impl Arguments {
         // A service only retries in its first run.
         let mut retry = self.retry;
         let once = async || {
-            let run = Box::pin(self.once(&mut folder, std::mem::take(&mut retry), global, printer));
+            let run = Box::pin(self.once(&mut folder, std::mem::take(&mut retry), session));
             // A service ends its build at the first signal.
-            let run = interrupt.within(Duration::ZERO, run).await;
+            let run = session.interrupt.within(Duration::ZERO, run).await;
             run.unwrap_or_else(|| Err(Error::interrupted("interrupted")))
         };
-        let ended = || json(&Rebuilt::new(Vec::new(), 0, clock::now()));
-        self.service.run(global, printer, interrupt, once, ended).await
+        let ended = || Rebuilt::new(Vec::new(), 0, clock::now()).json();
+        self.service.run(session, once, ended).await
     }
+}
 
+impl Arguments {
     /// The folder in which one half hands its builds to the other.
     fn handover(&self) -> Option<&PathBuf> {
         self.build_only.as_ref().or(self.sign_only.as_ref())
@@ -169,35 +182,33 @@ impl Arguments {
         &self,
         folder: &mut StateFolder,
         retry: bool,
-        global: &Global,
-        printer: Printer,
+        session: &Session,
     ) -> Result<(Finished, String), Error> {
         let policy = self.needs_policy().then(|| self.rules.policy()).transpose()?;
         let policy = policy.as_ref();
-        let registry = &global.registry(STEP_TIMEOUT)?;
+        let registry = &session.registry(STEP_TIMEOUT)?;
         let signs = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
-        let key =
-            if signs { self.signer(policy, registry, global, printer).await?.0.key().cloned() } else { None };
+        let key = if signs { self.signer(policy, registry, session).await?.0.key().cloned() } else { None };
         let builder = policy.map(|policy| self.builder(policy, key.as_ref())).transpose()?;
         let scope = self.scope.scope(policy.zip(builder), self.machine.has_fixed_recipe())?;
         let machine = match (&self.build_only, &self.sign_only) {
             (_, Some(_)) => None,
             (Some(_), None) => Some(self.machine.without_secrets(&scope.projects).await?),
-            (None, None) => Some(self.machine.isolated(self.secrets(global, folder.path()))?),
+            (None, None) => Some(self.machine.isolated(self.secrets(session, folder.path()))?),
         };
         let trusts = match policy {
-            Some(policy) => Some(self.rules.trust.load_for(policy, registry, global, printer).await?),
+            Some(policy) => Some(self.rules.trust.load_for(policy, registry, session).await?),
             None => None,
         };
         let places = [self.rules.evidence_from(registry)?, self.attach_to.iter().cloned().collect()].concat();
         for project in &scope.projects {
             registry.announce(&project.repository, Access::Pull)?;
         }
-        let sign: Sign<'_> = &|request| self.attest(request, policy, global, printer).boxed_local();
+        let sign: Sign<'_> = &|request| self.attest(request, policy, session).boxed_local();
         let builds = self.handover().cloned().unwrap_or_else(|| folder.path().join("builds"));
         let rebuild = Rebuild {
             registry,
-            timeout: Duration::from_secs(global.timeout.unwrap_or(STEP_TIMEOUT)),
+            timeout: session.timeout_or(STEP_TIMEOUT),
             context: policy
                 .zip(trusts.as_ref())
                 .map(|(policy, trusts)| Context::new(registry, policy, trusts, &places)),
@@ -217,38 +228,33 @@ impl Arguments {
                 .transpose()?,
             dry_run: self.dry_run,
             retry,
-            tell: &|text| printer.talk(&crate::text::in_line(text)),
+            tell: &|text| session.printer.talk(&crate::text::in_line(text)),
         };
         let (report, jobs) = rebuild.run(folder).await?;
         if let Some((path, builds)) = self.work.as_ref().zip(self.sign_only.as_ref()) {
             WorkList::V1 { jobs }.write(path, builds)?;
         }
-        let (notified, metrics) = (self.notify(&report, folder, global).await, report.metrics());
+        let (notified, metrics) = (self.notify(&report, folder, session).await, report.metrics());
         let mut errors = [report.error(), notified.err(), self.service.write_metrics(&metrics).err()]
             .into_iter()
             .flatten();
         let error = errors.next();
-        errors.for_each(|error| printer.error(&error));
-        let finished = Finished {
-            text: report.text(Style { color: printer.colors() }),
-            json: json(&report),
-            summary: report.markdown(),
-            page: report.text(Style { color: false }),
-            outputs: vec![("outcome", report.outcome.code().to_owned())],
-            yes: error.is_none(),
-            error,
-            ..Finished::default()
-        };
-        Ok((finished, metrics))
+        errors.for_each(|error| session.printer.error(&error));
+        Ok((Finished::new(report, error), metrics))
     }
 
     /// Sends one notification for each new finding. After an error, the next run sends it again.
-    async fn notify(&self, report: &Rebuilt, folder: &mut StateFolder, global: &Global) -> Result<(), Error> {
+    async fn notify(
+        &self,
+        report: &Rebuilt,
+        folder: &mut StateFolder,
+        session: &Session,
+    ) -> Result<(), Error> {
         let findings = report.findings();
         if self.dry_run || !self.service.notifies() || findings.is_subset(&folder.state.notified) {
             return Ok(());
         }
-        self.service.notify(&Service::new(&global.registry(STEP_TIMEOUT)?), &json(report)).await?;
+        self.service.notify(&Service::new(&session.registry(STEP_TIMEOUT)?), &report.json()).await?;
         folder.state.notified.extend(findings);
         folder.save()
     }
@@ -285,12 +291,12 @@ impl Arguments {
         })
     }
 
-    fn secrets(&self, global: &Global, state: &Path) -> Secrets {
+    fn secrets(&self, session: &Session, state: &Path) -> Secrets {
         let mut secrets =
             Secrets { files: vec![state.to_owned()], variables: vec![self.key_passphrase_env.clone()] };
-        secrets
-            .variables
-            .extend(global.creds_env.iter().filter_map(|named| named.rsplit('=').next().map(str::to_owned)));
+        secrets.variables.extend(
+            session.options.creds_env.iter().filter_map(|named| named.rsplit('=').next().map(str::to_owned)),
+        );
         for source in self.key.iter().chain(&self.signing.identity_token) {
             match source {
                 KeySource::File(path) => secrets.files.push(path.clone()),
@@ -305,11 +311,10 @@ impl Arguments {
         &self,
         policy: Option<&Policy>,
         registry: &Registry,
-        global: &Global,
-        printer: Printer,
+        session: &Session,
     ) -> Result<(Hand, Trust, Services), Error> {
         let trust = self.rules.trust.for_votes_under(policy);
-        let (trust, services) = trust.load_to_sign(&self.signing, registry, global, printer).await?;
+        let (trust, services) = trust.load_to_sign(&self.signing, registry, session).await?;
         let hand =
             self.signing.hand(self.key.as_ref(), "QUORATE_KEY", &self.key_passphrase_env, &services).await?;
         Ok((hand, trust, services))
@@ -320,15 +325,14 @@ impl Arguments {
         &self,
         request: attest::Request,
         policy: Option<&Policy>,
-        global: &Global,
-        printer: Printer,
+        session: &Session,
     ) -> Result<Vec<report::attest::Report>, Error> {
-        let registry = global.registry(STEP_TIMEOUT)?;
+        let registry = session.registry(STEP_TIMEOUT)?;
         registry.announce(&request.image.repository, Access::Pull)?;
         registry.announce(&request.store, Access::Push)?;
-        let (hand, trust, services) = self.signer(policy, &registry, global, printer).await?;
+        let (hand, trust, services) = self.signer(policy, &registry, session).await?;
         let signing = Signing { hand, services: &services, service: &Service::new(&registry), trust: &trust };
-        attest::run(&registry, &signing, &request, |text| printer.talk(&format!("warning: {text}"))).await
+        attest::run(&registry, &signing, &request, |text| session.warn(text)).await
     }
 }
 
@@ -343,8 +347,4 @@ fn read_jobs(path: &Path) -> Result<Vec<Job>, Error> {
             .hint("write it with `--sign-only DIR --work FILE`")
     })?;
     Ok(jobs)
-}
-
-fn json(value: &impl Serialize) -> serde_json::Value {
-    serde_json::to_value(value).unwrap_or_default()
 }

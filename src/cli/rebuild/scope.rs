@@ -62,7 +62,7 @@ fn image(text: &str) -> Result<(Repository, Option<Reference>), ReferenceError> 
 }
 
 fn age(text: &str) -> Result<SignedDuration, &'static str> {
-    if text == crate::cli::ANY {
+    if text == crate::cli::rules::ANY {
         return Ok(SignedDuration::MAX);
     }
     let age = text.parse::<Span>().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));

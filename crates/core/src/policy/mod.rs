@@ -39,6 +39,8 @@ pub mod promotion;
 pub mod question;
 #[doc(hidden)]
 pub mod rebuild;
+#[doc(hidden)]
+pub mod requested_quorum;
 mod stated_facts;
 pub mod tag;
 mod tally;

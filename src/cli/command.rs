@@ -1,0 +1,76 @@
+//! The interface of a command.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use super::help::HelpPage;
+use super::session::Session;
+use crate::error::Error;
+use crate::report::{self, Render};
+
+/// A command of `quorate`, with its parsed arguments.
+pub(super) trait Command {
+    /// The help page of the command, or of each of its subcommands.
+    const HELP: &[HelpPage];
+
+    /// The settings of a run, if they differ from `defaults`.
+    fn settings(&self, defaults: RunSettings) -> RunSettings {
+        defaults
+    }
+
+    /// Does the work. An error means that there is no report; a refusal has one.
+    async fn run(&self, session: &Session) -> Result<Finished, Error>;
+}
+
+/// The facts about a command that are needed before it runs, or if it ends without a report.
+pub(super) struct RunSettings {
+    /// The media type of the JSON document of a run without a report.
+    pub(super) media_type: &'static str,
+    /// The file of `--report`.
+    pub(super) report_file: Option<PathBuf>,
+    /// The time after which the process ends in any case. By default, it is the value of `--timeout`.
+    pub(super) time_limit: Option<Duration>,
+    /// Whether a terminal shows the progress: the command transfers or hashes images, and asks no questions.
+    pub(super) shows_progress: bool,
+}
+
+impl RunSettings {
+    pub(super) fn new(timeout: Option<Duration>) -> Self {
+        Self {
+            media_type: report::ERROR_MEDIA_TYPE,
+            report_file: None,
+            time_limit: timeout,
+            shows_progress: true,
+        }
+    }
+
+    /// These settings with a time limit that applies without `--timeout`.
+    pub(super) fn or_time_limit(self, seconds: u64) -> Self {
+        Self { time_limit: self.time_limit.or(Some(Duration::from_secs(seconds))), ..self }
+    }
+}
+
+/// The result of a command. The caller renders the report in the formats that the user asked for.
+pub(super) struct Finished {
+    pub(super) report: Box<dyn Render>,
+    /// The refusal, or the reason why the work is incomplete. It determines the exit code.
+    pub(super) error: Option<Error>,
+    /// Notes for stderr.
+    pub(super) notes: Vec<String>,
+}
+
+impl Finished {
+    /// A success if there is no `error`.
+    pub(super) fn new(report: impl Render + 'static, error: Option<Error>) -> Self {
+        Self { report: Box::new(report), error, notes: Vec::new() }
+    }
+
+    pub(super) fn success(report: impl Render + 'static) -> Self {
+        Self::new(report, None)
+    }
+
+    pub(super) fn with_notes(mut self, notes: impl IntoIterator<Item = String>) -> Self {
+        self.notes.extend(notes);
+        self
+    }
+}

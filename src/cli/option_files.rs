@@ -1,0 +1,29 @@
+//! Files that options name.
+
+use std::path::Path;
+
+use crate::attestation::{PublicKey, pem};
+use crate::error::Error;
+use crate::files;
+
+/// The content of a file that an option names.
+pub(super) fn read(path: &Path) -> Result<Vec<u8>, Error> {
+    files::read(path).map_err(|error| Error::request(format!("cannot read `{}`", shown(path))).because(error))
+}
+
+/// Writes a file that an option names.
+pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), Error> {
+    files::write(path, bytes)
+        .map_err(|error| Error::undecided(format!("cannot write `{}`", shown(path))).because(error))
+}
+
+/// The public key in a file that an option names.
+pub(super) fn public_key(path: &Path) -> Result<PublicKey, Error> {
+    PublicKey::from_text(&pem::text(read(path)?).unwrap_or_default())
+        .map_err(|error| Error::request(format!("`{}` is not a public key", shown(path))).because(error))
+}
+
+/// A path as text.
+pub(super) fn shown(path: &Path) -> String {
+    path.display().to_string()
+}

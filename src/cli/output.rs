@@ -1,0 +1,92 @@
+//! The places that get a report: stdout, the file of `--report`, and the files of a CI job. A format is only rendered if
+//! one of them needs it.
+
+use std::path::Path;
+
+use super::command::Finished;
+use super::option_files::shown;
+use super::session::{OutputFormat, Session};
+use crate::ci::Ci;
+use crate::error::Error;
+use crate::files;
+use crate::report::{Render, html, markdown, to_pretty_json};
+
+/// The places that get the report of this run.
+pub(super) struct Outputs<'a> {
+    session: &'a Session,
+    ci: Option<Ci>,
+    /// The file of `--report`, if it can be written.
+    report_file: Option<&'a Path>,
+}
+
+impl<'a> Outputs<'a> {
+    pub(super) fn new(session: &'a Session, ci: Option<Ci>) -> Self {
+        Self { session, ci, report_file: None }
+    }
+
+    /// Finds out whether all files can be written, before a tag moves. It replaces the report of an earlier run.
+    pub(super) fn prepare(&mut self, report_file: Option<&'a Path>) -> Result<(), Error> {
+        if let Some(file) = report_file {
+            let unfinished = Error::undecided("this run has not finished, or was killed");
+            write_report(file, &html::undecided(&unfinished.hint("run the same command again")))?;
+            self.report_file = Some(file);
+        }
+        self.ci.as_ref().map_or(Ok(()), Ci::ready)
+    }
+
+    /// Prints the report, the notes and the error, and writes the files. Returns whether every place got the report.
+    pub(super) fn deliver(&self, finished: &Finished) -> bool {
+        let Finished { report, error, notes } = finished;
+        let printer = self.session.printer;
+        let printed = self.print(report.as_ref());
+        for note in notes {
+            self.session.note(note);
+        }
+        if let Some(error) = error {
+            printer.error(error);
+        }
+        let written =
+            self.report_file.map_or(Ok(()), |file| write_report(file, &report.html().unwrap_or_default()));
+        let told = self.ci.as_ref().map_or(Ok(()), |ci| write_step_results(ci, finished));
+        let lost: Vec<Error> = [printed, written, told].into_iter().filter_map(Result::err).collect();
+        for error in &lost {
+            printer.error(error);
+        }
+        if !lost.is_empty()
+            && let Some(changes) = report.describe_changes()
+        {
+            printer.error(
+                &Error::undecided(format!("the result could not be printed, but {changes}"))
+                    .hint("run the same command again: it prints the same result"),
+            );
+        }
+        lost.is_empty()
+    }
+
+    fn print(&self, report: &dyn Render) -> Result<(), Error> {
+        let printer = self.session.printer;
+        let printed = if self.session.options.output == OutputFormat::Json {
+            printer.data(&to_pretty_json(&report.json()))
+        } else if let Some(bytes) = report.bytes() {
+            printer.bytes(&bytes)
+        } else {
+            let text = report.text(self.session.style());
+            if text.is_empty() { Ok(()) } else { printer.data(&text) }
+        };
+        printed.map_err(|error| Error::undecided("cannot write the result to stdout").because(error))
+    }
+}
+
+/// Writes the step outputs with the JSON document, and the summary. Without a summary, the job shows the error.
+fn write_step_results(ci: &Ci, Finished { report, error, .. }: &Finished) -> Result<(), Error> {
+    let mut outputs = report.step_outputs();
+    outputs.push(("json", report.json().to_string()));
+    let summary = report.markdown().or_else(|| error.as_ref().map(markdown::error));
+    ci.tell(&outputs, &summary.unwrap_or_default())
+}
+
+fn write_report(file: &Path, page: &str) -> Result<(), Error> {
+    files::write(file, page.as_bytes()).map_err(|error| {
+        Error::undecided(format!("cannot write the report `{}`", shown(file))).because(error)
+    })
+}

@@ -1,0 +1,126 @@
+//! A run of the program: parses the arguments, runs the command, and prints its report.
+
+use std::ffi::OsString;
+use std::io::Write as _;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::FromArgMatches as _;
+
+use super::command::{Finished, RunSettings};
+use super::output::Outputs;
+use super::session::Session;
+use super::{AnyCommand, Cli, node};
+use crate::ci::{self, Ci};
+use crate::error::{Error, Kind};
+use crate::report::Failure;
+use crate::terminal::{Color, Printer};
+use crate::text::in_line;
+
+/// The process ends this long after its time limit. Requests end first, with a more precise error.
+const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(2);
+
+/// Runs the command line and returns the exit code.
+pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let Cli { options, command } = match parse_arguments(arguments) {
+        Ok(cli) => cli,
+        Err(code) => return code,
+    };
+    let ci = Ci::detect(options.ci);
+    let printer = Printer::new(options.color, options.quiet, ci.is_some());
+    if options.verbose {
+        printer.trace();
+    }
+    let settings = command.settings(RunSettings::new(options.timeout.map(Duration::from_secs)));
+    let session = Session { options, printer, interrupt: Arc::default() };
+    let mut outputs = Outputs::new(&session, ci);
+    let finished = outputs
+        .prepare(settings.report_file.as_deref())
+        .and_then(|()| crate::init())
+        .and_then(|()| run_command(&command, &settings, &session))
+        .unwrap_or_else(|error| {
+            Finished::new(Failure { media_type: settings.media_type, error: error.clone() }, Some(error))
+        });
+    let is_delivered = outputs.deliver(&finished);
+    match &finished.error {
+        Some(error) => exit_code(error.kind()),
+        None if is_delivered => ExitCode::SUCCESS,
+        // A success without a readable result is a failure.
+        None => exit_code(Kind::Undecided),
+    }
+}
+
+fn exit_code(kind: Kind) -> ExitCode {
+    ExitCode::from(match kind {
+        Kind::No => 1,
+        Kind::Request => 2,
+        Kind::Undecided => 3,
+        Kind::Interrupted => 130,
+    })
+}
+
+/// Parses the arguments. If they name no command to run, it prints the help or the error, and returns the exit code.
+fn parse_arguments(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, ExitCode> {
+    let (arguments, by_containerd) = node::translated(arguments);
+    let is_bare = arguments.len() < 2;
+    let mut command = Cli::with_help(is_bare || arguments.iter().any(|argument| argument == "-h"));
+    if is_bare {
+        let _ = write!(std::io::stderr(), "{}", command.render_help());
+        return Err(exit_code(Kind::Request));
+    }
+    let matches = command.try_get_matches_from(arguments);
+    matches.and_then(|matches| Cli::from_arg_matches(&matches)).map_err(|error| {
+        // Help and version are results.
+        if error.exit_code() == 0 {
+            return error.print().map_or(exit_code(Kind::Undecided), |()| ExitCode::SUCCESS);
+        }
+        print_argument_error(&error);
+        if by_containerd {
+            // containerd only reads stdout.
+            let line = in_line(&error.render().to_string());
+            let _ = Printer::new(Color::Never, false, false).data(&line);
+        }
+        exit_code(Kind::Request)
+    })
+}
+
+/// Prints an error in the arguments. In a CI job, the printer escapes text that the runner would take for a command. An
+/// argument that is a private key is not printed.
+fn print_argument_error(error: &clap::Error) {
+    if error.render().to_string().contains("-----BEGIN") {
+        let told = Error::request("an argument contains a private key")
+            .hint("other users can read arguments: use a file or `env:NAME`");
+        return Printer::new(Color::Auto, false, Ci::detect(ci::Setting::Auto).is_some()).error(&told);
+    }
+    if Ci::detect(ci::Setting::Auto).is_some() {
+        let text = error.render().to_string();
+        let text = text.trim_start_matches("error: ").trim_end();
+        Printer::new(Color::Never, false, true).error(&Error::request(text));
+    } else {
+        let _ = error.print();
+    }
+}
+
+/// Runs a command until it ends, is interrupted, or reaches its time limit.
+fn run_command(command: &AnyCommand, settings: &RunSettings, session: &Session) -> Result<Finished, Error> {
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        // Each transfer of a copy hashes its blob on one of these threads.
+        .worker_threads(std::thread::available_parallelism().map_or(2, |cores| cores.get().clamp(2, 4)))
+        .build()
+        .map_err(|error| Error::undecided("quorate cannot start").because(error))?;
+    let Session { printer, interrupt, .. } = session;
+    interrupt
+        .listen_until(*printer, settings.time_limit.map(|limit| limit + TIME_LIMIT_MARGIN))
+        .map_err(|error| Error::undecided("quorate cannot start").because(error))?;
+    // A separate task, because the work may block its thread.
+    let progress = settings.shows_progress.then(|| runtime.spawn(printer.progress()));
+    let result = runtime.block_on(interrupt.run(command.run(session)));
+    if let Some(progress) = progress {
+        progress.abort();
+    }
+    // Tasks that still wait for a disk or a name get a moment to clean up.
+    runtime.shutdown_timeout(Duration::from_millis(250));
+    result
+}

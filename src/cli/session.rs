@@ -1,0 +1,138 @@
+//! The options of every command, and the session that a command runs in.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::builder::BoolishValueParser;
+use clap::{Args, ValueEnum, value_parser};
+
+use crate::ci;
+use crate::error::Error;
+use crate::registry::{Credentials, Options, Registry, Source};
+use crate::report::style::Style;
+use crate::terminal::interrupt::Interrupt;
+use crate::terminal::{Color, Printer};
+
+/// The highest value of `--timeout`, in seconds.
+pub(super) const DAY: u64 = 24 * 60 * 60;
+/// The time limit without `--timeout` of a command that transfers no layers.
+pub(super) const CHECK_TIMEOUT_SECONDS: u64 = 60;
+
+/// Options of every command.
+#[derive(Args)]
+#[command(next_help_heading = "Options of every command")]
+pub(super) struct GlobalOptions {
+    /// Format of the result on stdout
+    #[arg(short, long, global = true, value_enum, default_value_t, env = "QUORATE_OUTPUT")]
+    pub(super) output: OutputFormat,
+    /// Print no progress and no notes
+    #[arg(short, long, global = true, value_parser = BoolishValueParser::new(), env = "QUORATE_QUIET")]
+    pub(super) quiet: bool,
+    /// Print each request to a registry
+    #[arg(short, long, global = true, value_parser = BoolishValueParser::new(), env = "QUORATE_VERBOSE")]
+    pub(super) verbose: bool,
+    /// When to use colours
+    #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN", env = "QUORATE_COLOR")]
+    pub(super) color: Color,
+    /// Use plain http for this registry host. This is the default for loopback hosts
+    #[arg(long, global = true, value_name = "HOST", value_delimiter = ',', env = "QUORATE_PLAIN_HTTP")]
+    pub(super) plain_http: Vec<String>,
+    /// Use TLS for this registry host, even if it is a loopback host or in --plain-http
+    #[arg(long, global = true, value_name = "HOST", value_delimiter = ',', env = "QUORATE_TLS")]
+    pub(super) tls: Vec<String>,
+    /// Trust the certificate authorities in this file (PEM), in addition to those of the system
+    #[arg(long, global = true, value_name = "FILE", env = "QUORATE_CA_FILE")]
+    pub(super) ca_file: Option<PathBuf>,
+    /// Trust this host as a token service. By default, it must be on the site of the registry
+    #[arg(long, global = true, value_name = "HOST", value_delimiter = ',', env = "QUORATE_TOKEN_REALM")]
+    pub(super) token_realm: Vec<String>,
+    /// Read the registry login from this environment variable
+    ///
+    /// The value is `user:password`, or `:TOKEN` for an identity token. With several registries, HOST is required.
+    #[arg(long, global = true, value_name = "[HOST=]VAR", value_delimiter = ',', env = "QUORATE_CREDS_ENV")]
+    pub(super) creds_env: Vec<String>,
+    /// Get the registry login from gcloud or 1Password
+    ///
+    /// Use `gcp` for gcloud, and `op://VAULT/ITEM` or `op://USER,op://PASSWORD` for 1Password. By default, quorate uses
+    /// the logins of `docker login` and `podman login`, and `GITHUB_TOKEN` for ghcr.io.
+    #[arg(long, global = true, value_name = "[HOST=]MODE", env = "QUORATE_CREDS")]
+    pub(super) creds: Vec<Source>,
+    /// Whether to write step outputs, a summary and annotations for the CI job
+    #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN", env = "QUORATE_CI")]
+    pub(super) ci: ci::Setting,
+    /// Stop the run after this time [default: 60, or 600 if layers are transferred]
+    #[arg(long, global = true, value_name = "SECONDS", env = "QUORATE_TIMEOUT", value_parser = value_parser!(u64).range(..=DAY))]
+    pub(super) timeout: Option<u64>,
+}
+
+/// The format of the result.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+pub(super) enum OutputFormat {
+    /// Text for people
+    #[default]
+    Text,
+    /// One JSON document with a versioned `mediaType`
+    Json,
+}
+
+/// Everything that a command gets in addition to its own arguments.
+pub(super) struct Session {
+    pub(super) options: GlobalOptions,
+    pub(super) printer: Printer,
+    pub(super) interrupt: Arc<Interrupt>,
+}
+
+impl Session {
+    /// Prints a note now. Notes on the result belong to [`Finished`](super::command::Finished).
+    pub(super) fn note(&self, text: &str) {
+        self.printer.talk(&format!("note: {text}"));
+    }
+
+    pub(super) fn warn(&self, text: &str) {
+        self.printer.talk(&format!("warning: {text}"));
+    }
+
+    /// The style of text on stdout.
+    pub(super) fn style(&self) -> Style {
+        Style { color: self.printer.colors() }
+    }
+
+    /// The value of `--timeout`, or else `seconds`.
+    pub(super) fn timeout_or(&self, seconds: u64) -> Duration {
+        Duration::from_secs(self.options.timeout.unwrap_or(seconds))
+    }
+
+    /// The registry client. `seconds` is the time limit without `--timeout`.
+    pub(super) fn registry(&self, seconds: u64) -> Result<Registry, Error> {
+        self.registry_with(seconds, Credentials::from_environment(), self.options.ca_file.clone())
+    }
+
+    /// The registry client with these logins, unless options name others, and with these certificates.
+    pub(super) fn registry_with(
+        &self,
+        seconds: u64,
+        mut credentials: Credentials,
+        ca_file: Option<PathBuf>,
+    ) -> Result<Registry, Error> {
+        for variable in &self.options.creds_env {
+            let source = Source::variable(variable).map_err(|why| {
+                Error::request(format!("`--creds-env`: {why}"))
+                    .hint("export the variable with `user:password`, or `:TOKEN` for an identity token")
+            })?;
+            credentials = credentials.with_source(source);
+        }
+        for source in &self.options.creds {
+            credentials = credentials.with_source(source.clone());
+        }
+        Ok(Registry::new(Options {
+            plain_http: self.options.plain_http.clone(),
+            tls: self.options.tls.clone(),
+            token_realms: self.options.token_realm.clone(),
+            credentials,
+            deadline: self.timeout_or(seconds),
+            ca_file,
+            ..Options::default()
+        })?)
+    }
+}

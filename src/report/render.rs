@@ -1,0 +1,59 @@
+//! The interface of a report.
+
+use serde_json::Value;
+
+use super::style::Style;
+
+/// The outputs of a step of a CI job, by name.
+pub(crate) type StepOutputs = Vec<(&'static str, String)>;
+
+/// The report of a command. Each method renders one format.
+pub(crate) trait Render {
+    /// The result for people. A report without text prints nothing.
+    fn text(&self, _style: Style) -> String {
+        String::new()
+    }
+
+    /// A result that is printed unchanged instead of the text, such as a manifest or a script.
+    fn bytes(&self) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// The document for `--output json`.
+    fn json(&self) -> Value;
+
+    /// The summary of a CI job.
+    fn markdown(&self) -> Option<String> {
+        None
+    }
+
+    /// The page for `--report`.
+    fn html(&self) -> Option<String> {
+        None
+    }
+
+    /// The step outputs of a CI job, except for `json`.
+    fn step_outputs(&self) -> StepOutputs {
+        Vec::new()
+    }
+
+    /// The changes that the user must know about, even if the report cannot be printed.
+    fn describe_changes(&self) -> Option<String> {
+        None
+    }
+}
+
+/// The last report of a service, which is only a JSON document.
+pub(crate) struct ServiceEnded(pub(crate) Value);
+
+impl Render for ServiceEnded {
+    fn json(&self) -> Value {
+        self.0.clone()
+    }
+}
+
+/// JSON with line ends. `##[` is escaped, because CI runners take it for a command.
+pub(crate) fn to_pretty_json(value: &Value) -> String {
+    let text = serde_json::to_string_pretty(value).unwrap_or_else(|_| value.to_string());
+    text.replace("##[", "#\\u0023[")
+}
