@@ -178,7 +178,14 @@ impl<'a> Context<'a> {
             self.with_deadline(if needs_answer { time_left } else { time_left.min(ORIGIN_TIMEOUT) });
         let unread = context.add_votes_of_other_names(location, parts).await?;
         parts.bundles.extend(kept);
-        let all = (parts.bundles.len() > own_count).then(|| self.decide(location, parts, skipped, expected));
+        let mut all =
+            (parts.bundles.len() > own_count).then(|| self.decide(location, parts, skipped, expected));
+        if unread.is_none() {
+            let (names, verdict) = (self.other_names(location), &all.as_ref().unwrap_or(&own).verdict);
+            if self.add_unlisted_votes(location, &names, verdict, parts).await? {
+                all = Some(self.decide(location, parts, skipped, expected));
+            }
+        }
         let verdict = &all.as_ref().unwrap_or(&own).verdict;
         match unread {
             Some(unread)
@@ -220,18 +227,9 @@ impl<'a> Context<'a> {
             return Err(error);
         }
         let judged = self.decide(location, parts, skipped, expected);
-        if self.vote_tags == ReadVoteTags::Always || !lacks_votes(&judged.verdict) {
-            return Ok(judged);
-        }
-        let listed_count = parts.bundles.len();
-        for bundle in self.unlisted_votes(location, &judged.verdict).await? {
-            parts.add_bundle(bundle);
-        }
-        Ok(if parts.bundles.len() == listed_count {
-            judged
-        } else {
-            self.decide(location, parts, skipped, expected)
-        })
+        let places = self.places_of_votes(location.stored_in);
+        let has_more = self.add_unlisted_votes(location, &places, &judged.verdict, parts).await?;
+        Ok(if has_more { self.decide(location, parts, skipped, expected) } else { judged })
     }
 
     /// The bundles that one repository has for the image of one platform.
@@ -258,11 +256,19 @@ impl<'a> Context<'a> {
         Ok(collected)
     }
 
-    /// The bundles that the registry has but does not list, of the builders whose votes are not counted.
-    async fn unlisted_votes(&self, location: Location<'_>, verdict: &Verdict) -> Result<Vec<Vec<u8>>, Error> {
+    /// If the verdict lacks votes, adds the bundles that `places` have but do not list. Returns whether one was new.
+    async fn add_unlisted_votes(
+        &self,
+        location: Location<'_>,
+        places: &BTreeSet<&Repository>,
+        verdict: &Verdict,
+        parts: &mut Parts,
+    ) -> Result<bool, Error> {
+        if self.vote_tags == ReadVoteTags::Always || !lacks_votes(verdict) {
+            return Ok(false);
+        }
         let Self { registry, policy, .. } = self;
         let types = predicate_types(policy, location.judged_as);
-        let places = self.places_of_votes(location.stored_in);
         let mut unlisted = Vec::new();
         for row in &verdict.platforms {
             let Some(image) = row.digest else { continue };
@@ -278,7 +284,18 @@ impl<'a> Context<'a> {
                 async move { registry.unlisted(place, image, &slots, types).await }
             }));
         }
-        Ok(try_join_all(unlisted).await?.into_iter().flat_map(|found| found.bundles).collect())
+        let listed_count = parts.bundles.len();
+        for bundle in try_join_all(unlisted).await?.into_iter().flat_map(|found| found.bundles) {
+            parts.add_bundle(bundle);
+        }
+        Ok(parts.bundles.len() > listed_count)
+    }
+
+    /// The repositories in `names` that are not among the [places of votes](Self::places_of_votes).
+    fn other_names(&self, location: Location<'_>) -> BTreeSet<&Repository> {
+        let already_read = self.places_of_votes(location.stored_in);
+        let names = self.policy.rules(location.judged_as).into_iter().flat_map(ImageRule::names);
+        names.filter(|name| *name != location.judged_as && !already_read.contains(name)).collect()
     }
 
     /// Adds the votes in the repositories of `names` to `parts`. Returns the most severe failure to read one of them.
@@ -287,10 +304,7 @@ impl<'a> Context<'a> {
         location: Location<'_>,
         parts: &mut Parts,
     ) -> Result<Option<UnreadVotes>, Error> {
-        let already_read = self.places_of_votes(location.stored_in);
-        let names = self.policy.rules(location.judged_as).into_iter().flat_map(ImageRule::names);
-        let names: BTreeSet<&Repository> =
-            names.filter(|name| *name != location.judged_as && !already_read.contains(name)).collect();
+        let names = self.other_names(location);
         if names.is_empty() {
             return Ok(None);
         }
