@@ -11,18 +11,20 @@ use crate::clock;
 use crate::error::Error;
 use crate::oci::{Digest, Tag};
 use crate::ops::gather::Gathered;
+use crate::ops::log_check::{Logs, Online, check_logs};
 use crate::policy::moves::Before;
-use crate::policy::plan::{CurrentTag, TagOptions, TagStep, needed_searches, plan_tags};
-use crate::policy::{Expected, TagKind};
+use crate::policy::plan::{
+    CurrentTag, TagOptions, TagStep, needed_searches, plan_tags, stays_on_newer_release,
+};
+use crate::policy::{Expected, TagKind, Verdict};
 use crate::registry::{Held, RawManifest};
-use crate::report::verdict::in_brief;
 
 /// A tag, and the image that it names before the promotion.
 pub(super) struct TaggedImage {
     pub(super) current: CurrentTag,
     pub(super) manifest: Option<Arc<RawManifest>>,
-    /// Why the policy does not approve this image.
-    pub(super) why_unapproved: Option<String>,
+    /// The verdict on this image, if the tag may move away from it.
+    pub(super) verdict: Option<Verdict>,
 }
 
 /// The tags of a promotion, as the registry returned them.
@@ -64,8 +66,34 @@ impl Promotion<'_> {
             Some(tags) => tags?,
             None => self.read_tags_and_list(image.manifest(), &self.release_tags(image)).await?,
         };
-        self.search_newer_releases(image, &mut tags, &self.request.tag_options()).await;
+        let options = self.request.tag_options();
+        self.check_logs_of_kept_releases(image, &mut tags, &options).await?;
+        self.search_newer_releases(image, &mut tags, &options).await;
         Ok(tags)
+    }
+
+    /// A newer image keeps its tag only if the release logs have it. Otherwise `verify` refuses the tag, so the image counts
+    /// as unapproved.
+    async fn check_logs_of_kept_releases(
+        &self,
+        image: &ApprovedImage,
+        tags: &mut CurrentTags,
+        options: &TagOptions,
+    ) -> Result<(), Error> {
+        let context = &self.step_context();
+        let source = Online { context, logs: &Logs::default() };
+        for tagged in &mut tags.tags {
+            if !stays_on_newer_release(&image.approval, &tagged.current, options) {
+                continue;
+            }
+            let Some(verdict) = tagged.verdict.take_if(|verdict| verdict.approval().is_some()) else {
+                continue;
+            };
+            let verdict = check_logs(&source, context.policy, None, verdict).await?.verdict;
+            tagged.current.before = Before::of(&verdict, &tagged.current.tag);
+            tagged.verdict = Some(verdict);
+        }
+        Ok(())
     }
 
     /// The tags of the request, or else the tags that the policy gives the release.
@@ -122,21 +150,17 @@ impl Promotion<'_> {
             let digest = manifest.as_ref().map(|manifest| manifest.digest);
             let old =
                 digest.and_then(|digest| old_images.get(&digest)).filter(|_| *kind != TagKind::Immutable);
-            let (before, why_unapproved) = match (digest, old) {
+            let (before, verdict) = match (digest, old) {
                 (None, _) => (Before::Absent, None),
                 (Some(digest), _) if digest == promoted_digest => (Before::Same, None),
                 (Some(digest), None) => (Before::Other { digest }, None),
                 (Some(_), Some(Gathered { candidate, evidence, .. })) => {
                     let (before, verdict) =
                         Before::find(context.policy, candidate, evidence, clock::now(), tag);
-                    (before, Some(in_brief(&verdict)).filter(|why| !why.is_empty()))
+                    (before, Some(verdict))
                 }
             };
-            TaggedImage {
-                current: CurrentTag { tag: tag.clone(), kind: *kind, before },
-                manifest,
-                why_unapproved,
-            }
+            TaggedImage { current: CurrentTag { tag: tag.clone(), kind: *kind, before }, manifest, verdict }
         };
         Ok(tags.iter().zip(manifests).map(judge_tag).collect())
     }

@@ -18,6 +18,7 @@ use crate::reason::Reason;
 use crate::registry::tag_writer::{self, Restore, Restored};
 use crate::registry::{RawManifest, Registry};
 use crate::report::promote::{Action, TagReport};
+use crate::report::verdict::in_brief;
 use crate::terminal::interrupt::Interrupt;
 
 /// Pauses between reads of a written tag that still names the old image: 6 s in all.
@@ -238,7 +239,8 @@ impl TagWrite {
         promoted: &Arc<ApprovedImage>,
         newer_images: &BTreeMap<Tag, Arc<ApprovedImage>>,
     ) -> Self {
-        let TaggedImage { current: CurrentTag { tag, kind, before }, manifest, why_unapproved } = tagged;
+        let TaggedImage { current: CurrentTag { tag, kind, before }, manifest, verdict } = tagged;
+        let why_unapproved = verdict.as_ref().map(in_brief).filter(|why| !why.is_empty());
         let newer =
             if let TagStep::WriteNewer(_, newer) = &step { newer_images.get_key_value(newer) } else { None };
         let target = newer.map_or(promoted, |(_, image)| image).clone();

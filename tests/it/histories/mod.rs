@@ -15,6 +15,7 @@ mod project;
 mod promises;
 mod random;
 mod reducer;
+mod regressions;
 mod steps;
 
 use std::ops::Range;
@@ -24,12 +25,9 @@ use std::sync::Mutex;
 use std::{env, thread};
 
 use fixtures::Fixtures;
-use generator::generate_history;
-use git::{Commit, GitRef};
 use player::{Playback, play_history};
-use promises::{Promise, Violation};
+use promises::Violation;
 use reducer::{Selection, reduce_history};
-use steps::{Action, BUILDERS, Build, History, Promotion, PushMethod, Setup, Step, Tool};
 
 /// How many histories run at the same time. Most of them are in a pause between two attempts.
 const CONCURRENT_HISTORIES: usize = 16;
@@ -43,51 +41,6 @@ fn some_histories_keep_all_promises() {
 #[ignore = "slow"]
 fn slow_many_histories_keep_all_promises() {
     check_seeds(8..208);
-}
-
-/// The test of the test: a hotfix after a newer release is right, unless the program is weakened.
-#[test]
-fn a_program_that_moves_tags_back_is_found() {
-    let release = |commit, git_ref, content| {
-        let build = Build { commit: Commit(commit), git_ref: GitRef::parse(git_ref), content };
-        let vote = Action::Vote { builder: BUILDERS[0], stated: build, tool: Tool::Quorate };
-        let promote = Action::Promote(Promotion::of_candidate(build));
-        [Action::Push(PushMethod::OtherTool), Action::Assemble(Tool::Other), vote, promote]
-            .map(|action| Step::new(build, action))
-    };
-    let history = History {
-        setup: Setup { quorum: 1, ..generate_history(0).setup },
-        steps: [release(0, "refs/tags/v1.5.0", 'A'), release(1, "refs/tags/v1.4.3", 'B')].concat(),
-    };
-    let mut fixtures = Fixtures::new(find_program());
-    assert_eq!(play_history(&fixtures, &history).violations, []);
-    fixtures.variables.push(("QUORATE_ALLOW_ROLLBACK", "true"));
-    assert!(play_history(&fixtures, &history).breaks(Promise::OnlyAllowedMoves));
-}
-
-/// One builder states a higher version of the first commit. That must not keep this commit out of the release log.
-#[test]
-fn each_commit_that_gives_a_tag_is_logged() {
-    let build =
-        |commit, git_ref| Build { commit: Commit(commit), git_ref: GitRef::parse(git_ref), content: 'A' };
-    let (release, hotfix) = (build(0, "refs/tags/v1.5.0"), build(1, "refs/tags/v1.4.3"));
-    let vote = |builder, stated| Action::Vote { builder: BUILDERS[builder], stated, tool: Tool::Other };
-    let jobs = |build, last| {
-        let (push, assemble) = (Action::Push(PushMethod::OtherTool), Action::Assemble(Tool::Other));
-        [push, assemble, vote(0, build), vote(1, build), last].map(|action| Step::new(build, action))
-    };
-    let false_vote = vote(2, build(0, "refs/tags/v9.9.9"));
-    let promote = Action::Promote(Promotion::of_candidate(hotfix));
-    let history = History {
-        setup: Setup {
-            quorum: 2,
-            has_release_log: true,
-            needs_transparency: false,
-            ..generate_history(0).setup
-        },
-        steps: [jobs(release, false_vote), jobs(hotfix, promote)].concat(),
-    };
-    assert_eq!(play_history(&Fixtures::new(find_program()), &history).violations, []);
 }
 
 fn check_seeds(seeds: Range<u64>) {

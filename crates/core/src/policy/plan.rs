@@ -79,6 +79,12 @@ pub fn needed_searches<'a>(
     written.filter_map(|(tag, _)| Some((tag, search_scope(approval, tag, options)?))).collect()
 }
 
+/// Whether a tag stays where it is because it names a newer release.
+pub fn stays_on_newer_release(approval: &Approval, current: &CurrentTag, options: &TagOptions) -> bool {
+    let step = step_by_rules(approval, current, options);
+    matches!(step, TagStep::Skip(Refusal { reason: Reason::TagNotNewest, .. }))
+}
+
 /// Plans all tags of a promotion. If `searches` lacks one of the [`needed_searches`], that tag is unsettled.
 pub fn plan_tags(
     approval: &Approval,

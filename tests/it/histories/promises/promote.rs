@@ -6,7 +6,7 @@ use super::{ANY_RESULT, Checked, check_exit_code};
 use crate::histories::git::{Commit, GitRef};
 use crate::histories::model::{Completeness, Fit, Image, Model, Position, TagKind};
 use crate::histories::process::Outcome;
-use crate::histories::steps::{Place, PromoteOption, Promotion};
+use crate::histories::steps::{Meanwhile, Place, PromoteOption, Promotion};
 
 /// A promotion with the values of its options.
 pub struct Request<'a> {
@@ -101,6 +101,9 @@ impl<'a> Request<'a> {
             Some(image) if !image.is_approved() && !self.adopted.contains(&image.digest) => {
                 return Prospect::Blocked;
             }
+            Some(image) if is_newer(image) && !image.is_logged && !self.adopted.contains(&image.digest) => {
+                return Prospect::Blocked;
+            }
             Some(image) if image.is_approved() && !image.is_valid_release() => return Prospect::Unspecified,
             Some(image) if is_newer(image) && kind == TagKind::Forward => return Prospect::Blocked,
             Some(image) if is_newer(image) => Prospect::StaysOnNewer,
@@ -120,6 +123,11 @@ impl<'a> Request<'a> {
         }
         if !self.approves(release) {
             return &[1];
+        }
+        let is_disputed = release.votes.iter().any(|vote| vote.is_dissent && vote.commit == self.commit);
+        if is_disputed && matches!(self.promotion.meanwhile, Meanwhile::LateSteps { .. }) {
+            // With `--wait`, the commit that the request names can decide, although other commits are approved.
+            return ANY_RESULT;
         }
         let tags = self.list_possible_tags(release);
         let prospects: Vec<Prospect> = tags.iter().map(|tag| self.predict_tag(model, release, tag)).collect();

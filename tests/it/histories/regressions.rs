@@ -1,0 +1,100 @@
+//! Histories that are written by hand: the test of the test, and the faults that random histories found.
+
+use super::faults::Fault;
+use super::find_program;
+use super::fixtures::Fixtures;
+use super::generator::generate_history;
+use super::git::{Commit, GitRef};
+use super::model::TagRules;
+use super::player::play_history;
+use super::promises::Promise;
+use super::steps::{
+    Action, BUILDERS, Build, Checker, Content, History, Place, PromoteOption, Promotion, PushMethod,
+    RegistryEdit, Setup, Step, Tool,
+};
+use quorate_bed::StoreKind;
+
+fn build_of(commit: u64, git_ref: &str, content: Content) -> Build {
+    Build { commit: Commit(commit), git_ref: GitRef::parse(git_ref), content }
+}
+
+/// A project with the tag rules of `init`, in which one builder is enough.
+fn simple_setup() -> Setup {
+    Setup {
+        tag_rules: TagRules::Init,
+        quorum: 1,
+        registry: StoreKind::WithReferrers,
+        has_release_log: false,
+        needs_transparency: false,
+        ..generate_history(0).setup
+    }
+}
+
+fn vote_by(builder: usize, stated: Build) -> Action {
+    Action::Vote { builder: BUILDERS[builder], stated, tool: Tool::Other }
+}
+
+fn promote_candidate(build: Build) -> Action {
+    Action::Promote(Promotion::of_candidate(build))
+}
+
+/// The steps that push and assemble a build, and then these actions.
+fn run_jobs(build: Build, actions: impl IntoIterator<Item = Action>) -> Vec<Step> {
+    let candidate = [Action::Push(PushMethod::OtherTool), Action::Assemble(Tool::Other)];
+    candidate.into_iter().chain(actions).map(|action| Step::new(build, action)).collect()
+}
+
+#[track_caller]
+fn assert_keeps_all_promises(history: &History) {
+    let playback = play_history(&Fixtures::new(find_program()), history);
+    assert_eq!(playback.violations, [], "{}", playback.transcript.join("\n"));
+}
+
+/// A hotfix after a newer release is right, unless the program is weakened.
+#[test]
+fn a_program_that_moves_tags_back_is_found() {
+    let builds = [build_of(0, "refs/tags/v1.5.0", 'A'), build_of(1, "refs/tags/v1.4.3", 'B')];
+    let steps = builds.map(|build| run_jobs(build, [vote_by(0, build), promote_candidate(build)]));
+    let history = History { setup: simple_setup(), steps: steps.concat() };
+    assert_keeps_all_promises(&history);
+    let mut fixtures = Fixtures::new(find_program());
+    fixtures.variables.push(("QUORATE_ALLOW_ROLLBACK", "true"));
+    assert!(play_history(&fixtures, &history).breaks(Promise::OnlyAllowedMoves));
+}
+
+/// One builder states a higher version of the first commit. That must not keep this commit out of the release log.
+#[test]
+fn each_commit_that_gives_a_tag_is_logged() {
+    let (release, hotfix) = (build_of(0, "refs/tags/v1.5.0", 'A'), build_of(1, "refs/tags/v1.4.3", 'A'));
+    let false_vote = vote_by(2, build_of(0, "refs/tags/v9.9.9", 'A'));
+    let steps = [(release, false_vote), (hotfix, promote_candidate(hotfix))]
+        .map(|(build, last)| run_jobs(build, [vote_by(0, build), vote_by(1, build), last]));
+    let setup = Setup { quorum: 2, has_release_log: true, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps: steps.concat() });
+}
+
+/// `verify` refuses `latest` on an image that the log lacks. So a promotion that leaves the tag there must not succeed.
+#[test]
+fn a_newer_image_that_the_log_lacks_does_not_keep_latest() {
+    let (unlogged, hotfix) = (build_of(0, "refs/tags/v1.5.0", 'A'), build_of(1, "refs/tags/v1.4.3", 'B'));
+    let by_hand = Action::EditRegistry(RegistryEdit::MoveTag("latest".to_owned()));
+    let adopt = Promotion { options: [PromoteOption::Adopt].into(), ..Promotion::of_candidate(hotfix) };
+    let steps = [
+        run_jobs(unlogged, [vote_by(0, unlogged), by_hand]),
+        run_jobs(hotfix, [vote_by(0, hotfix), promote_candidate(hotfix), Action::Promote(adopt)]),
+    ];
+    let setup = Setup { has_release_log: true, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps: steps.concat() });
+}
+
+#[test]
+fn a_mirror_counts_a_vote_that_its_origin_does_not_list_yet() {
+    let build = build_of(0, "refs/tags/v1.5.0", 'A');
+    let vote = Action::Vote { builder: BUILDERS[0], stated: build, tool: Tool::Quorate };
+    let tag = build.commit.candidate_tag();
+    let copy = Action::EditRegistry(RegistryEdit::CopyToMirror(tag.clone()));
+    let verify = Action::Check { checker: Checker::Verify, place: Place::Mirror, tag };
+    let mut steps = run_jobs(build, [vote, copy, verify]);
+    steps[2].fault = Some(Fault::LateListing);
+    assert_keeps_all_promises(&History { setup: simple_setup(), steps });
+}
