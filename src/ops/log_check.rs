@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::{join_all, try_join_all};
-pub(crate) use quorate_core::offline::{LogCheck, log_proofs, names, read_proof};
+pub(crate) use quorate_core::offline::{LogCheck, log_proofs, read_proof};
 use tokio::sync::OnceCell;
 
 use super::context::Context;
+pub(crate) use crate::anchor::check::names;
 use crate::anchor::check::{LogQuery, MAX_NEWER_RELEASES_JUDGED, TagToConfirm, passes_unread};
 use crate::anchor::log::{Held, Log, LogError};
 use crate::clock;

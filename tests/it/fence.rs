@@ -114,7 +114,7 @@ fn only_the_tag_writer_writes_tags() {
         .iter()
         .flat_map(|folder| violations(folder, &["Approval {"]))
         .filter(|violation| {
-            !violation.starts_with("crates/core/src/policy/decide.rs")
+            !violation.starts_with("crates/core/src/policy/decision.rs")
                 && !violation.starts_with("crates/core/src/policy/approval.rs")
         })
         .collect();

@@ -39,7 +39,7 @@ fn compare(python: &Path, writer: &Path, seed: u64) {
     let pipe = folder.path().join("cases");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let writing = Command::new(writer)
-        .args(["policy::model::random_cases_reach_every_verdict_and_are_written", "--exact"])
+        .args(["policy::second_model::random_cases_reach_every_verdict_and_are_written", "--exact"])
         .env("QUORATE_MODEL_CASES", &pipe)
         .env("QUORATE_MODEL_COUNT", CASES.to_string())
         .env("QUORATE_MODEL_SEED", seed.to_string())

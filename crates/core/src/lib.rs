@@ -20,6 +20,7 @@
 pub mod anchor;
 pub mod attestation;
 pub mod cluster;
+mod compat;
 pub mod error;
 #[doc(hidden)]
 pub mod gather;

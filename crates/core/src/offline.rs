@@ -2,7 +2,6 @@
 
 use jiff::Timestamp;
 
-use crate::anchor::Names;
 use crate::anchor::check::LogQuery;
 use crate::anchor::log::Held;
 use crate::attestation::{Rejection, Trusts};
@@ -69,13 +68,6 @@ fn check_proofs(policy: &Policy, proofs: &[Proof], verdict: Verdict) -> Result<L
         unavailable.push(format!("0x{}", data_encoding::HEXLOWER.encode(&contract.address)));
     }
     Ok(LogCheck { verdict, held, unavailable })
-}
-
-/// The names that votes use for the repository of an image.
-pub fn names(policy: &Policy, verdict: &Verdict) -> Names {
-    let rules = policy.rules(&verdict.repository);
-    let known = rules.iter().flat_map(|rule| rule.names()).chain([&verdict.repository]);
-    known.chain(verdict.group.as_ref().map(|group| &group.name)).collect()
 }
 
 /// The release log proofs in an offline bundle. They are not verified yet.

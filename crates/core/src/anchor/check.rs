@@ -10,9 +10,9 @@ use super::log::{Held, Log, proven, seen};
 use super::{Names, Release};
 use crate::error::Error;
 use crate::oci::{Digest, Tag};
-use crate::offline::names;
+use crate::policy::model::{ImageDigests, ReleaseIdentity};
 use crate::policy::moves::{self, Allowances, Before, Old};
-use crate::policy::verdict::Newness;
+use crate::policy::tag::Newness;
 use crate::policy::{Anchor, Approval, ImageRule, Outcome, Policy, Refusal, TagKind, Verdict};
 use crate::reason::Reason;
 use crate::tlog::Proof;
@@ -239,9 +239,17 @@ impl<'a> LogQuery<'a> {
     }
 
     fn is_withdrawn(&self, release: &Release, rules: &[&ImageRule]) -> bool {
-        let images = release.images().values().flat_map(|image| [image.config, image.manifest]);
-        rules.iter().any(|rule| rule.withdrawal_of(release.commit()).is_some())
-            || images.chain([release.index()]).any(|digest| self.policy.withdrawal(&digest).is_some())
+        let images = release.images().iter().map(|(platform, image)| ImageDigests {
+            platform: platform.clone(),
+            manifest: image.manifest,
+            config: image.config,
+        });
+        let release = ReleaseIdentity {
+            index: release.index(),
+            images: images.collect(),
+            commits: vec![release.commit()],
+        };
+        !self.policy.explain_withdrawal(rules, &release).is_empty()
     }
 
     fn rules_for(&self, tag: &Tag) -> Vec<&'a ImageRule> {
@@ -281,6 +289,13 @@ fn would_move(tag: &Tag, entry: &NewerEntry<'_>, current: &Verdict, other: &Verd
         }
     }
     if newer.newness(tag).as_ref() < Some(&entry.newness) { WouldMove::Unknown } else { WouldMove::No }
+}
+
+/// The names that votes use for the repository of an image.
+pub fn names(policy: &Policy, verdict: &Verdict) -> Names {
+    let rules = policy.rules(&verdict.repository);
+    let known = rules.iter().flat_map(|rule| rule.names()).chain([&verdict.repository]);
+    known.chain(verdict.group.as_ref().map(|group| &group.name)).collect()
 }
 
 #[cfg(test)]

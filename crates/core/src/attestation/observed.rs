@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use sigstore_types::Checkpoint;
 
-use super::trust::{Log, Trusts, starts};
+use super::trust::{Log, Trusts};
+use super::trusted_root::starts;
 use super::{PublicKey, Transparency, Witnesses};
 use crate::oci::Digest;
 

@@ -5,16 +5,15 @@ use std::fmt;
 use std::num::NonZeroUsize;
 
 use jiff::Timestamp;
-use sigstore_trust_root::{CertificateAuthority, TimeRange};
-use sigstore_types::{Checkpoint, DerCertificate, LogId};
+use sigstore_trust_root::TimeRange;
+use sigstore_types::{Checkpoint, LogId};
 use sigstore_verify::Verifier;
-use x509_cert::Certificate;
-use x509_cert::der::Decode as _;
 use x509_cert::spki::SubjectPublicKeyInfoRef;
 
 use super::authorities::Authorities;
 use super::operators::{self, Operators};
 use super::trusted_root::Entries;
+pub use super::trusted_root::TrustError;
 use super::{PublicKey, Witness, Witnesses};
 
 /// A trusted root, ready for verification.
@@ -73,34 +72,6 @@ pub(super) struct Log {
     pub(super) operator: Option<String>,
     pub(super) valid_for: Option<TimeRange>,
     pub(super) verifier: Verifier,
-}
-
-/// Why a trusted root cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum TrustError {
-    /// Not the JSON of a trusted root.
-    #[error("not a Sigstore trusted root: {0}")]
-    Malformed(String),
-    /// The verifier refuses a key, a validity period or a certificate chain.
-    #[error("the trusted root cannot be used: {0}")]
-    Refused(#[from] sigstore_verify::Error),
-    /// The trusted root lacks a required log or timestamp authority.
-    #[error("the trusted root names no {0}")]
-    Empty(&'static str),
-    /// The trusted root has fewer log operators than the policy requires.
-    #[error(
-        "the trusted root has logs of {known} known operators, but the policy requires {wanted}: name the \
-         operators with `log_operators` in the policy"
-    )]
-    Operators {
-        /// The required number of log operators.
-        wanted: usize,
-        /// The number of log operators that are known to be distinct.
-        known: usize,
-    },
-    /// A log would be its own witness.
-    #[error("the witness `{0}` has the key of a log")]
-    Witness(String),
 }
 
 impl Trusts {
@@ -266,38 +237,6 @@ impl Trust {
     pub fn left_out(&self) -> &[String] {
         &self.left_out
     }
-}
-
-/// Narrows an authority's validity to the period in which all its certificates are valid. The verifier treats
-/// them as roots, and does not check their validity.
-pub(super) fn narrow(authority: &mut CertificateAuthority) -> Result<(), TrustError> {
-    for certificate in &authority.cert_chain.certificates {
-        let own = validity(&certificate.raw_bytes).map_err(TrustError::Malformed)?;
-        let window = authority.valid_for.unwrap_or(own);
-        let end = match (window.end, own.end) {
-            (Some(one), Some(other)) => Some(one.min(other)),
-            (one, other) => one.or(other),
-        };
-        authority.valid_for = Some(TimeRange::new(window.start.max(own.start), end));
-    }
-    Ok(())
-}
-
-/// The `notBefore` time of an unverified certificate.
-pub(super) fn starts(certificate: &[u8]) -> Option<Timestamp> {
-    validity(&DerCertificate::from_bytes(certificate)).ok().map(|window| window.start)
-}
-
-fn validity(certificate: &DerCertificate) -> Result<TimeRange, String> {
-    let read = Certificate::from_der(certificate.as_bytes()).map_err(|error| error.to_string())?;
-    let validity = read.tbs_certificate.validity;
-    let time = |time: x509_cert::time::Time| {
-        i64::try_from(time.to_unix_duration().as_secs())
-            .map_err(|error| error.to_string())
-            // RFC 5280, section 4.1.2.5: the end of the year 9999 means no expiry.
-            .map(|seconds| Timestamp::from_second(seconds).unwrap_or(Timestamp::MAX))
-    };
-    Ok(TimeRange::new(time(validity.not_before)?, Some(time(validity.not_after)?)))
 }
 
 impl Log {

@@ -9,8 +9,8 @@ use toml::Spanned;
 
 use crate::oci::pattern::RepositoryPattern;
 use crate::oci::{Digest, Repository};
-use crate::policy::file::{line_of, rule, text};
 use crate::policy::moment::{Age, Moment};
+use crate::policy::parser::error::{line_of, rule, text};
 use crate::policy::{ImageRule, Policy, PolicyError, WeakSpot};
 
 /// The default of `stale`: how long cached votes are used while a registry is down.

@@ -7,8 +7,8 @@ use std::num::NonZeroU32;
 use jiff::Timestamp;
 
 use super::commits::{CommitSet, Position};
+use super::tag::Newness;
 use super::tag::{Bar, Feed, Pattern, TagKind, TagMismatch, TagRule};
-use super::verdict::Newness;
 use super::version::{GitTags, Version};
 use super::vote::Group;
 use crate::attestation::summary::Input;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::file::ImageRule;
+use super::model::ImageRule;
 use crate::oci::{Config, Descriptor, Digest, ImageIndex, Manifest, Platform, Repository, media_type};
 use crate::reason::Reason;
 use crate::text::shortened;

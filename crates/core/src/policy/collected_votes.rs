@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::builder::Builder;
 use super::candidate::{Candidate, PlatformImage};
-use super::file::{ImageRule, Policy};
+use super::model::{ImageRule, Policy};
 use super::question::{Expected, Purpose};
 use super::tally::{JudgedGroup, Tally};
 use super::verdict::{Cell, Ignored, Status, Waived};

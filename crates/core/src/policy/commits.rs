@@ -5,11 +5,13 @@
 
 use std::collections::BTreeSet;
 
+use super::candidate::Refusal;
+use super::tag::Newness;
 use super::tag::{TagKind, TagMismatch, TagRule, find_rule};
-use super::verdict::Newness;
 use super::version::{Version, fits_version_tag};
 use super::vote::Group;
 use crate::oci::Tag;
+use crate::reason::Reason;
 
 /// Commits that give one image, with the tag rules that apply to the image.
 #[derive(Debug, Clone, Default)]
@@ -184,4 +186,23 @@ impl RuleFacts {
             _ => Ok(version),
         }
     }
+}
+
+/// The refusal if `verify` does not accept `tag` for an image because of this mismatch.
+pub(super) fn explain_mismatch(mismatch: TagMismatch, tag: &Tag, commits: &CommitSet) -> Option<Refusal> {
+    let (reason, detail) = match mismatch {
+        TagMismatch::Feed => {
+            let feed = &commits.rule(tag)?.feed;
+            (Reason::TagFeed, format!("`{tag}` only takes releases of {feed}, and too few votes state that"))
+        }
+        TagMismatch::Version => {
+            let stated: Vec<String> = commits.versions_for(tag).iter().map(ToString::to_string).collect();
+            let stated = if stated.is_empty() { "no version".to_owned() } else { stated.join(", ") };
+            let detail =
+                format!("`{tag}` needs a release of the version in its name, and the votes state {stated}");
+            (Reason::TagVersion, detail)
+        }
+        TagMismatch::NoRule | TagMismatch::Prerelease => return None,
+    };
+    Some(Refusal { reason, detail })
 }

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::builder::Builder;
-use super::file::{ImageRule, Policy};
+use super::model::{ImageRule, Policy};
 use super::question::Evidence;
 use super::vote::{Group, ProvenanceVote, Vote};
 use crate::attestation::{Claim, Provenance, Statement};

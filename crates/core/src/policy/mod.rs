@@ -5,6 +5,7 @@
 //! tag.
 //!
 //! ```text
+//! Policy               the rules and the builders, parsed from TOML           (model, parser)
 //! Evidence, Expected   statements about an image, and what the caller expects (question)
 //!    │
 //! CollectedVotes       each statement is a vote, or is rejected               (collected_votes, vote)
@@ -26,11 +27,12 @@ pub mod candidate;
 pub mod collected_votes;
 mod commits;
 pub mod consent;
-pub mod decide;
+pub(crate) mod decision;
 mod distinct_builders;
-pub mod file;
+pub(crate) mod model;
 pub(crate) mod moment;
 pub mod moves;
+pub(crate) mod parser;
 #[doc(hidden)]
 pub mod plan;
 mod platforms;
@@ -50,21 +52,24 @@ pub mod vote;
 pub mod weak;
 
 #[cfg(test)]
-mod model;
-#[cfg(test)]
 mod props;
 #[cfg(test)]
 pub(crate) mod samples;
+#[cfg(test)]
+mod second_model;
 #[cfg(test)]
 mod vectors;
 
 pub use builder::{Builder, Domain, Domains};
 pub use candidate::{Candidate, Refusal};
-pub use decide::decide;
-pub use file::{Agreement, Anchor, Contract, ImageRule, Policy, PolicyError, TrustRule, TrustSource, Waiver};
+pub use decision::decide;
+pub use model::{Agreement, Anchor, Contract, ImageRule, Policy, TrustRule, TrustSource, Waiver};
+pub use parser::error::PolicyError;
 pub use question::{Evidence, Expected, Purpose};
 pub use tag::{Bar, Feed, Glob, TagKind, TagRule};
 pub use verdict::{Approval, Cell, Outcome, PlatformRow, Status, Verdict};
 pub use weak::{WeakSpot, weak_spots};
 #[doc(hidden)]
-pub use {approval::SearchScope, decide::Question};
+pub use {approval::SearchScope, decision::Question};
+
+pub use crate::compat::policy::*;

@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 
-use super::candidate::{Candidate, Refusal};
-use super::commits::{CommitSet, Position};
-use super::decide::decide;
-use super::file::Policy;
+use super::candidate::Candidate;
+use super::commits::{Position, explain_mismatch};
+use super::decision::decide;
+use super::model::Policy;
 use super::question::{Evidence, Expected};
 use super::tag::{TagKind, TagMismatch};
 use super::verdict::{Approval, Verdict};
@@ -263,31 +263,12 @@ fn check_forward(tag: &Tag, ours: &Position<'_>, theirs: &TaggedRelease<'_>) -> 
     })
 }
 
-/// The refusal if `verify` does not accept `tag` for an image because of this mismatch.
-pub(super) fn explain_mismatch(mismatch: TagMismatch, tag: &Tag, commits: &CommitSet) -> Option<Refusal> {
-    let (reason, detail) = match mismatch {
-        TagMismatch::Feed => {
-            let feed = &commits.rule(tag)?.feed;
-            (Reason::TagFeed, format!("`{tag}` only takes releases of {feed}, and too few votes state that"))
-        }
-        TagMismatch::Version => {
-            let stated: Vec<String> = commits.versions_for(tag).iter().map(ToString::to_string).collect();
-            let stated = if stated.is_empty() { "no version".to_owned() } else { stated.join(", ") };
-            let detail =
-                format!("`{tag}` needs a release of the version in its name, and the votes state {stated}");
-            (Reason::TagVersion, detail)
-        }
-        TagMismatch::NoRule | TagMismatch::Prerelease => return None,
-    };
-    Some(Refusal { reason, detail })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::policy::Bar;
     use crate::policy::approval::ReportedCommit;
-    use crate::policy::commits::{CommitFacts, RuleFacts};
+    use crate::policy::commits::{CommitFacts, CommitSet, RuleFacts};
     use crate::policy::tag::default_rules;
     use crate::policy::version::GitTags;
     use crate::policy::vote::Group;

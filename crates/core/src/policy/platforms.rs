@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::candidate::{Candidate, PlatformImage, Refusal, buildkit_note};
-use super::file::ImageRule;
+use super::model::ImageRule;
 use super::question::{Expected, Purpose};
 use super::tally::{BuilderResult, Tally};
 use crate::oci::{Platform, System};

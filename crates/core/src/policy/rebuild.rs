@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::candidate::{Candidate, PlatformImage};
-use super::file::{ImageRule, Policy};
+use super::model::{ImageRule, Policy};
 use super::question::Evidence;
 use super::vote::{ProvenanceVote, Vote};
 use crate::attestation::source::source;
@@ -73,7 +73,7 @@ pub struct Order {
 
 /// Whether a rule lets votes name this git ref.
 pub fn allows_ref(rule: &ImageRule, git_ref: &str) -> bool {
-    rule.takes(Some(git_ref))
+    rule.allows_ref(Some(git_ref))
 }
 
 /// The work for one ref and system. It is empty if the candidate has no image for the system.

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 
 use super::candidate::PlatformImage;
 use super::commits::{CommitFacts, CommitSet, RuleFacts};
-use super::file::ImageRule;
+use super::model::ImageRule;
 use super::tag::{Pattern, TagRule};
 use super::tally::{CountedVote, JudgedGroup, Rank};
 use super::version::Version;

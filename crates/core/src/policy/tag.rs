@@ -10,6 +10,9 @@ use super::version::{GitTags, Template, Version};
 pub use crate::glob::Glob;
 use crate::oci::Tag;
 
+/// Sorts the releases that a tag may name: by version, then by sequence.
+pub type Newness = (Option<Version>, u64);
+
 /// How a tag may move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TagKind {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::builder::{Builder, Domains};
 use super::candidate::PlatformImage;
 use super::distinct_builders::max_distinct;
-use super::file::{Agreement, ImageRule};
+use super::model::{Agreement, ImageRule};
 use super::verdict::Status;
 use super::vote::{PROVENANCE_NOTE, ProvenanceVote, Vote};
 use crate::attestation::summary::Input;

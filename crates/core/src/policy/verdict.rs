@@ -9,8 +9,8 @@ use crate::reason::Reason;
 pub use super::approval::Approval;
 use super::builder::Domains;
 use super::candidate::Refusal;
-use super::version::Version;
 use super::vote::Group;
+pub use crate::compat::policy_verdict::*;
 
 /// The result of a decision, with the reason for each builder and platform.
 #[derive(Debug, Clone)]
@@ -68,9 +68,6 @@ pub enum Outcome {
     /// The quorum agrees. The [`Approval`] permits tags to move.
     Met(Approval),
 }
-
-/// Sorts the releases that a tag may name: by version, then by sequence.
-pub type Newness = (Option<Version>, u64);
 
 /// The votes for one platform.
 #[derive(Debug, Clone)]

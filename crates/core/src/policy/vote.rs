@@ -5,7 +5,7 @@ use std::fmt;
 use jiff::{SignedDuration, Timestamp};
 
 use super::builder::{Builder, Claims, Credential, Revocation};
-use super::file::{Field, ImageRule, Policy};
+use super::model::{Field, ImageRule, Policy};
 use super::question::Purpose;
 use crate::attestation::source::source;
 use crate::attestation::{
@@ -339,12 +339,9 @@ fn check_subject(fields: &StatedFields<'_>, rule: &ImageRule, repository: &Repos
         Some(_) => {}
     }
     match fields.target {
-        _ if rule.targets.is_empty() => Ok(()),
+        target if rule.allows_target(target) => Ok(()),
         None => Err((Reason::TargetMissing, "the statement has no `target`".to_owned())),
-        Some(target) if !rule.targets.contains(target) => {
-            Err((Reason::TargetNotAllowed, format!("`target` is {target:?}")))
-        }
-        Some(_) => Ok(()),
+        Some(target) => Err((Reason::TargetNotAllowed, format!("`target` is {target:?}"))),
     }
 }
 
@@ -451,7 +448,7 @@ fn no_verified_time() -> (Reason, String) {
 
 /// Checks the git ref and the fields that the rule requires.
 fn check_rule(fields: &StatedFields<'_>, rule: &ImageRule) -> Checked {
-    if !rule.takes(fields.git_ref) {
+    if !rule.allows_ref(fields.git_ref) {
         let shown = fields.git_ref.map_or("absent".to_owned(), |text| format!("{text:?}"));
         let allowed: Vec<&str> = rule.refs.iter().map(String::as_str).collect();
         let detail = format!("`ref` is {shown}, and the policy allows {}", allowed.join(", "));
@@ -506,7 +503,7 @@ fn check_age(
     }
     // A statement without a sequence never meets `min_sequence`.
     let sequence = fields.sequence.unwrap_or_default();
-    if sequence < rule.min_sequence {
+    if !rule.allows_sequence(sequence) {
         let least = rule.min_sequence;
         return Err((
             Reason::SequenceTooLow,

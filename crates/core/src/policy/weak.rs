@@ -6,7 +6,7 @@ use sigstore_crypto::KeyAlgorithm;
 use unicode_security::skeleton;
 
 use super::builder::{Builder, Claims, Domain};
-use super::file::{ImageRule, Policy};
+use super::model::{ImageRule, Policy};
 use crate::attestation::{CertificateClaim, Matcher, MaySign, Transparency};
 
 /// Something that a policy allows, but that its owner may not intend.

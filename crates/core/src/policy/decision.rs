@@ -9,10 +9,10 @@ use super::approval::{Approval, ReportedCommit};
 use super::builder::Domains;
 use super::candidate::{Candidate, PlatformImage, Refusal};
 use super::collected_votes::CollectedVotes;
-use super::commits::CommitSet;
-use super::file::{ImageRule, Policy};
-use super::moves::explain_mismatch;
+use super::commits::{CommitSet, explain_mismatch};
+use super::model::{ImageDigests, ImageRule, Policy, ReleaseIdentity};
 use super::platforms::PlatformRules;
+use super::question::{Evidence, Expected, Purpose};
 use super::stated_facts::{JudgedCommit, StatedFacts, main_git_ref, unparsed_git_tag};
 use super::tag::Bar;
 use super::tally::{JudgedGroup, Rank, judge};
@@ -22,10 +22,6 @@ use super::vote::{Group, ProvenanceVote, Vote};
 use crate::attestation::Commit;
 use crate::oci::{Digest, Platform, Tag};
 use crate::reason::Reason;
-
-/// Earlier releases offered these types here.
-#[doc(hidden)]
-pub use super::question::{Evidence, Expected, Purpose};
 
 /// Judges `candidate` under `policy`.
 ///
@@ -84,7 +80,6 @@ impl Question<'_> {
         let (images, mut refusals) = candidate.images(Some(rule));
         let platforms = PlatformRules::new(rule, candidate, &images, expected);
         refusals.extend(platforms.refusals(&images));
-        refusals.extend(withdrawn_images(policy, candidate.digest(), &images));
 
         let bar = required_quorum(rule, expected, extra.bar);
         let need = bar.quorum.get() as usize;
@@ -104,6 +99,11 @@ impl Question<'_> {
         let tag_check = expected.tag.as_ref().map(|tag| TagCheck::new(tag, facts, &commits, expected));
         let reported = select_commit(&commits, &facts, &approved, tag_check.as_ref(), expected, extra);
 
+        let has_quorum = reported.is_some_and(|commit| commit.votes.rank == Rank::Met);
+        let release = identify_release(candidate.digest(), &images, if has_quorum { &commits } else { &[] });
+        let withdrawals = policy.explain_withdrawal(&[rule], &release);
+        refusals.extend(withdrawals.into_iter().map(|detail| Refusal { reason: Reason::Withdrawn, detail }));
+
         let outcome = match reported.map(|commit| (commit, commit.votes.rank)) {
             None | Some((_, Rank::Short)) => Outcome::Short,
             Some((_, Rank::Dissent)) => Outcome::Dissent,
@@ -113,7 +113,6 @@ impl Question<'_> {
                 Outcome::Refused
             }
             Some((commit, Rank::Met)) => {
-                refusals.extend(withdrawn_commit(rule, &commits, &refusals));
                 refusals.extend(tag_check.and_then(|check| check.refusal(&commit.group)));
                 if !platforms.is_whole() {
                     approved.rules.clear();
@@ -345,44 +344,23 @@ impl<'a> TagCheck<'a> {
     }
 }
 
-/// Refusals for images that the policy withdraws, in any of its image rules and repositories.
-///
-/// Withdrawals name configurations. A new index or manifest for the same image is easily made, but its
-/// configuration keeps the digest. Policies that name the digest of a manifest or an index work too.
-fn withdrawn_images(
-    policy: &Policy,
+/// The digests of a release, and those of its commits that have a quorum.
+fn identify_release<'a>(
     index: Digest,
     images: &BTreeMap<Platform, PlatformImage>,
-) -> Vec<Refusal> {
-    let named = |digest: &Digest| policy.withdrawal(digest).map(|one| one.reason.as_str());
-    let refusal =
-        |what: String, why: &str| Refusal { reason: Reason::Withdrawn, detail: format!("{what}: {why}") };
-    let refused = images.iter().filter_map(|(platform, image)| {
-        let of = |what: &str, digest: &Digest| {
-            Some(refusal(format!("{platform}, {what} {digest}"), named(digest)?))
-        };
-        of("configuration", &image.config_digest).or_else(|| of("manifest", &image.digest))
+    commits: &'a [JudgedCommit<'_>],
+) -> ReleaseIdentity<'a> {
+    let images = images.iter().map(|(platform, image)| ImageDigests {
+        platform: platform.to_string(),
+        manifest: image.digest,
+        config: image.config_digest,
     });
-    let refused: Vec<Refusal> = refused.collect();
-    if refused.is_empty() {
-        let this = || format!("index {index} (another index of the same images is not withdrawn)");
-        return named(&index).map(|why| refusal(this(), why)).into_iter().collect();
+    let approved = commits.iter().filter(|commit| commit.votes.rank == Rank::Met);
+    ReleaseIdentity {
+        index,
+        images: images.collect(),
+        commits: approved.map(|commit| &commit.group.commit).collect(),
     }
-    refused
-}
-
-/// The refusal if the policy withdraws an approved commit, unless the image is already refused as withdrawn. Its other
-/// commits do not help: they give the same image.
-fn withdrawn_commit(rule: &ImageRule, commits: &[JudgedCommit<'_>], refusals: &[Refusal]) -> Option<Refusal> {
-    if refusals.iter().any(|refusal| refusal.reason == Reason::Withdrawn) {
-        return None;
-    }
-    commits.iter().filter(|commit| commit.votes.rank == Rank::Met).find_map(
-        |JudgedCommit { group, .. }| {
-            let detail = format!("commit {}: {}", group.commit, rule.withdrawal_of(&group.commit)?.reason);
-            Some(Refusal { reason: Reason::Withdrawn, detail })
-        },
-    )
 }
 
 fn new_verdict(policy: &Policy, candidate: &Candidate, outcome: Outcome, refusals: Vec<Refusal>) -> Verdict {

@@ -1,13 +1,11 @@
-//! `[[image.tag]]` and `[[image.withdrawn]]`: the tags that a release may have, and releases that must no
-//! longer run.
-
-use std::collections::BTreeSet;
+//! Parses `[[image.tag]]` and `[[image.withdrawn]]`.
 
 use serde::Deserialize;
 
-use super::{PolicyError, name, rule};
+use super::error::{PolicyError, name, rule};
 use crate::attestation::Commit;
 use crate::oci::Digest;
+use crate::policy::model::Withdrawn;
 use crate::policy::tag::{Bar, Feed, Glob, Pattern, TagKind, TagRule};
 use crate::policy::version::{GitTags, Template};
 
@@ -40,18 +38,6 @@ pub(super) struct FileWithdrawn {
     configs: Vec<Digest>,
     commit: Option<Commit>,
     reason: String,
-}
-
-/// A release that must no longer run.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Withdrawn {
-    /// The configuration digests of its images. Unlike an index, a configuration cannot be changed without
-    /// changing the image.
-    pub configs: BTreeSet<Digest>,
-    /// The commit of the release. Every build of it is withdrawn too.
-    pub commit: Option<Commit>,
-    /// The reason, which the verdict shows.
-    pub reason: String,
 }
 
 /// Reads `git_tags`: how the git tags of an image contain the version.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
-use super::{PolicyError, name, rule, text};
+use super::error::{PolicyError, name, rule, text};
 use crate::attestation::signer::SanPattern;
 use crate::attestation::{CertificateClaim, Matcher, MaySign, PublicKey, Trusts};
 use crate::oci::Slot;

@@ -1,36 +1,15 @@
-//! `[[anchor]]` with `kind = "contract"`: a contract on a chain that counts the votes of a release.
+//! Parses `[[anchor]]` with `kind = "contract"`.
 
 use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
 use url::Url;
 
-use super::anchor::Scope;
-use super::{PolicyError, rule};
+use super::error::{PolicyError, rule};
+use crate::policy::model::{Contract, Scope};
 
 /// The maximum number of RPC addresses.
 const MAX_RPC_ADDRESSES: usize = 16;
-
-/// A contract that must have counted the votes of a release. The contract itself defines the accepted keys.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Contract {
-    /// The address of the contract.
-    pub address: [u8; 20],
-    /// The id of the chain.
-    pub chain: u64,
-    /// How many operators the contract requires.
-    pub quorum: usize,
-    /// The RPC endpoints of the chain.
-    pub rpc: Vec<Url>,
-    /// How many RPC endpoints must return the same state.
-    pub agree: usize,
-    /// The maximum age of the block that contains the state.
-    pub max_age: SignedDuration,
-    /// Whether images may run if the endpoints cannot be reached.
-    pub may_be_missed: bool,
-    /// The images whose releases the contract must have counted.
-    pub images: Scope,
-}
 
 /// The fields that only a contract has.
 #[derive(Default)]

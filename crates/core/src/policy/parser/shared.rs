@@ -1,6 +1,7 @@
 //! Several `[[image]]` rules for one repository. Each has its own targets and tags.
 
-use super::{ImageRule, PolicyError, rule};
+use super::error::{PolicyError, rule};
+use crate::policy::model::ImageRule;
 use crate::policy::tag::Pattern;
 
 /// Refuses a rule that shares targets or tags with an earlier rule for the same repository.

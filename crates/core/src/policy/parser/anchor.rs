@@ -1,64 +1,18 @@
-//! `[[anchor]]`: the release logs and contracts that must contain a release before it runs.
+//! Parses `[[anchor]]`.
 
-use jiff::SignedDuration;
 use serde::Deserialize;
 
-use super::contract::{Contract, Fields};
-use super::{ImageRule, PolicyError, rule};
+use super::contract::Fields;
+use super::error::{PolicyError, rule};
 use crate::attestation::LogKey;
 use crate::oci::pattern::RepositoryPattern;
 use crate::oci::{Digest, Reference, Repository};
+use crate::policy::model::{Anchor, Contract, Scope};
 use crate::policy::moment::Age;
 use crate::tlog::LogPolicy;
 
 /// Separates the repository in a log's name from a suffix. The suffix allows several logs in one repository.
 const NAME_SEPARATOR: char = '#';
-
-/// A release log. The releases of its images must be in it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Anchor {
-    /// The key of the log, and the witnesses that must have cosigned it.
-    pub log: LogPolicy,
-    /// The maximum age of the cosignatures when the newest release is determined.
-    pub max_age: SignedDuration,
-    /// Whether images may run if the log cannot be reached.
-    pub may_be_missed: bool,
-    /// The images whose releases must be in the log.
-    pub images: Scope,
-    key: LogKey,
-    place: Reference,
-    next: Reference,
-}
-
-/// The repositories that an `[[anchor]]` applies to. Empty: all.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Scope(Vec<RepositoryPattern>);
-
-impl Scope {
-    /// Whether the `[[anchor]]` applies to `repository`.
-    pub fn covers(&self, repository: &Repository) -> bool {
-        self.0.is_empty() || self.0.iter().any(|images| images.covers(repository))
-    }
-
-    /// Whether the `[[anchor]]` applies to some repositories of a rule.
-    pub(in crate::policy) fn meets(&self, rule: &RepositoryPattern) -> bool {
-        self.0.is_empty() || self.0.iter().any(|images| overlap(images, rule))
-    }
-
-    /// An entry that matches none of the image rules.
-    pub(super) fn unused(&self, rules: &[ImageRule]) -> Option<&RepositoryPattern> {
-        self.0.iter().find(|images| !rules.iter().any(|rule| overlap(images, rule.pattern())))
-    }
-
-    /// The entries, as the policy writes them.
-    pub fn written(&self) -> Vec<String> {
-        self.0.iter().map(ToString::to_string).collect()
-    }
-}
-
-fn overlap(images: &RepositoryPattern, rule: &RepositoryPattern) -> bool {
-    images == rule || images.is_above(rule) || rule.is_above(images)
-}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -97,23 +51,6 @@ enum Unreachable {
     #[default]
     Refuse,
     Pass,
-}
-
-impl Anchor {
-    /// The name and key of the log.
-    pub fn key(&self) -> &LogKey {
-        &self.key
-    }
-
-    /// The tag that stores the log.
-    pub fn place(&self) -> &Reference {
-        &self.place
-    }
-
-    /// The tag that stores the next version of the log until witnesses have cosigned it.
-    pub fn next(&self) -> &Reference {
-        &self.next
-    }
 }
 
 impl FileAnchor {

@@ -1,8 +1,9 @@
-//! The policy file (TOML). It is parsed into types that cannot contain an invalid policy.
+//! The parser of the policy file (TOML).
 
 mod anchor;
 mod builder;
 mod contract;
+pub(crate) mod error;
 mod image;
 mod shared;
 mod tag;
@@ -10,65 +11,19 @@ mod trust;
 
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
 use serde::Deserialize;
 use toml::Spanned;
 
 use super::builder::{Builder, Credential};
+use super::model::{Agreement, Anchor, Contract, ImageRule, Policy, TrustRule, Waiver};
 use super::moment::Moment;
-use crate::attestation::{MaySign, Signer, Transparency, Trust, Trusts, pem};
-use crate::oci::{Digest, Repository, Slot, Tag};
-use crate::text::is_hidden;
-pub use anchor::Anchor;
+use crate::attestation::{Transparency, Trusts, pem};
+use crate::oci::Digest;
 use anchor::FileAnchor;
 use builder::FileBuilder;
-pub use contract::Contract;
+use error::{PolicyError, line_of, name, rule};
 use image::FileImage;
-pub use image::{Agreement, Field, ImageRule};
-pub use tag::Withdrawn;
 use trust::FileTrust;
-pub use trust::{TrustRule, TrustSource};
-
-/// A policy: rules for images, and the builders that may vote.
-#[derive(Debug, Clone)]
-pub struct Policy {
-    digest: Digest,
-    images: Vec<ImageRule>,
-    builders: Vec<Builder>,
-    trusts: BTreeMap<String, TrustRule>,
-    waivers: Vec<Waiver>,
-    anchors: Vec<Anchor>,
-    contracts: Vec<Contract>,
-}
-
-/// Excludes one signed statement from the decision. It counts neither as a vote nor as a dissent.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Waiver {
-    /// The SHA-256 of the signed statement.
-    pub statement: Digest,
-    /// The reason, which the verdict shows.
-    pub reason: String,
-    /// The end of the waiver. From then on the statement counts again.
-    pub until: Timestamp,
-}
-
-/// Why a policy is refused.
-#[derive(Debug, thiserror::Error)]
-pub enum PolicyError {
-    /// Not TOML, an unknown field, or a field of the wrong type. The message shows the position.
-    #[error("{0}")]
-    Toml(#[from] toml::de::Error),
-    /// A table with an invalid or contradictory value.
-    #[error("{}{place}: {why}", .line.map(|line| format!("line {line}: ")).unwrap_or_default())]
-    Rule {
-        /// The line on which the table begins. The first line is 1.
-        line: Option<usize>,
-        /// The table, such as `[[builder]] garnix`.
-        place: String,
-        /// The problem.
-        why: String,
-    },
-}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -175,108 +130,6 @@ impl Policy {
         let (anchors, contracts) = read_anchors(file.anchor, &images, line, read)?;
         Ok(Self { digest: Digest::of(&pinned), images, builders, trusts, waivers, anchors, contracts })
     }
-
-    /// The SHA-256 of the policy, which every verdict contains.
-    pub fn digest(&self) -> Digest {
-        self.digest
-    }
-
-    /// The builders that may vote, in the order of the file.
-    pub fn builders(&self) -> &[Builder] {
-        &self.builders
-    }
-
-    /// The `[[image.withdrawn]]` entry with this digest, in any image rule.
-    #[doc(hidden)]
-    pub fn withdrawal(&self, digest: &Digest) -> Option<&Withdrawn> {
-        self.images.iter().flat_map(|rule| &rule.withdrawn).find(|one| one.configs.contains(digest))
-    }
-
-    /// The image rules, in the order of the file.
-    pub fn images(&self) -> &[ImageRule] {
-        &self.images
-    }
-
-    /// The first rule for `repository`.
-    pub fn image(&self, repository: &Repository) -> Option<&ImageRule> {
-        self.rules(repository).into_iter().next()
-    }
-
-    /// What the votes for `repository` must have in common, by the strictest of its rules.
-    pub fn agreement(&self, repository: &Repository) -> Agreement {
-        let rules = self.rules(repository);
-        let is_image = !rules.is_empty() && rules.iter().all(|rule| rule.agree == Agreement::Image);
-        if is_image { Agreement::Image } else { Agreement::Build }
-    }
-
-    /// The rules for `repository`, or else those for the longest path above it. Several rules for one
-    /// repository have different targets.
-    pub fn rules(&self, repository: &Repository) -> Vec<&ImageRule> {
-        let fits = |rule: &&ImageRule| rule.pattern.covers(repository);
-        let longest = self.images.iter().filter(fits).map(|rule| rule.pattern.weight()).max();
-        self.images.iter().filter(fits).filter(|rule| Some(rule.pattern.weight()) == longest).collect()
-    }
-
-    /// The rules for `repository` that govern at least one of the `tags`, or else all its rules.
-    pub fn rules_for(&self, repository: &Repository, tags: &[Tag]) -> Vec<&ImageRule> {
-        let all = self.rules(repository);
-        let has = |rule: &&ImageRule| tags.iter().any(|tag| rule.tag(tag).is_some());
-        let matching: Vec<&ImageRule> = all.iter().copied().filter(has).collect();
-        if matching.is_empty() { all } else { matching }
-    }
-
-    /// The builder that made a signature.
-    pub fn builder(&self, signer: &Signer) -> Option<&Builder> {
-        self.builders.iter().find(|builder| builder.credential(signer).is_some())
-    }
-
-    /// All keys and certificate identities that may sign for a builder, each with the builder's trust.
-    pub fn may_sign<'a>(&'a self, trusts: &'a Trusts) -> impl Iterator<Item = (&'a MaySign, &'a Trust)> {
-        self.builders
-            .iter()
-            .filter_map(|builder| Some((builder, trusts.get(&builder.trust)?)))
-            .flat_map(|(builder, trust)| builder.credentials.iter().map(move |c| (&c.may_sign, trust)))
-    }
-
-    /// All slots in which votes of builders may be stored.
-    pub fn slots(&self) -> Vec<Slot> {
-        self.builders.iter().flat_map(|builder| builder.slots.iter().cloned()).collect()
-    }
-
-    /// The trusts of all builders, by name.
-    pub fn trusts(&self) -> &BTreeMap<String, TrustRule> {
-        &self.trusts
-    }
-
-    /// The waiver of the statement with this SHA-256, if it has not ended.
-    pub fn waiver(&self, statement: Digest, now: Timestamp) -> Option<&Waiver> {
-        self.waivers.iter().find(|waiver| waiver.statement == statement && now < waiver.until)
-    }
-
-    /// The release logs that must contain the releases of `repository`.
-    pub fn anchors_of(&self, repository: &Repository) -> Vec<&Anchor> {
-        self.anchors.iter().filter(|anchor| anchor.images.covers(repository)).collect()
-    }
-
-    /// The contracts that must have counted the votes for releases of `repository`.
-    pub fn contracts_of(&self, repository: &Repository) -> Vec<&Contract> {
-        self.contracts.iter().filter(|contract| contract.images.covers(repository)).collect()
-    }
-
-    /// Whether releases of `repository` must be in a release log or a contract.
-    pub fn is_anchored(&self, repository: &Repository) -> bool {
-        !self.anchors_of(repository).is_empty() || !self.contracts_of(repository).is_empty()
-    }
-
-    /// All release logs, in the order of the file.
-    pub fn anchors(&self) -> &[Anchor] {
-        &self.anchors
-    }
-
-    /// All waivers, in the order of the file.
-    pub fn waivers(&self) -> &[Waiver] {
-        &self.waivers
-    }
 }
 
 /// Reads the `[[anchor]]` tables: release logs and contracts.
@@ -324,25 +177,6 @@ fn read_anchors(
     Ok((anchors, contracts))
 }
 
-/// The line that contains the byte at offset `at`. The first line is 1.
-pub(crate) fn line_of(text: &str, at: usize) -> Option<usize> {
-    text.get(..at).map(|before| before.matches('\n').count() + 1)
-}
-
-pub(crate) fn rule(place: &str, why: impl Into<String>) -> PolicyError {
-    PolicyError::Rule { line: None, place: place.to_owned(), why: why.into() }
-}
-
-impl PolicyError {
-    /// Adds the line of the table to the error.
-    pub(crate) fn on(self, at: Option<usize>) -> Self {
-        match self {
-            Self::Rule { place, why, .. } => Self::Rule { line: at, place, why },
-            toml @ Self::Toml(_) => toml,
-        }
-    }
-}
-
 /// Keeps the trusts that builders use. The default trust exists even if the policy does not define it.
 fn used_trusts(
     mut written: BTreeMap<String, TrustRule>,
@@ -373,28 +207,12 @@ fn is_timeless(trusts: &BTreeMap<String, TrustRule>, builder: &Builder) -> bool 
     trusts.get(&builder.trust).is_none_or(|trust| trust.transparency == Transparency::None)
 }
 
-/// Checks a name for output: it must be short, printable and not empty.
-fn name(place: &str, what: &str, name: &str) -> Result<(), PolicyError> {
-    text(place, what, name, 100)
-}
-
-/// Checks a text for output: it must be printable, not empty, and have at most `max_bytes`.
-pub(crate) fn text(place: &str, what: &str, text: &str, max_bytes: usize) -> Result<(), PolicyError> {
-    if text.trim() != text || text.is_empty() || text.len() > max_bytes || text.chars().any(is_hidden) {
-        return Err(rule(
-            place,
-            format!("`{what}` must have 1 to {max_bytes} printable characters, without spaces at the ends"),
-        ));
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::attestation::{CertificateClaim, Identity, PublicKey, San, Witnesses};
-    use crate::policy::Domain;
+    use crate::attestation::{CertificateClaim, Identity, PublicKey, San, Signer, Witnesses};
     use crate::policy::builder::Revocation;
+    use crate::policy::{Domain, TrustSource};
 
     const WITNESS: &str = "witness.example/one+0a9da1ee+BHG1hRqns0eH8/jMrzqg86CCCkh5aMnDv6rl2Nw22mM9";
 
