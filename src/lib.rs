@@ -57,6 +57,8 @@ pub mod files;
 #[doc(hidden)]
 pub mod image;
 #[cfg(feature = "cli")]
+mod kubernetes;
+#[cfg(feature = "cli")]
 #[doc(hidden)]
 pub mod notify;
 #[cfg(feature = "cli")]

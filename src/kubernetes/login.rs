@@ -1,0 +1,156 @@
+//! The address of an API server, and the credentials for it.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use rustls::client::WebPkiServerVerifier;
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::{ClientConfig, RootCertStore};
+use url::Url;
+
+use crate::error::Error;
+use crate::files;
+use crate::tls::verify_handshakes_with_provider;
+
+/// The folder in which a Pod has the token of its service account.
+const SERVICE_ACCOUNT_FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+
+/// The address of an API server, and the credentials for it.
+pub(crate) struct ApiLogin {
+    pub(crate) server: Url,
+    /// The certificate authorities of the server, in PEM. If `None`, those of the system apply.
+    pub(crate) authorities: Option<Vec<u8>>,
+    /// The name in the certificate of the server, if it is not the host of `server`.
+    pub(crate) server_name: Option<String>,
+    /// The certificate of the client and its key, in PEM.
+    pub(crate) identity: Option<(Vec<u8>, Vec<u8>)>,
+    pub(crate) token: ApiToken,
+    /// Whether `HTTPS_PROXY` and `NO_PROXY` apply.
+    pub(crate) uses_proxy: bool,
+}
+
+/// The bearer token of a client.
+pub(crate) enum ApiToken {
+    None,
+    Fixed(String),
+    /// A file that is read for each request, because the kubelet replaces the token before it expires.
+    File(PathBuf),
+}
+
+impl ApiToken {
+    pub(super) fn read(&self) -> Result<Option<String>, Error> {
+        match self {
+            Self::None => Ok(None),
+            Self::Fixed(token) => Ok(Some(token.clone())),
+            Self::File(path) => Ok(Some(String::from_utf8_lossy(&read_login_file(path)?).trim().to_owned())),
+        }
+    }
+}
+
+impl ApiLogin {
+    /// The login that the environment provides.
+    pub(crate) fn detect() -> Result<Self, Error> {
+        Self::from_service_account()
+    }
+
+    /// The login of the Pod in which this program runs.
+    pub(crate) fn from_service_account() -> Result<Self, Error> {
+        let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
+        let (host, port) =
+            variable("KUBERNETES_SERVICE_HOST").zip(variable("KUBERNETES_SERVICE_PORT")).ok_or_else(
+                || Error::request("there is no login for Kubernetes: `quorate` does not run in a Pod"),
+            )?;
+        let host = if host.contains(':') { format!("[{host}]") } else { host };
+        let server = format!("https://{host}:{port}").parse().map_err(|error| {
+            Error::request(format!("`{host}:{port}` is not the address of an API server")).because(error)
+        })?;
+        let folder = Path::new(SERVICE_ACCOUNT_FOLDER);
+        let authorities = read_login_file(&folder.join("ca.crt"))
+            .map_err(|error| error.hint("set `automountServiceAccountToken: true` in the Pod"))?;
+        Ok(Self {
+            server,
+            authorities: Some(authorities),
+            server_name: None,
+            identity: None,
+            token: ApiToken::File(folder.join("token")),
+            uses_proxy: false,
+        })
+    }
+
+    pub(super) fn tls_config(&self) -> Result<ClientConfig, Error> {
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let name = self.server_name.clone().map(ServerName::try_from).transpose();
+        let name = name.map_err(|error| unusable("the server name").because(error))?;
+        let verifier = NamedServer { verifier: self.verifier(&provider)?, name, provider: provider.clone() };
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .map_err(|error| unusable("TLS").because(error))?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier));
+        let mut config = match &self.identity {
+            None => config.with_no_client_auth(),
+            Some((certificate, key)) => {
+                let chain = CertificateDer::pem_slice_iter(certificate).flatten().collect();
+                let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| unusable("the client key"))?;
+                let config = config.with_client_auth_cert(chain, key);
+                config.map_err(|error| unusable("the client certificate").because(error))?
+            }
+        };
+        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        Ok(config)
+    }
+
+    fn verifier(&self, provider: &Arc<CryptoProvider>) -> Result<Arc<dyn ServerCertVerifier>, Error> {
+        let failed = || unusable("the certificate authority");
+        let Some(authorities) = &self.authorities else {
+            let system = rustls_platform_verifier::Verifier::new(provider.clone());
+            return Ok(Arc::new(system.map_err(|error| failed().because(error))?));
+        };
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authorities).flatten());
+        let verifier = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone()).build();
+        Ok(verifier.map_err(|error| failed().because(error))?)
+    }
+}
+
+fn unusable(part: &str) -> Error {
+    Error::request(format!("{part} of the login for Kubernetes cannot be used"))
+}
+
+fn read_login_file(path: &Path) -> Result<Vec<u8>, Error> {
+    files::read(path).map_err(|error| {
+        Error::request(format!("cannot read the login for Kubernetes: `{}`", path.display())).because(error)
+    })
+}
+
+/// Verifies the certificate of a server for `name`, or else for the host of the request.
+#[derive(Debug)]
+struct NamedServer {
+    verifier: Arc<dyn ServerCertVerifier>,
+    name: Option<ServerName<'static>>,
+    provider: Arc<CryptoProvider>,
+}
+
+impl ServerCertVerifier for NamedServer {
+    fn verify_server_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        host: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        self.verifier.verify_server_cert(
+            end_entity,
+            intermediates,
+            self.name.as_ref().unwrap_or(host),
+            ocsp,
+            now,
+        )
+    }
+
+    verify_handshakes_with_provider!();
+}

@@ -1,0 +1,253 @@
+//! A small client for the Kubernetes API. Objects are JSON, and callers choose their types.
+
+mod login;
+mod watch;
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use reqwest::{Method, RequestBuilder, Response};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use url::Url;
+
+use crate::error::Error;
+pub(crate) use login::{ApiLogin, ApiToken};
+pub(crate) use watch::{Watch, WatchEvent};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time limit of each request except a watch. The API server has the same limit.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// The API server ends a watch after this.
+const WATCH_DURATION: Duration = Duration::from_secs(300);
+/// How often a silent connection is tested, and how long the test may take. A watch of a dead server ends this way.
+const PING_INTERVAL: Duration = Duration::from_secs(5);
+/// The size limit of a response, such as one page of a list.
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
+
+/// Why a request to the API server failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ApiError {
+    #[error("the API server returned status {status}: {message}")]
+    Refused { status: u16, message: String },
+    #[error("the API server does not answer")]
+    Unreachable(#[from] reqwest::Error),
+    #[error("the response of the API server is malformed")]
+    Malformed(#[from] serde_json::Error),
+    #[error("the response of the API server is larger than {} MiB", .0 >> 20)]
+    TooLarge(usize),
+    #[error(transparent)]
+    Login(Error),
+}
+
+impl ApiError {
+    /// The HTTP status, if the API server returned an error.
+    pub(crate) fn status(&self) -> Option<u16> {
+        match self {
+            Self::Refused { status, .. } => Some(*status),
+            _ => None,
+        }
+    }
+}
+
+/// The body of an error response.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Status {
+    code: u16,
+    message: String,
+}
+
+/// The fields of `metadata` that identify an object and its version.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct ObjectMetadata {
+    pub(crate) name: String,
+    /// Empty for a new object.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) resource_version: String,
+    #[serde(skip_serializing)]
+    pub(crate) creation_timestamp: Option<Timestamp>,
+}
+
+/// All objects of one kind, in one namespace or in the whole cluster.
+#[derive(Debug, Clone)]
+pub(crate) struct Collection(Vec<String>);
+
+impl Collection {
+    /// `group` is a path such as `api/v1` or `apis/apps/v1`, and `plural` a name such as `pods`.
+    pub(crate) fn new(group: &str, namespace: Option<&str>, plural: &str) -> Self {
+        let namespace = namespace.into_iter().flat_map(|name| ["namespaces", name]);
+        Self(group.split('/').chain(namespace).chain([plural]).map(str::to_owned).collect())
+    }
+}
+
+/// One page of a list.
+pub(crate) struct ListPage<T> {
+    pub(crate) items: Vec<T>,
+    /// The version of the whole list, from which a watch can start.
+    pub(crate) resource_version: String,
+    /// The token for the next page, unless this page is the last.
+    pub(crate) next: Option<String>,
+}
+
+/// A client of one API server.
+pub(crate) struct ApiClient {
+    http: reqwest::Client,
+    server: Url,
+    token: ApiToken,
+}
+
+impl ApiClient {
+    pub(crate) fn new(login: ApiLogin) -> Result<Self, Error> {
+        let builder = reqwest::Client::builder()
+            .tls_backend_preconfigured(login.tls_config()?)
+            .redirect(reqwest::redirect::Policy::none())
+            .connect_timeout(CONNECT_TIMEOUT)
+            .http2_keep_alive_interval(PING_INTERVAL)
+            .http2_keep_alive_timeout(PING_INTERVAL)
+            .user_agent(concat!("quorate/", env!("CARGO_PKG_VERSION")));
+        let builder = if login.uses_proxy { builder } else { builder.no_proxy() };
+        let http = builder
+            .build()
+            .map_err(|error| Error::request("cannot create a client for Kubernetes").because(error))?;
+        Ok(Self { http, server: login.server, token: login.token })
+    }
+
+    /// Lists at most `limit` objects. `next` is the token from the previous page.
+    pub(crate) async fn list_page<T: DeserializeOwned>(
+        &self,
+        collection: &Collection,
+        limit: usize,
+        next: Option<&str>,
+    ) -> Result<ListPage<T>, ApiError> {
+        #[derive(Deserialize)]
+        struct List<T> {
+            metadata: ListMetadata,
+            items: Option<Vec<T>>,
+        }
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct ListMetadata {
+            resource_version: String,
+            r#continue: Option<String>,
+        }
+        let mut url = self.url(collection, None);
+        url.query_pairs_mut()
+            .append_pair("limit", &limit.to_string())
+            .extend_pairs(next.map(|token| ("continue", token)));
+        let List { metadata, items } = read_json(self.request(Method::GET, url)?).await?;
+        Ok(ListPage {
+            items: items.unwrap_or_default(),
+            resource_version: metadata.resource_version,
+            next: metadata.r#continue.filter(|token| !token.is_empty()),
+        })
+    }
+
+    /// Watches the changes after a resource version. Status 410 means that the version is too old.
+    pub(crate) async fn watch(
+        &self,
+        collection: &Collection,
+        resource_version: &str,
+    ) -> Result<Watch, ApiError> {
+        let mut url = self.url(collection, None);
+        url.query_pairs_mut().extend_pairs([
+            ("watch", "true"),
+            ("allowWatchBookmarks", "true"),
+            ("resourceVersion", resource_version),
+            ("timeoutSeconds", &WATCH_DURATION.as_secs().to_string()),
+        ]);
+        let request = self.request(Method::GET, url)?.timeout(WATCH_DURATION + REQUEST_TIMEOUT);
+        Ok(Watch::new(send_request(request).await?))
+    }
+
+    /// Reads an object; `None` if it does not exist.
+    pub(crate) async fn get<T: DeserializeOwned>(
+        &self,
+        collection: &Collection,
+        name: &str,
+    ) -> Result<Option<T>, ApiError> {
+        match read_json(self.request(Method::GET, self.url(collection, Some(name)))?).await {
+            Err(error) if error.status() == Some(404) => Ok(None),
+            result => result.map(Some),
+        }
+    }
+
+    /// Creates an object. Status 409 means that it exists.
+    pub(crate) async fn create<T: Serialize + DeserializeOwned>(
+        &self,
+        collection: &Collection,
+        object: &T,
+    ) -> Result<T, ApiError> {
+        read_json(self.request(Method::POST, self.url(collection, None))?.json(object)).await
+    }
+
+    /// Replaces an object. Status 409 means that it has changed since the resource version in `object`.
+    pub(crate) async fn update<T: Serialize + DeserializeOwned>(
+        &self,
+        collection: &Collection,
+        name: &str,
+        object: &T,
+    ) -> Result<T, ApiError> {
+        read_json(self.request(Method::PUT, self.url(collection, Some(name)))?.json(object)).await
+    }
+
+    /// Deletes an object. Status 409 means that it has changed since `resource_version`.
+    pub(crate) async fn delete(
+        &self,
+        collection: &Collection,
+        name: &str,
+        resource_version: &str,
+    ) -> Result<(), ApiError> {
+        let options = json!({ "preconditions": { "resourceVersion": resource_version } });
+        let request = self.request(Method::DELETE, self.url(collection, Some(name)))?;
+        send_request(request.json(&options)).await.map(drop)
+    }
+
+    /// The URL of a collection, or of one of its objects. The URL of the server may have a path.
+    fn url(&self, collection: &Collection, name: Option<&str>) -> Url {
+        let mut url = self.server.clone();
+        if let Ok(mut path) = url.path_segments_mut() {
+            path.pop_if_empty().extend(&collection.0).extend(name);
+        }
+        url
+    }
+
+    fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, ApiError> {
+        let request =
+            self.http.request(method, url).header("Accept", "application/json").timeout(REQUEST_TIMEOUT);
+        Ok(match self.token.read().map_err(ApiError::Login)? {
+            Some(token) => request.bearer_auth(token),
+            None => request,
+        })
+    }
+}
+
+/// Sends a request. A status other than 2xx is an error.
+async fn send_request(request: RequestBuilder) -> Result<Response, ApiError> {
+    let response = request.send().await?;
+    let status = response.status();
+    if status.is_success() {
+        return Ok(response);
+    }
+    let body = read_body(response).await.unwrap_or_default();
+    let reason = || status.canonical_reason().unwrap_or_default().to_owned();
+    let message = serde_json::from_slice::<Status>(&body).map_or_else(|_| reason(), |body| body.message);
+    Err(ApiError::Refused { status: status.as_u16(), message })
+}
+
+async fn read_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, ApiError> {
+    Ok(serde_json::from_slice(&read_body(send_request(request).await?).await?)?)
+}
+
+async fn read_body(mut response: Response) -> Result<Vec<u8>, ApiError> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        body.extend_from_slice(&chunk);
+        if body.len() > MAX_RESPONSE_BYTES {
+            return Err(ApiError::TooLarge(MAX_RESPONSE_BYTES));
+        }
+    }
+    Ok(body)
+}
