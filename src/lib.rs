@@ -34,33 +34,26 @@
 //! | release page | one HTML file that verifies an offline bundle in a browser (`crates/page`) |
 
 #[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod admission;
+mod admission;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod ci;
+mod ci;
 #[cfg(feature = "cli")]
 pub mod cli;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod clock;
+mod clock;
+mod compat;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod credentials;
+mod credentials;
 #[cfg(feature = "anchor-evm")]
-#[doc(hidden)]
-pub mod ethereum;
+mod ethereum;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod files;
+mod files;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod image;
+mod image;
 #[cfg(feature = "cli")]
 mod kubernetes;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod notify;
+mod notify;
 #[cfg(feature = "cli")]
 pub mod ops;
 #[cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the program fills a page"))]
@@ -69,18 +62,15 @@ pub mod page;
 #[cfg(feature = "cli")]
 mod rebuild;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod registry;
+mod registry;
 #[cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the program uses it"))]
 pub mod report;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod sigstore;
+mod sigstore;
 #[cfg(feature = "cli")]
 mod sync;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
-pub mod terminal;
+mod terminal;
 #[cfg(feature = "cli")]
 mod tls;
 
@@ -90,30 +80,7 @@ pub use quorate_core::{
 use quorate_core::{glob, text};
 
 #[cfg(feature = "cli")]
-pub use admission as webhook;
-#[cfg(feature = "cli")]
-#[doc(hidden)]
-pub use admission::server;
-
-/// The library paths of everything that does I/O. They stay the same when the files move.
-#[cfg(feature = "cli")]
-pub mod edge {
-    pub use crate::admission::{
-        certificate as authority, containerd as verifiers, replicas, replicas as twins, syslog,
-        vote_store as kept,
-    };
-    pub use crate::ci::{git, origin};
-    #[cfg(feature = "anchor-evm")]
-    pub use crate::ethereum as chain;
-    pub use crate::files::{build_outputs as handover, journal, manifests, new_files as fresh};
-    pub use crate::image::{built, contents, images, layers, layout, outgoing, tree};
-    pub use crate::registry::tag_writer as tags;
-    pub use crate::sigstore::{fulcio, log, oidc, service, signer, signing_config, trust, tsa, witness};
-    pub use crate::terminal::interrupt;
-    pub use crate::{
-        ci, clock, credentials, files, image, notify, registry, server, sigstore, terminal as output,
-    };
-}
+pub use compat::{edge, webhook};
 
 /// Installs ring as the one source of cryptography: for TLS, and for the verifier. To be called
 /// once before anything else; further calls do nothing.

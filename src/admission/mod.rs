@@ -1,19 +1,19 @@
 //! The HTTP handlers of the admission webhook, and the code that it shares with nodes.
 
-pub mod admit;
-pub mod certificate;
-pub mod containerd;
+pub(crate) mod admit;
+pub(crate) mod certificate;
+pub(crate) mod containerd;
 pub(crate) mod install;
 mod log_cache;
-pub mod metrics;
+pub(crate) mod metrics;
 pub(crate) mod reload;
-pub mod replicas;
+pub(crate) mod replicas;
 pub(crate) mod serve;
-pub mod server;
+pub(crate) mod server;
 mod shared_read;
-pub mod syslog;
+pub(crate) mod syslog;
 mod vote_cache;
-pub mod vote_store;
+pub(crate) mod vote_store;
 mod votes_to_keep;
 
 use std::path::Path;

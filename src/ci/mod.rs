@@ -1,8 +1,8 @@
 //! Output for a CI job: step outputs, a summary and annotations. GitHub Actions, Forgejo and Gitea use the
 //! same files and commands.
 
-pub mod git;
-pub mod origin;
+pub(crate) mod git;
+pub(crate) mod origin;
 pub(crate) mod pieces;
 
 use std::fmt::Write as _;

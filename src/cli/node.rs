@@ -21,11 +21,12 @@ use crate::admission::vote_store::Folder;
 use crate::clock;
 use crate::cluster::containerd::Containerd;
 use crate::cluster::{Answer, Mode, Pulled, Standing, standing};
+use crate::credentials::Credentials;
 use crate::error::Error;
 use crate::files;
 use crate::oci::Repository;
 use crate::policy::Policy;
-use crate::registry::{Credentials, Registry};
+use crate::registry::Registry;
 use crate::report::node::{NodeAnswer, NodeCheck, is_allowed};
 
 /// Time limit in seconds. By default, containerd stops an image verifier after 10 seconds and ignores its output.

@@ -8,8 +8,9 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum, value_parser};
 
 use crate::ci;
+use crate::credentials::{Credentials, Source};
 use crate::error::Error;
-use crate::registry::{Credentials, Options, Registry, Source};
+use crate::registry::{Options, Registry};
 use crate::report::style::Style;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::{Color, Printer};

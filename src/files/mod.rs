@@ -1,9 +1,9 @@
 //! Files that the user names: policies, cluster files, bundles, proof packs and outputs.
 
-pub mod build_outputs;
-pub mod journal;
-pub mod manifests;
-pub mod new_files;
+pub(crate) mod build_outputs;
+pub(crate) mod journal;
+pub(crate) mod manifests;
+pub(crate) mod new_files;
 
 use std::fs::File;
 use std::io::ErrorKind::{NotFound, PermissionDenied, ReadOnlyFilesystem, ResourceBusy};

@@ -12,18 +12,15 @@
 
 mod archive;
 mod blob_source;
-pub mod built;
+pub(crate) mod built;
 pub(crate) mod compressor;
-pub mod contents;
+pub(crate) mod contents;
 mod gzip;
-pub mod images;
+pub(crate) mod images;
 pub(crate) mod layer_cache;
-pub mod layers;
-pub mod layout;
-pub mod outgoing;
-pub mod pushed_config;
-/// The earlier name of the module.
-#[doc(hidden)]
-pub use pushed_config as elsewhere;
+pub(crate) mod layers;
+pub(crate) mod layout;
+pub(crate) mod outgoing;
+pub(crate) mod pushed_config;
 mod store_layer;
-pub mod tree;
+pub(crate) mod tree;

@@ -40,9 +40,4 @@ pub mod withdraw;
 pub(crate) use answer::failed;
 pub(crate) use gather::resolve;
 
-/// Earlier paths of these modules.
-#[doc(hidden)]
-pub use crate::admission::admit;
-#[cfg(feature = "anchor-evm")]
-#[doc(hidden)]
-pub use contract_votes as counted;
+pub use crate::compat::ops::*;

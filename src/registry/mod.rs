@@ -38,7 +38,7 @@ mod relay;
 mod retention;
 mod retry;
 mod run_error;
-pub mod tag_writer;
+pub(crate) mod tag_writer;
 mod tagged_artifacts;
 mod tags;
 mod transport;
@@ -54,7 +54,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 use url::Url;
 
-use crate::credentials;
+use crate::credentials::Credentials;
 use crate::oci::Repository;
 use crate::oci::reference::is_loopback;
 
@@ -63,9 +63,6 @@ use host::Host;
 
 pub(crate) use bundles::MAX_ATTESTATIONS;
 pub use bundles::{Attached, Collected, Place, Skipped};
-/// The earlier path of these types.
-#[doc(hidden)]
-pub use credentials::{Credentials, Secret, Source};
 pub(crate) use error::PRIVATE_CA_HINT;
 pub use error::{Asked, Error, Reply};
 pub use host::Access;

@@ -12,16 +12,16 @@
 //! service                    HTTP with retries and limits
 //! ```
 
-pub mod fulcio;
+pub(crate) mod fulcio;
 mod key_source;
-pub mod log;
-pub mod oidc;
+pub(crate) mod log;
+pub(crate) mod oidc;
 pub(crate) mod pending;
-pub mod program;
-pub mod reader;
-pub mod service;
-pub mod signer;
-pub mod signing_config;
-pub mod trust;
-pub mod tsa;
-pub mod witness;
+pub(crate) mod program;
+pub(crate) mod reader;
+pub(crate) mod service;
+pub(crate) mod signer;
+pub(crate) mod signing_config;
+pub(crate) mod trust;
+pub(crate) mod tsa;
+pub(crate) mod witness;

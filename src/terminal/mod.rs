@@ -1,6 +1,6 @@
 //! The terminal: results on stdout, messages on stderr. No other module prints.
 
-pub mod interrupt;
+pub(crate) mod interrupt;
 pub(crate) mod progress;
 mod width;
 

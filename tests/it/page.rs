@@ -39,7 +39,7 @@ fn recorded(env: &TestEnv, image: &str, pack: &str, policy: &str) -> Option<Valu
     let (repository, digest) = image.split_once('@')?;
     let digest = Parts::unpack(bundle.clone()).map_or(digest.to_owned(), |parts| parts.digest().to_string());
     let mut files = BTreeMap::new();
-    let _ = quorate::files::policy_and(&env.path(policy), |name, bytes| {
+    let _ = quorate::edge::files::policy_and(&env.path(policy), |name, bytes| {
         files.insert(name.to_owned(), STANDARD.encode(bytes));
     });
     let data = json!({
