@@ -1,10 +1,13 @@
 //! The released paths and signatures. CONTRIBUTING.md states what they promise.
 //!
-//! `edge` and `webhook` list the released items of private modules. Each other module here completes the public module
-//! of the same path, which imports it with one line. The program itself uses nothing from here.
+//! `edge` and `webhook` list the released items of private modules, and `http` adds constructors to two of them.
+//! Each other module here completes the public module of the same path, which imports it with one line.
+//! The program itself uses nothing from here.
 
 #[cfg(feature = "cli")]
 pub mod edge;
+#[cfg(feature = "cli")]
+mod http;
 #[cfg(feature = "cli")]
 pub(crate) mod ops;
 #[cfg(feature = "cli")]

@@ -13,9 +13,9 @@ use url::Url;
 use crate::anchor::contract::{Block, Proven, proven, slot, whose};
 use crate::clock;
 use crate::error::Error;
+use crate::http::service::{Body, Service, Trouble};
 use crate::oci::Digest;
 use crate::policy::Contract;
-use crate::sigstore::service::{Body, Service, Trouble};
 
 /// The newest block that the chain is not expected to revert.
 const SAFE: &str = "safe";

@@ -49,7 +49,11 @@ mod ethereum;
 #[cfg(feature = "cli")]
 mod files;
 #[cfg(feature = "cli")]
+mod http;
+#[cfg(feature = "cli")]
 mod image;
+#[cfg(feature = "cli")]
+mod interrupt;
 #[cfg(feature = "cli")]
 mod kubernetes;
 #[cfg(feature = "cli")]
@@ -71,8 +75,6 @@ mod sigstore;
 mod sync;
 #[cfg(feature = "cli")]
 mod terminal;
-#[cfg(feature = "cli")]
-mod tls;
 
 pub use quorate_core::{
     anchor, attestation, cluster, error, monitor, nix, oci, policy, project, reason, tlog,

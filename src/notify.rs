@@ -10,7 +10,7 @@ use tokio::process::Command;
 use url::Url;
 
 use crate::error::Error;
-use crate::sigstore::service::{Body, Service, refused};
+use crate::http::service::{Body, Service, refused};
 
 /// A program that takes longer is killed.
 const PROGRAM_TIMEOUT: Duration = Duration::from_secs(60);

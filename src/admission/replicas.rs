@@ -14,7 +14,8 @@ use rustls::{CertificateError, ClientConfig, Error as TlsError};
 
 use super::server::Replicas;
 use crate::error::Error;
-use crate::tls::verify_handshakes_with_provider;
+use crate::http;
+use crate::http::tls::verify_handshakes_with_provider;
 
 /// Only this many replicas receive a request.
 const MAX_REPLICAS: usize = 8;
@@ -46,11 +47,8 @@ pub async fn ask(
         .with_custom_certificate_verifier(Arc::new(OnlyReplicas { replicas, provider }))
         .with_client_auth_cert(chain, key)
         .map_err(|error| unusable().because(error))?;
-    let client = reqwest::Client::builder()
-        .tls_backend_preconfigured(config)
-        .redirect(reqwest::redirect::Policy::none())
+    let client = http::client_builder(config, CONNECT_TIMEOUT)
         .no_proxy()
-        .connect_timeout(CONNECT_TIMEOUT)
         .build()
         .map_err(|error| unusable().because(error))?;
     let until = tokio::time::Instant::now() + timeout;
@@ -62,14 +60,7 @@ pub async fn ask(
         // Each replica has its own timeout, so that one that hangs does not hide the other answers.
         tokio::time::timeout_at(until, async move {
             let mut answer = get.await.ok().filter(|answer| answer.status().is_success())?;
-            let mut body = Vec::new();
-            while let Some(part) = answer.chunk().await.ok()? {
-                body.extend_from_slice(&part);
-                if body.len() > max_bytes {
-                    return None;
-                }
-            }
-            Some(body)
+            http::read_body(&mut answer, max_bytes).await.ok()
         })
     });
     Ok(join_all(answers).await.into_iter().filter_map(|answer| answer.ok().flatten()).collect())

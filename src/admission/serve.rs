@@ -16,10 +16,10 @@ use super::{HEARD, Webhook, replicas};
 use crate::attestation::Trusts;
 use crate::error::Error;
 use crate::files;
+use crate::interrupt::Interrupt;
 use crate::policy::Policy;
 use crate::registry::Registry;
 use crate::terminal::Printer;
-use crate::terminal::interrupt::Interrupt;
 
 /// Time to copy the votes of other replicas at the start. The kubelet restarts a Pod that takes much longer.
 const COPY_TIMEOUT: Duration = Duration::from_secs(10);

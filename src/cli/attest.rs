@@ -17,6 +17,7 @@ use crate::attestation::{MaySign, PublicKey, Trusts};
 use crate::ci;
 use crate::error::Error;
 use crate::files;
+use crate::http::service::Service;
 use crate::oci::{Reference, Repository, Slot};
 use crate::ops::attest::{Request, Signed, attach_signed, run, signs_for_contracts, slot_of};
 use crate::ops::sign::Signing;
@@ -24,7 +25,6 @@ use crate::policy::vote::foreseen;
 use crate::policy::{Agreement, Policy};
 use crate::registry::{Access, Registry};
 use crate::report::attest::{self as report, Report};
-use crate::sigstore::service::Service;
 use crate::sigstore::signer::KeySource;
 
 /// Vote for an image: sign the result of your own build
@@ -152,7 +152,7 @@ impl Command for Arguments {
                 reuse_from: (!self.no_reuse).then(Vec::new),
             };
             self.announce(&registry, store)?;
-            let service = Service::new(&registry);
+            let service = Service::with_client(registry.http());
             let signing = Signing { hand, services: &services, service: &service, trust: &trust };
             let reports = run(&registry, &signing, &request, |text| session.warn(text)).await?;
             if !reports.iter().any(|report| matches!(report, Report::Differs(_) | Report::Unfinished(_))) {

@@ -20,11 +20,11 @@ use super::typed::{named, time};
 use crate::attestation::Observed;
 use crate::error::Error;
 use crate::files;
+use crate::http::service::Service;
 use crate::monitor::{Record, State, gossip};
 use crate::oci::Repository;
 use crate::ops::monitor::{Request, run};
 use crate::report::monitor::{self as report, Round};
-use crate::sigstore::service::Service;
 use crate::text::unmarked;
 
 /// Time limit in seconds for reading all new log entries.
@@ -138,7 +138,7 @@ impl Arguments {
             progress: Some(self.state.clone()),
         };
         let (mut state, round) = run(&registry, &policy, &trusts, &also, &request).await;
-        let told = self.tell(&Service::new(&registry), &mut state, &round).await;
+        let told = self.tell(&Service::with_client(registry.http()), &mut state, &round).await;
         let metrics = report::metrics(&round);
         // If no log could be read, the next run is a first run too.
         let kept = if state.trees.is_empty() {

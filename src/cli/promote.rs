@@ -21,6 +21,8 @@ use super::typed::{List, members, named, time, web_address};
 use crate::attestation::{Trust, Verifier};
 use crate::ci::git;
 use crate::error::Error;
+use crate::http::service::Service;
+use crate::interrupt::Interrupt;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{Digest, Reference, Repository, Tag};
 use crate::ops::promote::{ExtraOptions, Request, run_with_options};
@@ -34,11 +36,9 @@ use crate::registry::tag_writer::CandidateTag;
 use crate::report::explain::fix;
 use crate::report::promote::{self as report, LINES, Outcome, Report, TagReport};
 use crate::report::verdict::refusal;
-use crate::sigstore::service::Service;
 use crate::sigstore::signer::KeySource;
 use crate::sigstore::signing_config::Services;
 use crate::terminal::Printer;
-use crate::terminal::interrupt::Interrupt;
 
 /// The most steps of a promotion that have the time limit [`LOOK`].
 const MAX_STEPS: u32 = 10;
@@ -167,7 +167,7 @@ impl Command for Arguments {
         let (old, untag) = (self.old()?, self.untag(&policy)?);
         let options = &self.judgement.rules.trust;
         let trusts = options.load_for(&policy, &registry, session).await?;
-        let service = Service::new(&registry);
+        let service = Service::with_client(registry.http());
         let given;
         let mut warning = None;
         let recording = if self.record {

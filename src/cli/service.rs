@@ -17,11 +17,11 @@ use super::signing::secure;
 use super::typed::time;
 use crate::admission::server::{Answers, Reply, Server};
 use crate::error::{Error, Kind};
+use crate::http::service::Service;
 use crate::notify;
 use crate::report::ServiceEnded;
 use crate::report::monitor::METRICS;
 use crate::report::style::Style;
-use crate::sigstore::service::Service;
 use crate::sync::lock;
 
 #[derive(Args)]

@@ -10,9 +10,10 @@ use clap::{Args, ValueEnum, value_parser};
 use crate::ci;
 use crate::credentials::{Credentials, Source};
 use crate::error::Error;
-use crate::registry::{Options, Registry};
+use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
+use crate::interrupt::Interrupt;
+use crate::registry::Registry;
 use crate::report::style::Style;
-use crate::terminal::interrupt::Interrupt;
 use crate::terminal::{Color, Printer};
 
 /// The highest value of `--timeout`, in seconds.
@@ -104,6 +105,21 @@ impl Session {
         Duration::from_secs(self.options.timeout.unwrap_or(seconds))
     }
 
+    /// The HTTP client, for a step that needs no registry. `seconds` is the time limit without `--timeout`.
+    pub(super) fn http(&self, seconds: u64) -> Result<HttpClient, Error> {
+        self.http_with(seconds, self.options.ca_file.clone())
+    }
+
+    fn http_with(&self, seconds: u64, ca_file: Option<PathBuf>) -> Result<HttpClient, Error> {
+        Ok(HttpClient::new(HttpOptions {
+            plain_http: self.options.plain_http.clone(),
+            tls: self.options.tls.clone(),
+            ca_file,
+            time_limit: self.timeout_or(seconds),
+            request_timeout: REQUEST_TIMEOUT,
+        })?)
+    }
+
     /// The registry client. `seconds` is the time limit without `--timeout`.
     pub(super) fn registry(&self, seconds: u64) -> Result<Registry, Error> {
         self.registry_with(seconds, Credentials::from_environment(), self.options.ca_file.clone())
@@ -126,14 +142,7 @@ impl Session {
         for source in &self.options.creds {
             credentials = credentials.with_source(source.clone());
         }
-        Ok(Registry::new(Options {
-            plain_http: self.options.plain_http.clone(),
-            tls: self.options.tls.clone(),
-            token_realms: self.options.token_realm.clone(),
-            credentials,
-            deadline: self.timeout_or(seconds),
-            ca_file,
-            ..Options::default()
-        })?)
+        let http = self.http_with(seconds, ca_file)?;
+        Ok(Registry::with_client(http, credentials, self.options.token_realm.clone()))
     }
 }

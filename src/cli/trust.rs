@@ -87,7 +87,7 @@ impl TrustArguments {
     }
 
     fn roots(&self, registry: &Registry) -> Roots {
-        let roots = Roots::new(registry, self.offline);
+        let roots = Roots::with_client(registry.http(), self.offline);
         match &self.lasting {
             Some((folder, lasts)) => roots.kept(folder, *lasts),
             None => roots,

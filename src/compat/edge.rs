@@ -126,7 +126,7 @@ pub mod output {
 
     /// Signals that stop a command.
     pub mod interrupt {
-        pub use crate::terminal::interrupt::Interrupt;
+        pub use crate::interrupt::Interrupt;
     }
 }
 
@@ -181,7 +181,7 @@ pub mod sigstore {
 
     /// HTTP requests to a service.
     pub mod service {
-        pub use crate::sigstore::service::{Answer, Body, Service, Trouble, below, refused};
+        pub use crate::http::service::{Answer, Body, Service, Trouble, below, refused};
     }
 
     /// Private keys.

@@ -13,7 +13,7 @@ use url::Url;
 
 use crate::error::Error;
 use crate::files;
-use crate::tls::verify_handshakes_with_provider;
+use crate::http::tls::verify_handshakes_with_provider;
 
 /// The folder in which a Pod has the token of its service account.
 const SERVICE_ACCOUNT_FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";

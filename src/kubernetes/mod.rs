@@ -13,6 +13,7 @@ use serde_json::json;
 use url::Url;
 
 use crate::error::Error;
+use crate::http::{self, BodyError};
 pub(crate) use login::{ApiLogin, ApiToken};
 pub(crate) use watch::{Watch, WatchEvent};
 
@@ -101,13 +102,9 @@ pub(crate) struct ApiClient {
 
 impl ApiClient {
     pub(crate) fn new(login: ApiLogin) -> Result<Self, Error> {
-        let builder = reqwest::Client::builder()
-            .tls_backend_preconfigured(login.tls_config()?)
-            .redirect(reqwest::redirect::Policy::none())
-            .connect_timeout(CONNECT_TIMEOUT)
+        let builder = http::client_builder(login.tls_config()?, CONNECT_TIMEOUT)
             .http2_keep_alive_interval(PING_INTERVAL)
-            .http2_keep_alive_timeout(PING_INTERVAL)
-            .user_agent(concat!("quorate/", env!("CARGO_PKG_VERSION")));
+            .http2_keep_alive_timeout(PING_INTERVAL);
         let builder = if login.uses_proxy { builder } else { builder.no_proxy() };
         let http = builder
             .build()
@@ -242,12 +239,8 @@ async fn read_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, Ap
 }
 
 async fn read_body(mut response: Response) -> Result<Vec<u8>, ApiError> {
-    let mut body = Vec::new();
-    while let Some(chunk) = response.chunk().await? {
-        body.extend_from_slice(&chunk);
-        if body.len() > MAX_RESPONSE_BYTES {
-            return Err(ApiError::TooLarge(MAX_RESPONSE_BYTES));
-        }
-    }
-    Ok(body)
+    http::read_body(&mut response, MAX_RESPONSE_BYTES).await.map_err(|error| match error {
+        BodyError::TooLarge => ApiError::TooLarge(MAX_RESPONSE_BYTES),
+        BodyError::Broken(error) => error.into(),
+    })
 }

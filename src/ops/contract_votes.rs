@@ -12,12 +12,12 @@ use crate::anchor::{Names, Release, vote};
 use crate::attestation::{PublicKey, Signer, Trusts};
 use crate::error::Error;
 use crate::ethereum::{Settled, operators, shown};
+use crate::http::service::Service;
 use crate::oci::media_type::{LOG_PROOF, LOG_RECORD};
 use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository};
 use crate::policy::{Contract, Policy, Purpose, Refusal, Status, Verdict};
 use crate::reason::Reason;
 use crate::registry::Registry;
-use crate::sigstore::service::Service;
 use crate::tlog;
 
 const MAX_RECORDS: usize = 16;
@@ -32,7 +32,7 @@ pub(crate) async fn has(
     contract: &Contract,
     verdict: &Verdict,
 ) -> Result<Result<bool, LogProblem>, Error> {
-    let service = Service::new(registry);
+    let service = Service::with_client(registry.http());
     let own: Vec<Digest> = Release::of(verdict).iter().map(Release::root).collect();
     // A yes is certain when as many endpoints as `agree` answer. Before a no, all endpoints are asked.
     if contract.agree < contract.rpc.len()
@@ -160,7 +160,7 @@ pub async fn calls(
     let votes = votes(policy, &verdict, &gathered);
     let keys: BTreeSet<Vec<u8>> = votes.values().flatten().map(|vote| key_of(vote).to_vec()).collect();
     let keys: Vec<Vec<u8>> = keys.into_iter().collect();
-    let service = Service::new(registry);
+    let service = Service::with_client(registry.http());
     let mut calls = Vec::new();
     for contract in policy.contracts_of(repository) {
         // A contract keeps the operators that it was created with, even if the policy has changed.

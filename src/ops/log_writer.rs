@@ -17,11 +17,11 @@ use crate::anchor::Release;
 use crate::anchor::log::{Log, seen};
 use crate::clock;
 use crate::error::Error;
+use crate::http::service::Service;
 use crate::oci::{Reference, Target};
 use crate::policy::{Agreement, Anchor};
 use crate::reason::Reason;
 use crate::registry::Registry;
-use crate::sigstore::service::Service;
 use crate::sigstore::signer::KeyPair;
 use crate::sigstore::witness::{Answered, ask};
 use crate::tlog::Note;
@@ -53,7 +53,7 @@ impl<'a> Writer<'a> {
     pub(super) fn new(registry: &'a Registry, anchor: &'a Anchor, pair: &'a KeyPair) -> Self {
         Self {
             registry,
-            service: Service::new(registry),
+            service: Service::with_client(registry.http()),
             anchor,
             pair,
             conflicts: BTreeMap::new(),

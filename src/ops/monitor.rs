@@ -20,6 +20,7 @@ use crate::attestation::{Head, MaySign, Observed, Trusts};
 use crate::clock;
 use crate::error::Error;
 use crate::files;
+use crate::http::service::{Service, Trouble};
 use crate::monitor::state::MAX_OPEN;
 use crate::monitor::watch::Found;
 use crate::monitor::{Open, Record, State, Tree, Watch};
@@ -29,7 +30,6 @@ use crate::policy::builder::Revocation;
 use crate::registry::Registry;
 use crate::report::monitor::{Broken, Log, Progress, Round};
 use crate::sigstore::reader::{Reader, Shown};
-use crate::sigstore::service::{Service, Trouble};
 use crate::tlog::merkle::{self, Frontier};
 
 /// How many batches of entries are read concurrently.
@@ -87,7 +87,7 @@ pub async fn run(
 ) -> (State, Round) {
     let context = &Context::new(registry, policy, trusts, also);
     let (observed, unknown) = context.trusts.logs();
-    let service = Service::new(registry);
+    let service = Service::with_client(registry.http());
     let watch = Arc::new(Watch::new(context.policy));
     let before = request.state.clone().unwrap_or_default();
     let mut state = before.clone();

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use futures_util::future::try_join;
 
+use crate::interrupt::Interrupt;
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag};
-use crate::terminal::interrupt::Interrupt;
 
 use super::Registry;
 use super::error::Error;

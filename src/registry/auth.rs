@@ -17,7 +17,7 @@ use super::challenge::Challenge;
 use super::error::Error;
 use super::host::{Access, Authentication, Host, Token};
 use super::realm;
-use super::transport::{Answer, Authorization, Call, Payload, unexpected};
+use super::transport::{Authorization, Call, Payload, unexpected};
 use crate::credentials::{FoundLogin, Login, Secret};
 
 /// The lifetime of a token, in seconds, if the response has no `expires_in`.
@@ -38,17 +38,6 @@ struct Granted {
     token: Option<String>,
     access_token: Option<String>,
     expires_in: Option<u64>,
-}
-
-/// Stores the challenge of a 401 response; returns `false` if there is none.
-pub(super) fn remember_challenge(host: &Host, answer: &Answer) -> bool {
-    match Challenge::choose(&answer.headers) {
-        Some(challenge) => {
-            host.set_authentication(Authentication::Required(challenge));
-            true
-        }
-        None => false,
-    }
 }
 
 impl Registry {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::{try_join, try_join_all};
 
 use crate::attestation::predicate::DISSENT_V1;
+use crate::http::retry::RetryPolicy;
 use crate::oci::attachment::{PREDICATE_TYPE, describe_referrer, may_have_predicate_type};
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Slot, Tag, media_type};
 use crate::reason::Reason;
@@ -14,13 +15,10 @@ use super::error::Error;
 use super::host::Access;
 use super::manifest::Fetched;
 use super::referrers::Referrers;
-use super::retry;
-use super::vote_tags::{SlotTags, TaggedManifest, VoteTag};
+use super::vote_tags::{MAX_BUNDLE_MANIFEST, SlotTags, TaggedManifest, VoteTag};
 
 /// The most bytes of a bundle.
 const MAX_BUNDLE: u64 = 1024 * 1024;
-/// The most bytes of a manifest that contains a bundle as base64.
-pub(super) const MAX_BUNDLE_MANIFEST: u64 = 3 * 1024 * 1024 / 2;
 /// The most attestations that are read for one subject.
 pub(crate) const MAX_ATTESTATIONS: usize = 200;
 
@@ -141,7 +139,7 @@ impl Registry {
 
     /// Whether the referrers API lists `manifest`, after a few retries if necessary.
     async fn is_listed(&self, repository: &Repository, subject: Digest, manifest: Digest) -> bool {
-        let mut delays = retry::delays();
+        let mut delays = RetryPolicy::REGISTRY.delays();
         loop {
             let listed = self.referrers(repository, subject).await;
             if matches!(listed, Ok(Referrers::Listed(listed)) if listed.iter().any(|e| e.digest == manifest))

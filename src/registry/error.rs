@@ -4,6 +4,11 @@ use std::error::Error as StdError;
 use std::fmt;
 use std::time::Duration;
 
+use reqwest::StatusCode;
+
+use crate::http::retry::{self, Retry};
+use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem};
+use crate::http::{SETUP_HINT, SetupError};
 use crate::oci::Digest;
 use crate::oci::reference::is_loopback;
 use crate::text::is_hidden;
@@ -26,19 +31,6 @@ impl fmt::Display for Asked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.method, self.url)
     }
-}
-
-/// The hint for a certificate with an unknown issuer.
-pub(crate) const PRIVATE_CA_HINT: &str =
-    "if you operate this server, trust the authority of its certificate with `--ca-file FILE`";
-
-/// Why a TLS connection failed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Tls {
-    /// The server does not support TLS.
-    Absent,
-    /// The certificate has an unknown issuer.
-    Unknown,
 }
 
 /// The status and error message of a response (distribution-spec, "Error Codes"). The message has at most 300
@@ -87,7 +79,7 @@ pub enum Error {
         /// The number of attempts.
         attempts: u32,
         /// The TLS problem, if it is known.
-        tls: Option<Tls>,
+        tls: Option<TlsProblem>,
         /// The error of the connection.
         #[source]
         source: Box<dyn StdError + Send + Sync>,
@@ -206,6 +198,12 @@ pub enum Error {
     },
 }
 
+impl From<SetupError> for Error {
+    fn from(error: SetupError) -> Self {
+        Self::Setup(error.to_string())
+    }
+}
+
 impl Error {
     /// The stable reason code.
     pub fn reason(&self) -> &'static str {
@@ -246,6 +244,19 @@ impl Error {
         )
     }
 
+    /// When a write may be repeated, if its caller knows that the error allows a retry.
+    pub(super) fn retry_of_write(&self) -> Retry {
+        match self {
+            Self::Throttled { retry_after: Some(pause), .. } => Retry::After(*pause),
+            Self::Server { reply, .. }
+                if !StatusCode::from_u16(reply.status).is_ok_and(retry::is_transient) =>
+            {
+                Retry::Never
+            }
+            _ => Retry::Soon,
+        }
+    }
+
     /// What to do next.
     pub fn hint(&self) -> String {
         match self {
@@ -269,13 +280,13 @@ impl Error {
                 format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", asked.host)
             }
             Self::Denied { asked, .. } => format!("docker login {}", asked.host),
-            Self::Unreachable { asked, tls: Some(Tls::Absent), .. } if is_loopback(&asked.host) => {
+            Self::Unreachable { asked, tls: Some(TlsProblem::Absent), .. } if is_loopback(&asked.host) => {
                 format!("the server does not support TLS; leave out --tls {0}, or use --plain-http {0}", asked.host)
             }
-            Self::Unreachable { asked, tls: Some(Tls::Absent), .. } => {
+            Self::Unreachable { asked, tls: Some(TlsProblem::Absent), .. } => {
                 format!("the server does not support TLS; to use plain http: --plain-http {}", asked.host)
             }
-            Self::Unreachable { tls: Some(Tls::Unknown), .. } => PRIVATE_CA_HINT.to_owned(),
+            Self::Unreachable { tls: Some(TlsProblem::Unknown), .. } => PRIVATE_CA_HINT.to_owned(),
             Self::Unreachable { asked, .. } => {
                 format!("check the name `{}` and the network, then run the same command again", asked.host)
             }
@@ -291,7 +302,7 @@ impl Error {
             Self::Credentials { host, .. } => format!("docker login {host}"),
             Self::Throttled { .. } => "the registry limits the rate of requests: try again later".to_owned(),
             Self::Server { .. } => "try again later".to_owned(),
-            Self::Setup(_) => "check the certificates: `--ca-file`, SSL_CERT_FILE, `certs.d`".to_owned(),
+            Self::Setup(_) => SETUP_HINT.to_owned(),
             Self::Timeout { .. } => "run the same command again, with a longer `--timeout` if necessary".to_owned(),
             Self::Malformed { .. } => "a proxy or a portal may have answered".to_owned(),
             Self::DigestMismatch { .. } | Self::SizeMismatch { .. } => {

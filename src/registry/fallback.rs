@@ -6,6 +6,7 @@
 
 use serde_json::{Value, json};
 
+use crate::http::retry::RetryPolicy;
 use crate::oci::attachment::describe_referrer;
 use crate::oci::json::{Shape, parse};
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag, media_type};
@@ -15,7 +16,6 @@ use super::error::Error;
 use super::late_tags::LateTagRecord;
 use super::manifest::{Fetched, MAX_MANIFEST, RawManifest};
 use super::referrers::{MAX_ENTRIES, entries};
-use super::retry;
 
 /// The referrers tag of a subject, `sha256-<hex>`.
 pub(super) fn tag(subject: Digest) -> Option<Tag> {
@@ -76,7 +76,7 @@ impl Registry {
                 index => Ok(index),
             }
         };
-        let (mut index, mut delays) = (read_index().await?, retry::delays());
+        let (mut index, mut delays) = (read_index().await?, RetryPolicy::REGISTRY.delays());
         while let Some(bytes) = merged(index.as_ref(), manifests)? {
             let delay = delays.next().ok_or("other clients write to it at the same time")?;
             self.put_tag(repository, &tag, media_type::INDEX, &bytes).await.map_err(words)?;

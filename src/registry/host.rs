@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
+use reqwest::header::HeaderMap;
 use url::Url;
 
 use super::challenge::Challenge;
-use super::clients::Route;
 use super::error::Error;
 use crate::credentials::{FoundLogin, Secret};
-use crate::oci::reference::is_loopback;
+use crate::http::{HttpClient, Route};
 use crate::sync::lock;
 
 /// The access that a run needs to a repository. Each level includes the previous ones.
@@ -78,11 +78,8 @@ pub(super) struct Host {
 }
 
 impl Host {
-    /// `tls` and `plain_http` as in [`Options`](super::Options).
-    pub(super) fn new(name: &str, tls: &[String], plain_http: &[String]) -> Result<Self, Error> {
-        let loopback = is_loopback(name);
-        let scheme =
-            if super::plain_http::is_used_for_registry(name, plain_http, tls) { "http" } else { "https" };
+    pub(super) fn new(name: &str, http: &HttpClient) -> Result<Self, Error> {
+        let scheme = if http.is_plain_registry(name) { "http" } else { "https" };
         // Docker Hub has its API on another host than its references name.
         let authority = if name == "docker.io" { "registry-1.docker.io" } else { name };
         let api = Url::parse(&format!("{scheme}://{authority}/"))
@@ -90,7 +87,7 @@ impl Host {
         Ok(Self {
             name: name.to_owned(),
             api,
-            route: if loopback { Route::Loopback } else { Route::NamedByUser },
+            route: Route::to_named_host(name),
             first_request: tokio::sync::Mutex::default(),
             authentication: Mutex::default(),
             tokens: tokio::sync::Mutex::default(),
@@ -128,6 +125,13 @@ impl Host {
 
     pub(super) fn set_authentication(&self, authentication: Authentication) {
         *lock(&self.authentication) = Some(authentication);
+    }
+
+    /// Stores the challenge in the headers of a 401 response; returns `false` if there is none.
+    pub(super) fn remember_challenge(&self, headers: &HeaderMap) -> bool {
+        let Some(challenge) = Challenge::choose(headers) else { return false };
+        self.set_authentication(Authentication::Required(challenge));
+        true
     }
 
     pub(super) fn announce(&self, path: &str, access: Access) {

@@ -7,11 +7,12 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use crate::files;
+use crate::http::retry;
 use crate::oci::{Digest, Reference};
 
+use super::Registry;
 use super::error::Error;
 use super::manifest::{Fetched, MAX_MANIFEST};
-use super::{Registry, retry};
 
 /// A writer waits this long for a new tag, so that the next job finds it.
 const MAX_WAIT_FOR_TAG: Duration = Duration::from_secs(10);

@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use bytes::Bytes;
 use reqwest::{Method, StatusCode};
 
+use crate::http::retry::Retry;
+use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Reference, Repository, Tag, Target, media_type};
-use crate::terminal::interrupt::Interrupt;
 
 use super::Registry;
 use super::error::{Asked, Error, Reply};
 use super::host::{Access, Host};
-use super::retry;
 use super::transport::{Answer, Call, Follow, Payload, unexpected};
 
 /// The most bytes of a manifest or index.
@@ -181,12 +181,13 @@ impl Registry {
     ) -> Result<Digest, Error> {
         let digest = Digest::of(bytes);
         let target = digest.to_string();
-        for delay in retry::delays() {
+        let mut backoff = self.backoff();
+        loop {
             match self.put(repository, &target, media_type, bytes, true).await {
-                Err(error)
-                    if is_unknown_blob(&error) && std::time::Instant::now() + delay < self.deadline =>
-                {
-                    tokio::time::sleep(delay).await;
+                Err(error) if is_unknown_blob(&error) => {
+                    if !backoff.wait_for_retry(Retry::Soon).await {
+                        return Err(error);
+                    }
                 }
                 // Some registries take no manifest twice.
                 Err(Error::Refused { reply: Reply { status: 409, .. }, .. })
@@ -197,8 +198,6 @@ impl Registry {
                 answer => return answer.map(|_| digest),
             }
         }
-        self.put(repository, &target, media_type, bytes, true).await?;
-        Ok(digest)
     }
 
     /// Pushes a manifest by digest and sets `tags` in the same request (distribution-spec, "Pushing
@@ -263,7 +262,8 @@ impl Registry {
     ) -> Result<(), Error> {
         let target = tag.as_str();
         let reference = repository.at_tag(tag.clone());
-        for delay in retry::delays() {
+        let mut backoff = self.backoff();
+        loop {
             let error = match self.put(repository, target, media_type, bytes, false).await {
                 Ok(_) => return Ok(()),
                 Err(
@@ -275,14 +275,9 @@ impl Registry {
                 Err(error) if is_unknown_blob(&error) => error,
                 Err(error) => return Err(error),
             };
-            let wait = match &error {
-                Error::Throttled { retry_after: Some(wait), .. } => delay.max(*wait),
-                _ => delay,
-            };
-            if std::time::Instant::now() + wait >= self.deadline {
+            if !backoff.wait_for_retry(error.retry_of_write()).await {
                 return Err(error);
             }
-            tokio::time::sleep(wait).await;
             let now = self
                 .fetch_manifest_uncounted(&reference, MAX_MANIFEST, true)
                 .await?
@@ -296,8 +291,6 @@ impl Registry {
                 return Err(error);
             }
         }
-        self.put(repository, target, media_type, bytes, false).await?;
-        Ok(())
     }
 
     /// Sends a PUT request for `manifests/<target>`.

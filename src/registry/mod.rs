@@ -6,22 +6,18 @@
 //! vote_tags, fallback, late_tags       the tags of bundles, for registries without the referrers API
 //! downloads, retention                 content that a run downloads once; manifests that outlive their tags
 //!        │ Call
-//! transport ─ retry                    limits, redirects, retries
-//!   ├─ host ─ auth ─ challenge, realm    authentication, with logins of `crate::credentials`
-//!   └─ clients ─ certificates, address   TLS, proxies, name resolution
+//! transport                            limits and redirects, with the client and the retries of `crate::http`
+//!   └─ host ─ auth ─ challenge, realm    authentication, with logins of `crate::credentials`
 //! ```
 //!
 //! Functions return `Ok(Some)` for content that exists, and `Ok(None)` if the registry itself reports that it
 //! is absent. All other failures are an `Err`, and never count as absent.
 
-mod address;
 mod attachments;
 mod auth;
 mod blob;
 mod bundles;
-mod certificates;
 mod challenge;
-mod clients;
 mod downloads;
 mod error;
 mod fallback;
@@ -30,13 +26,12 @@ mod late_tags;
 mod manifest;
 mod pages;
 mod payload;
-pub(crate) mod plain_http;
 mod presence;
 mod realm;
 mod referrers;
 mod relay;
+mod relayed_blob;
 mod retention;
-mod retry;
 mod run_error;
 pub(crate) mod tag_writer;
 mod tagged_artifacts;
@@ -48,30 +43,28 @@ mod vote_tags;
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use tokio::sync::Semaphore;
-use url::Url;
 
 use crate::credentials::Credentials;
+use crate::http::retry::{Backoff, RetryPolicy};
+use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use crate::oci::Repository;
-use crate::oci::reference::is_loopback;
+use crate::sync::lock;
 
-use clients::{Clients, Route};
 use host::Host;
 
 pub(crate) use bundles::MAX_ATTESTATIONS;
 pub use bundles::{Attached, Collected, Place, Skipped};
-pub(crate) use error::PRIVATE_CA_HINT;
 pub use error::{Asked, Error, Reply};
 pub use host::Access;
 pub use manifest::{Held, RawManifest};
 pub use referrers::Referrers;
-pub(crate) use retry::retry_after;
 pub(crate) use run_error::{is_too_much, requested_pause};
 pub use tags::Untagged;
-pub(crate) use transport::{Sink, is_distrusted};
+pub(crate) use transport::Sink;
 
 /// The most bytes of manifests, lists and blobs that one run may hold, however many there are.
 const MAX_HELD_BYTES: u64 = 16 * 1024 * 1024;
@@ -104,7 +97,7 @@ impl Default for Options {
             token_realms: Vec::new(),
             credentials: Credentials::none(),
             deadline: Duration::from_secs(60),
-            request_timeout: Duration::from_secs(30),
+            request_timeout: REQUEST_TIMEOUT,
             ca_file: None,
         }
     }
@@ -114,8 +107,8 @@ impl Default for Options {
 /// cheap.
 #[derive(Clone)]
 pub struct Registry {
+    http: HttpClient,
     shared: Arc<Shared>,
-    deadline: Instant,
     held: Arc<HeldBytes>,
     downloads: Option<Arc<Mutex<downloads::Downloads>>>,
 }
@@ -133,12 +126,8 @@ impl HeldBytes {
 }
 
 struct Shared {
-    clients: Arc<Clients>,
     credentials: Credentials,
-    plain_http: Vec<String>,
-    tls: Vec<String>,
     token_realms: Vec<String>,
-    request_timeout: Duration,
     hosts: Mutex<HashMap<String, Arc<Host>>>,
     /// Limits the memory for response bodies. One permit is 1 MiB.
     memory: Semaphore,
@@ -150,54 +139,39 @@ impl Registry {
     /// # Errors
     /// [`Error::Setup`] when the CA file cannot be read.
     pub fn new(options: Options) -> Result<Self, Error> {
-        let connect_timeout = options.request_timeout.min(Duration::from_secs(10));
-        Ok(Self {
-            deadline: Instant::now() + options.deadline,
-            held: HeldBytes::at_most(MAX_HELD_BYTES),
-            downloads: None,
-            shared: Arc::new(Shared {
-                clients: Arc::new(Clients::new(options.ca_file.as_deref(), connect_timeout)?),
-                credentials: options.credentials,
-                plain_http: options.plain_http,
-                tls: options.tls,
-                token_realms: options.token_realms,
-                request_timeout: options.request_timeout,
-                hosts: Mutex::default(),
-                memory: Semaphore::new(transport::MEMORY_MIB),
-            }),
-        })
+        let Options { plain_http, tls, token_realms, credentials, deadline, request_timeout, ca_file } =
+            options;
+        let http =
+            HttpClient::new(HttpOptions { plain_http, tls, ca_file, time_limit: deadline, request_timeout })?;
+        Ok(Self::with_client(http, credentials, token_realms))
+    }
+
+    /// A client for registries that uses the connections and the deadline of `http`.
+    pub(crate) fn with_client(http: HttpClient, credentials: Credentials, token_realms: Vec<String>) -> Self {
+        let memory = Semaphore::new(transport::MEMORY_MIB);
+        let shared = Arc::new(Shared { credentials, token_realms, hosts: Mutex::default(), memory });
+        Self { http, shared, held: HeldBytes::at_most(MAX_HELD_BYTES), downloads: None }
     }
 
     /// A client with its own deadline and memory limit. It shares connections and tokens with this client.
     #[must_use]
     pub fn with_deadline(&self, deadline: Duration) -> Self {
-        Self { deadline: Instant::now() + deadline, held: HeldBytes::at_most(MAX_HELD_BYTES), ..self.clone() }
+        Self {
+            http: self.http.with_time_limit(deadline),
+            held: HeldBytes::at_most(MAX_HELD_BYTES),
+            ..self.clone()
+        }
     }
 
     /// A client for another run. It shares the connections, but not tokens, logins and knowledge about
     /// registries.
     #[must_use]
     pub fn renewed(&self) -> Self {
-        let Shared { clients, credentials, plain_http, tls, token_realms, request_timeout, .. } =
-            &*self.shared;
-        let known = self.shared.hosts.lock().unwrap_or_else(PoisonError::into_inner);
-        let hosts = known.iter().map(|(name, host)| (name.clone(), Arc::new(host.renewed()))).collect();
-        let shared = Shared {
-            clients: clients.clone(),
-            credentials: credentials.clone(),
-            plain_http: plain_http.clone(),
-            tls: tls.clone(),
-            token_realms: token_realms.clone(),
-            request_timeout: *request_timeout,
-            hosts: Mutex::new(hosts),
-            memory: Semaphore::new(transport::MEMORY_MIB),
-        };
-        Self {
-            shared: Arc::new(shared),
-            deadline: self.deadline,
-            held: HeldBytes::at_most(MAX_HELD_BYTES),
-            downloads: None,
-        }
+        let Shared { credentials, token_realms, hosts, .. } = &*self.shared;
+        let renewed = Self::with_client(self.http.clone(), credentials.clone(), token_realms.clone());
+        let hosts = lock(hosts).iter().map(|(name, host)| (name.clone(), Arc::new(host.renewed()))).collect();
+        *lock(&renewed.shared.hosts) = hosts;
+        renewed
     }
 
     /// A client with one of `parts` equal shares of the memory limit, for work on several images at a time.
@@ -235,30 +209,28 @@ impl Registry {
         Ok(())
     }
 
-    /// An HTTP client with the TLS roots and proxies of this run, for a URL that the user gave.
-    pub(crate) async fn client(&self, url: &Url) -> Result<reqwest::Client, Error> {
-        let loopback = url.host_str().is_some_and(is_loopback);
-        let route = if loopback { Route::Loopback } else { Route::NamedByUser };
-        self.shared.clients.get(route, url).await
-    }
-
-    /// Whether a service may be reached over plain http: it is on loopback, or the user allowed its host.
-    pub(crate) fn may_be_plain(&self, url: &Url) -> bool {
-        plain_http::is_allowed_for_service(url, &self.shared.plain_http)
+    /// The connections and the deadline of this run, for requests to other servers.
+    pub(crate) fn http(&self) -> &HttpClient {
+        &self.http
     }
 
     /// The time until the deadline of this run.
     pub(crate) fn time_left(&self) -> Duration {
-        self.deadline.saturating_duration_since(Instant::now())
+        self.http.deadline().time_left()
+    }
+
+    /// The pauses between the attempts of a write that takes several requests.
+    fn backoff(&self) -> Backoff {
+        Backoff::new(RetryPolicy::REGISTRY, self.http.deadline())
     }
 
     fn host(&self, repository: &Repository) -> Result<Arc<Host>, Error> {
         let name = repository.host();
-        let mut hosts = self.shared.hosts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut hosts = lock(&self.shared.hosts);
         if let Some(host) = hosts.get(name) {
             return Ok(host.clone());
         }
-        let host = Arc::new(Host::new(name, &self.shared.tls, &self.shared.plain_http)?);
+        let host = Arc::new(Host::new(name, &self.http)?);
         hosts.insert(name.to_owned(), host.clone());
         Ok(host)
     }

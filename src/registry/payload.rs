@@ -10,9 +10,9 @@ use futures_util::stream;
 use reqwest::RequestBuilder;
 use reqwest::header::CONTENT_LENGTH;
 
-use super::relay::Relay;
+use super::relayed_blob::RelayedBlob;
+use crate::http::traffic;
 use crate::sync::lock;
-use crate::terminal::progress;
 
 /// The most bytes read from a file at a time.
 const READ_SIZE: u64 = 256 * 1024;
@@ -26,7 +26,7 @@ pub(super) enum Payload {
     File(Arc<Mutex<File>>, Range<u64>),
     /// A blob that is being read from another registry, and its length. It can be sent only once, within the
     /// time limit of the run.
-    Relay(Arc<Mutex<Option<Relay>>>, u64),
+    Relay(Arc<Mutex<Option<RelayedBlob>>>, u64),
 }
 
 impl Payload {
@@ -59,7 +59,7 @@ impl Payload {
             Self::File(file, part) => {
                 let pieces = stream::try_unfold((file.clone(), part.clone()), |(file, rest)| async move {
                     let piece = read_piece(file.clone(), rest.clone()).await?;
-                    progress::sent(piece.len());
+                    traffic::SENT.add(piece.len());
                     let rest = rest.start + piece.len() as u64..rest.end;
                     Ok::<_, io::Error>((!piece.is_empty()).then_some((piece, (file, rest))))
                 });
@@ -70,7 +70,7 @@ impl Payload {
                 let relay = relay.ok_or_else(|| io::Error::other("a copied blob can only be sent once"))?;
                 let pieces = stream::try_unfold(relay, |mut relay| async {
                     let piece = relay.next().await?;
-                    progress::sent(piece.as_ref().map_or(0, Bytes::len));
+                    traffic::SENT.add(piece.as_ref().map_or(0, Bytes::len));
                     Ok::<_, io::Error>(piece.map(|piece| (piece, relay)))
                 });
                 request.header(CONTENT_LENGTH, *length).body(reqwest::Body::wrap_stream(pieces))

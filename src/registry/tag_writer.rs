@@ -7,9 +7,9 @@ use futures_util::future::{join_all, try_join_all};
 
 use super::{Error as Failure, RawManifest, Registry, Untagged};
 use crate::error::Error;
+use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Repository, Tag};
 use crate::policy::{Approval, Candidate, ImageRule, tag};
-use crate::terminal::interrupt::Interrupt;
 
 /// Permission to tag an image or index with a tag that belongs to no release.
 #[derive(Debug, Clone)]

@@ -3,12 +3,13 @@
 
 use futures_util::future::try_join_all;
 
+use crate::http::retry::RetryPolicy;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{Digest, Manifest, Reference, Repository, Tag};
 
+use super::Registry;
 use super::error::{Asked, Error};
 use super::host::Access;
-use super::{Registry, retry};
 
 impl Registry {
     /// The offline bundle that is attached to an image, unchanged. `Ok(None)` only if the registry returns
@@ -78,7 +79,7 @@ impl Registry {
     ) -> Result<Tag, Error> {
         let parts = manifest.layers.iter().filter_map(|part| part.data.clone());
         self.keep_as(repository, &tag, manifest, parts.collect()).await?;
-        let (reference, mut delays) = (repository.at_tag(tag.clone()), retry::delays());
+        let (reference, mut delays) = (repository.at_tag(tag.clone()), RetryPolicy::REGISTRY.delays());
         loop {
             // A new tag that the registry has confirmed may appear late.
             if self

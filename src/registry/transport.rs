@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use reqwest::header::{
@@ -10,20 +10,17 @@ use reqwest::header::{
     HeaderMap, HeaderValue, LOCATION,
 };
 use reqwest::{Method, RequestBuilder, StatusCode};
-use rustls::CertificateError::{BadSignature, UnknownIssuer};
 use serde_json::Value;
 use tokio::sync::mpsc;
 use url::Url;
 
 use super::Registry;
-use super::address::Reach;
-use super::auth::remember_challenge;
-use super::clients::Route;
-use super::error::{Asked, Error, Reply, Tls, shown};
+use super::error::{Asked, Error, Reply, shown};
 use super::host::{Access, Host};
 pub(super) use super::payload::Payload;
-use super::retry;
-use crate::terminal::progress;
+use crate::http::address::Reach;
+use crate::http::retry::{self, FailedAttempt, Retry, RetryPolicy};
+use crate::http::{Route, tls, traffic};
 
 /// The most redirects that are followed for one request.
 const MAX_REDIRECTS: usize = 3;
@@ -153,6 +150,15 @@ impl Answer {
         let media_type = value.split(';').next().unwrap_or_default().trim();
         Some(media_type.to_ascii_lowercase())
     }
+
+    /// Whether the response reports a rate limit. GitHub's registry uses 403 for its secondary rate limit.
+    fn is_rate_limit(&self) -> bool {
+        const GITHUB_MESSAGE: &[u8] = b"secondary rate limit";
+        let is_message = |words: &[u8]| words.eq_ignore_ascii_case(GITHUB_MESSAGE);
+        self.status == StatusCode::TOO_MANY_REQUESTS
+            || (self.status == StatusCode::FORBIDDEN
+                && self.body.windows(GITHUB_MESSAGE.len()).any(is_message))
+    }
 }
 
 /// Why an attempt failed.
@@ -174,58 +180,40 @@ impl Registry {
     ///
     /// Every status is returned, except 408, 5xx and rate limits. 401 is returned if credentials did not help.
     pub(super) async fn send(&self, host: &Host, call: Call) -> Result<Answer, Error> {
-        let asked = call.asked(host);
-        let mut delays = retry::delays();
-        let mut attempts = 0;
-        loop {
-            attempts += 1;
-            let outcome = tokio::time::timeout_at(self.deadline.into(), async {
-                match &call.authorization {
-                    Authorization::Given(header) => self.once(host, &call, header.as_ref()).await,
-                    // Boxed because it is large, and every caller would reserve space for it.
-                    Authorization::Registry { path, access } => {
-                        Box::pin(self.authorized(host, &call, path, *access)).await
-                    }
-                }
-            })
-            .await
-            .unwrap_or_else(|_| {
-                Err(Failure::Final(Error::Timeout { asked: asked.clone(), whole_run: true }))
-            });
-            let (wait, error) = match outcome {
-                Ok(answer) if retry::is_transient(answer.status, &answer.body) => {
-                    let wait = retry::retry_after(&answer.headers, SystemTime::now());
-                    (wait, transient(asked.clone(), host, &answer, attempts, wait))
-                }
-                Ok(answer) => {
-                    tracing::debug!(method = %call.method, path = call.url.path(), host = %host.name, status = answer.status.as_u16(), attempts, "answered");
-                    return Ok(answer);
-                }
-                Err(Failure::Final(error)) => return Err(error),
-                Err(Failure::Broken { source }) => {
-                    let permanent = is_permanent(&source);
-                    let error = Error::Unreachable {
-                        asked: asked.clone(),
-                        attempts,
-                        tls: tls_problem(&source),
-                        source: Box::new(source.without_url()),
-                    };
-                    if permanent {
-                        return Err(error);
-                    }
-                    (None, error)
-                }
-            };
-            let Some(delay) = delays.next().filter(|_| call.retry) else {
-                return Err(error);
-            };
-            let delay = wait.map_or(delay, |wait| wait.max(delay));
-            if Instant::now() + delay >= self.deadline {
-                return Err(error);
+        let policy = if call.retry { RetryPolicy::REGISTRY } else { RetryPolicy::ONE_ATTEMPT };
+        let attempt = |number| self.attempt(host, &call, number);
+        let timeout = || Error::Timeout { asked: call.asked(host), whole_run: true };
+        retry::send_with_retries(policy, self.http.deadline(), attempt, timeout).await
+    }
+
+    /// Sends a request, and finds out whether a retry may help. `attempts` includes this one.
+    async fn attempt(&self, host: &Host, call: &Call, attempts: u32) -> Result<Answer, FailedAttempt<Error>> {
+        let outcome = match &call.authorization {
+            Authorization::Given(header) => self.once(host, call, header.as_ref()).await,
+            // Boxed because it is large, and every caller would reserve space for it.
+            Authorization::Registry { path, access } => {
+                Box::pin(self.authorized(host, call, path, *access)).await
             }
-            tracing::debug!(method = %call.method, path = call.url.path(), host = %host.name, error = error.reason(), ?delay, "asking again");
-            tokio::time::sleep(delay).await;
-        }
+        };
+        let (retry, error) = match outcome {
+            Ok(answer) if retry::is_transient(answer.status) || answer.is_rate_limit() => {
+                let pause = retry::retry_after(&answer.headers, SystemTime::now());
+                let error = transient(call.asked(host), host, &answer, attempts, pause);
+                (pause.map_or(Retry::Soon, Retry::After), error)
+            }
+            Ok(answer) => {
+                tracing::debug!(method = %call.method, path = call.url.path(), host = %host.name, status = answer.status.as_u16(), attempts, "answered");
+                return Ok(answer);
+            }
+            Err(Failure::Final(error)) => (Retry::Never, error),
+            Err(Failure::Broken { source }) => {
+                let retry = if is_permanent(&source) { Retry::Never } else { Retry::Soon };
+                let (tls, source) = (tls::find_problem(&source), Box::new(source.without_url()));
+                (retry, Error::Unreachable { asked: call.asked(host), attempts, tls, source })
+            }
+        };
+        tracing::debug!(method = %call.method, path = call.url.path(), host = %host.name, error = error.reason(), attempts, "failed");
+        Err(FailedAttempt { error, retry })
     }
 
     /// Sends a request with the required credentials. A rejected token is renewed once.
@@ -250,7 +238,7 @@ impl Registry {
             let authorized = self.authorize(host, path, access).await?;
             let answer = self.once(host, call, authorized.header.as_ref()).await?;
             if answer.status == StatusCode::UNAUTHORIZED && !answer.foreign {
-                let known = remember_challenge(host, &answer);
+                let known = host.remember_challenge(&answer.headers);
                 drop(first_request);
                 if known && authorized.header.is_none() && !challenged {
                     challenged = true;
@@ -360,7 +348,7 @@ impl Registry {
         route: Route,
         authorization: Option<&HeaderValue>,
     ) -> Result<Answer, Failure> {
-        let client = self.shared.clients.get(route, url).await?;
+        let client = self.http.client_for(route, url).await.map_err(Error::from)?;
         let mut request = client.request(call.method.clone(), url.clone());
         if let Some(accept) = call.accept {
             request = request.header(ACCEPT, accept);
@@ -384,10 +372,8 @@ impl Registry {
             request = request.header(CONTENT_LENGTH, "0");
         }
         let limit = match (&call.outlet, &call.body) {
-            (Some(_), _) | (_, Some((_, Payload::File(..) | Payload::Relay(..)))) => {
-                self.deadline.saturating_duration_since(Instant::now())
-            }
-            _ => self.shared.request_timeout,
+            (Some(_), _) | (_, Some((_, Payload::File(..) | Payload::Relay(..)))) => self.time_left(),
+            _ => self.http.request_timeout(),
         };
         match tokio::time::timeout(limit, self.receive(request, call, asked)).await {
             Ok(result) => result,
@@ -429,7 +415,7 @@ impl Registry {
         let mut length = 0;
         while let Some(chunk) = response.chunk().await.map_err(broken)? {
             length += chunk.len() as u64;
-            progress::received(chunk.len());
+            traffic::RECEIVED.add(chunk.len());
             if length > limit {
                 if cut {
                     break;
@@ -554,50 +540,16 @@ fn transient(
     retry_after: Option<Duration>,
 ) -> Error {
     let reply = reply(host, answer);
-    if retry::is_rate_limit(answer.status, &answer.body) {
+    if answer.is_rate_limit() {
         Error::Throttled { asked, reply, attempts, retry_after }
     } else {
         Error::Server { asked, reply, attempts }
     }
 }
 
-/// The TLS error in a chain of causes.
-fn tls_error<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
-    let mut cause = Some(error);
-    while let Some(inner) = cause {
-        if let Some(found) = inner.downcast_ref::<rustls::Error>() {
-            return Some(found);
-        }
-        // `source` of an I/O error skips the error it wraps.
-        if let Some(found) = inner
-            .downcast_ref::<std::io::Error>()
-            .and_then(std::io::Error::get_ref)
-            .and_then(|wrapped| tls_error(wrapped))
-        {
-            return Some(found);
-        }
-        cause = inner.source();
-    }
-    None
-}
-
 /// Whether a retry is useless, as after a DNS or certificate error.
 fn is_permanent(error: &reqwest::Error) -> bool {
-    error.is_builder() || error.is_dns() || tls_error(error).is_some()
-}
-
-/// Whether the certificate of the server has an unknown issuer.
-pub(crate) fn is_distrusted(error: &reqwest::Error) -> bool {
-    tls_problem(error) == Some(Tls::Unknown)
-}
-
-fn tls_problem(error: &reqwest::Error) -> Option<Tls> {
-    match tls_error(error)? {
-        rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType) => Some(Tls::Absent),
-        // Another authority with the same name signed the certificate.
-        rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature) => Some(Tls::Unknown),
-        _ => None,
-    }
+    error.is_builder() || error.is_dns() || tls::find_error(error).is_some()
 }
 
 #[cfg(test)]

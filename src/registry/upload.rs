@@ -16,7 +16,6 @@ use super::Registry;
 use super::error::{Asked, Error, Reply};
 use super::host::{Access, Host};
 use super::manifest::named_digest;
-use super::retry;
 use super::transport::{Answer, Authorization, Call, Follow, Payload, origin, restore_https};
 
 /// The chunk sizes that are tried in turn if a proxy returns 413 and announces no limit. Cloudflare allows 100 MB
@@ -60,7 +59,7 @@ impl Registry {
         let host = self.host(repository)?;
         let begun = host.call(Method::POST, repository.path(), "blobs/uploads/", Access::Push)?.asked(&host);
         let named = |error| report_redirect(error, &host, &begun);
-        let mut delays = retry::delays();
+        let mut backoff = self.backoff();
         loop {
             let largest_request = payload.length().min(host.upload_limit().unwrap_or(u64::MAX));
             // A failed PUT may have ended the upload session, so each attempt begins with a new POST.
@@ -84,17 +83,9 @@ impl Registry {
                 }
                 Err(error) => return Err(named(error)),
             };
-            let Some(delay) = delays.next() else {
-                return Err(named(error));
-            };
-            let delay = match &error {
-                Error::Throttled { retry_after: Some(wait), .. } => delay.max(*wait),
-                _ => delay,
-            };
-            if std::time::Instant::now() + delay >= self.deadline {
+            if !backoff.wait_for_retry(error.retry_of_write()).await {
                 return Err(named(error));
             }
-            tokio::time::sleep(delay).await;
         }
     }
 

@@ -13,10 +13,11 @@ use crate::oci::{Digest, Manifest, Repository, Slot, Tag, media_type};
 use crate::sync::lock;
 
 use super::Registry;
-use super::bundles::MAX_BUNDLE_MANIFEST;
 use super::error::Error;
 use super::manifest::Fetched;
 
+/// The most bytes of a manifest that contains a bundle as base64.
+pub(super) const MAX_BUNDLE_MANIFEST: u64 = 3 * 1024 * 1024 / 2;
 /// The most tags of one slot. Earlier versions could fill the first 100 with one vote. The others leave room for as many
 /// attestations as a reader accepts.
 const MAX_SLOT_TAGS: usize = 300;

@@ -14,11 +14,11 @@ use tokio::sync::Mutex;
 use url::Url;
 
 use super::oidc::{AUDIENCE, Token, Tokens};
-use super::service::{Body, Service, Trouble, below, refused};
 use super::signer::KeyPair;
 use crate::attestation::Identity;
 use crate::clock;
 use crate::error::Error;
+use crate::http::service::{Body, Service, Trouble, below, refused};
 
 /// A certificate with less remaining lifetime is replaced, because signatures must be logged before it
 /// expires.

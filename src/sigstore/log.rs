@@ -18,9 +18,9 @@ use sigstore_types::{
 use url::Url;
 
 use super::reader::Reader;
-use super::service::{Answer, Body, Service, Trouble, below, refused};
 use crate::attestation::PublicKey;
 use crate::error::Error;
+use crate::http::service::{Answer, Body, Service, Trouble, below, refused};
 
 /// The address and API version of a Rekor log.
 #[derive(Debug, Clone, PartialEq, Eq)]

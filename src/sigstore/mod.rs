@@ -8,9 +8,9 @@
 //! pending                    signed bundles that are not attached yet
 //! reader                     reads the entries of a log
 //! signing_config, trust      the signing services and the trusted root
-//!        │
-//! service                    HTTP with retries and limits
 //! ```
+//!
+//! All requests go through [`crate::http::service::Service`].
 
 pub(crate) mod fulcio;
 mod key_source;
@@ -19,7 +19,6 @@ pub(crate) mod oidc;
 pub(crate) mod pending;
 pub(crate) mod program;
 pub(crate) mod reader;
-pub(crate) mod service;
 pub(crate) mod signer;
 pub(crate) mod signing_config;
 pub(crate) mod trust;

@@ -11,12 +11,12 @@ use serde::Deserialize;
 use url::Url;
 
 use super::key_source::as_token;
-use super::service::{Service, Trouble};
 use super::signer::KeySource;
 use crate::attestation::{Identity, San};
 use crate::clock;
 use crate::credentials::{Secret, program};
 use crate::error::Error;
+use crate::http::service::{Service, Trouble};
 use crate::oci::reference::is_loopback;
 
 /// The default audience of tokens. It is never read from a server, which could then obtain tokens for other

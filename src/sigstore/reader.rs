@@ -13,9 +13,9 @@ use sigstore_types::{Checkpoint, Sha256Hash};
 use tokio::sync::Mutex;
 use url::Url;
 
-use super::service::{Body, Service, Trouble, below, refused};
 use crate::attestation::{PublicKey, San};
 use crate::error::Error;
+use crate::http::service::{Body, Service, Trouble, below, refused};
 use crate::oci::Digest;
 use crate::tlog::merkle::{self, Frontier};
 use crate::tlog::tiles::{self, Tile};

@@ -11,13 +11,13 @@ use sigstore_tuf::transport::FetchFuture;
 use sigstore_tuf::{FileStore, MetadataStore, Repository, StoreRepository, Updater, UpdaterConfig};
 use url::Url;
 
-use super::service::{Service, refused};
 use crate::attestation::{Operators, Transparency, Trust};
 use crate::clock;
 use crate::error::Error;
 use crate::files;
+use crate::http::HttpClient;
+use crate::http::service::{Service, refused};
 use crate::oci::Digest;
-use crate::registry::Registry;
 use crate::text::unmarked;
 
 /// The TUF target with the trusted root.
@@ -101,7 +101,7 @@ struct Published {
 
 /// Loads trusted roots, with the TLS roots, the proxies and the deadline of a run.
 pub struct Roots {
-    registry: Registry,
+    http: HttpClient,
     offline: bool,
     cache: Option<PathBuf>,
     /// How long the cache is used without a fetch. If set, the cache is also used when a fetch fails.
@@ -112,14 +112,8 @@ pub struct Roots {
 
 impl Roots {
     /// Creates a loader. If `offline` is set, it contacts no TUF repository.
-    pub fn new(registry: &Registry, offline: bool) -> Self {
-        Self {
-            registry: registry.clone(),
-            offline,
-            cache: files::cache("tuf"),
-            lasts: None,
-            services: SERVICES,
-        }
+    pub(crate) fn with_client(http: &HttpClient, offline: bool) -> Self {
+        Self { http: http.clone(), offline, cache: files::cache("tuf"), lasts: None, services: SERVICES }
     }
 
     /// Uses only signing services with a Rekor v2.
@@ -219,7 +213,7 @@ impl Roots {
                 self.cached_or_fetched(&url, &first, cache).await?
             }
             (false, ..) => {
-                self.fetch(Service::new(&self.registry), &url, &first, cache.as_ref(), services).await?
+                self.fetch(Service::with_client(&self.http), &url, &first, cache.as_ref(), services).await?
             }
             (true, Some(cache), _) => read(cache, &first, services.filter(|name| cache.has(name))).await?,
             (true, None, TrustSource::Instance(instance)) => {
@@ -243,7 +237,8 @@ impl Roots {
         if is_new && let Ok(kept) = read(cache, root, None).await {
             return Ok(kept);
         }
-        match self.fetch(Service::with_few_retries(&self.registry), url, root, Some(cache), None).await {
+        let service = Service::with_client(&self.http).with_few_retries();
+        match self.fetch(service, url, root, Some(cache), None).await {
             Err(error) => read(cache, root, None).await.map_err(|_| error),
             fetched => fetched,
         }

@@ -2,8 +2,8 @@
 
 use url::Url;
 
-use super::service::{Body, Service, refused};
 use crate::error::Error;
+use crate::http::service::{Body, Service, refused};
 use crate::oci::Digest;
 
 /// A `TimeStampReq` (RFC 3161, section 2.4.1) up to the hash: version 1, SHA-256, 32 bytes.

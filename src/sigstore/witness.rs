@@ -7,7 +7,7 @@ use url::Url;
 
 use crate::anchor::Log;
 use crate::error::Error;
-use crate::sigstore::service::{Body, Service, below, refused};
+use crate::http::service::{Body, Service, below, refused};
 use crate::tlog::Note;
 use crate::tlog::policy::Known;
 

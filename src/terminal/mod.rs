@@ -1,7 +1,7 @@
 //! The terminal: results on stdout, messages on stderr. No other module prints.
 
-pub(crate) mod interrupt;
 pub(crate) mod progress;
+mod signals;
 mod width;
 
 use std::fmt::Write as _;

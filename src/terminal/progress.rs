@@ -2,35 +2,24 @@
 
 use std::fmt::Write as _;
 use std::io::Write as _;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
+
+use crate::http::traffic::{RECEIVED, SENT};
 
 /// Shorter runs show no progress.
 const SHOW_AFTER: Duration = Duration::from_secs(2);
 const UPDATE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Bytes that this process has sent.
-static SENT: AtomicU64 = AtomicU64::new(0);
-static RECEIVED: AtomicU64 = AtomicU64::new(0);
 /// Whether the last line on the terminal is the progress line.
 static SHOWN: AtomicBool = AtomicBool::new(false);
-
-/// Counts bytes that were written to a connection.
-pub(crate) fn sent(bytes: usize) {
-    SENT.fetch_add(bytes as u64, Relaxed);
-}
-
-/// Counts bytes that were read from a connection.
-pub(crate) fn received(bytes: usize) {
-    RECEIVED.fetch_add(bytes as u64, Relaxed);
-}
 
 /// Shows progress until this future is dropped.
 pub(crate) async fn show() {
     let begin = Instant::now();
     tokio::time::sleep(SHOW_AFTER).await;
     loop {
-        print_line(&line(begin.elapsed(), SENT.load(Relaxed), RECEIVED.load(Relaxed)));
+        print_line(&line(begin.elapsed(), SENT.total(), RECEIVED.total()));
         tokio::time::sleep(UPDATE_INTERVAL).await;
     }
 }

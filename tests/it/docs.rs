@@ -370,7 +370,7 @@ fn every_reason_is_listed_with_its_text() {
     assert_eq!(listed, known);
 
     let registry = include_str!("../../src/registry/error.rs");
-    let service = include_str!("../../src/sigstore/service.rs");
+    let service = include_str!("../../src/http/service.rs");
     let differences = include_str!("../../crates/core/src/oci/difference.rs");
     let sources = [
         registry,

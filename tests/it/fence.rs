@@ -7,12 +7,13 @@ use std::path::{Path, PathBuf};
 const PURE: [&str; 3] = ["crates/core/src", "src/page.rs", "src/report"];
 
 /// Names that must not appear in code without I/O.
-const FORBIDDEN: [&str; 22] = [
+const FORBIDDEN: &[&str] = &[
     "crate::admission",
     "crate::ci",
     "crate::cli",
     "crate::credentials",
     "crate::files",
+    "crate::http",
     "crate::image",
     "crate::ops",
     "crate::registry",
@@ -33,7 +34,7 @@ const FORBIDDEN: [&str; 22] = [
 ];
 
 /// Further rules: a folder, and the modules that it must not name.
-const ONE_WAY: [(&str, &[&str]); 8] = [
+const ONE_WAY: &[(&str, &[&str])] = &[
     ("crates/core/src/oci", &["crate::attestation", "crate::policy", "crate::nix"]),
     ("crates/core/src/nix", &["crate::attestation", "crate::policy"]),
     ("crates/core/src/attestation", &["crate::policy"]),
@@ -42,6 +43,11 @@ const ONE_WAY: [(&str, &[&str]); 8] = [
     ("crates/core/src/anchor", &["crate::cluster", "crate::monitor"]),
     ("crates/core/src/monitor", &["crate::anchor", "crate::cluster"]),
     ("crates/core/src/cluster", &["crate::attestation"]),
+    ("src/http", &["crate::registry", "crate::sigstore", "crate::terminal"]),
+    ("src/registry", &["crate::sigstore", "crate::terminal"]),
+    ("src/sigstore", &["crate::registry"]),
+    ("src/notify.rs", &["crate::registry", "crate::sigstore"]),
+    ("src/ethereum.rs", &["crate::registry", "crate::sigstore"]),
 ];
 
 fn files(path: &Path) -> Vec<PathBuf> {
@@ -94,7 +100,7 @@ fn violations(folder: &str, forbidden: &[&str]) -> Vec<String> {
 
 #[test]
 fn code_without_io_names_no_io() {
-    let all: Vec<String> = PURE.iter().flat_map(|folder| violations(folder, &FORBIDDEN)).collect();
+    let all: Vec<String> = PURE.iter().flat_map(|folder| violations(folder, FORBIDDEN)).collect();
     assert!(all.is_empty(), "{}", all.join("\n"));
 }
 
@@ -119,6 +125,13 @@ fn only_the_tag_writer_writes_tags() {
         })
         .collect();
     assert!(makers.is_empty(), "{}", makers.join("\n"));
+}
+
+#[test]
+fn only_the_http_module_creates_clients() {
+    let mut creators = violations("src", &["Client::builder(", "reqwest::Client::new(", "reqwest::get("]);
+    creators.retain(|violation| !violation.starts_with("src/http/pool.rs"));
+    assert!(creators.is_empty(), "{}", creators.join("\n"));
 }
 
 #[test]

@@ -12,7 +12,7 @@ use webpki::EndEntityCert;
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
-use crate::tls::verify_handshakes_with_provider;
+use crate::http::tls::verify_handshakes_with_provider;
 
 /// Recognises the other replicas of a server by their certificates.
 #[derive(Debug)]

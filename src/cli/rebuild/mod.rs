@@ -21,6 +21,7 @@ use super::signing::{PASSPHRASE, SigningArguments};
 use super::typed::named;
 use crate::attestation::{PublicKey, Remarks, Trust};
 use crate::error::Error;
+use crate::http::service::Service;
 use crate::oci::{Repository, Slot};
 use crate::ops::attest::{self, slot_of};
 use crate::ops::context::Context;
@@ -35,7 +36,6 @@ use crate::rebuild::work_list::WorkList;
 use crate::registry::{Access, Registry};
 use crate::report::Render as _;
 use crate::report::rebuild::Rebuilt;
-use crate::sigstore::service::Service;
 use crate::sigstore::signer::KeySource;
 use crate::sigstore::signing_config::Services;
 use crate::{clock, files, report};
@@ -254,7 +254,7 @@ impl Arguments {
         if self.dry_run || !self.service.notifies() || findings.is_subset(&folder.state.notified) {
             return Ok(());
         }
-        self.service.notify(&Service::new(&session.registry(STEP_TIMEOUT)?), &report.json()).await?;
+        self.service.notify(&Service::with_client(&session.http(STEP_TIMEOUT)?), &report.json()).await?;
         folder.state.notified.extend(findings);
         folder.save()
     }
@@ -331,7 +331,12 @@ impl Arguments {
         registry.announce(&request.image.repository, Access::Pull)?;
         registry.announce(&request.store, Access::Push)?;
         let (hand, trust, services) = self.signer(policy, &registry, session).await?;
-        let signing = Signing { hand, services: &services, service: &Service::new(&registry), trust: &trust };
+        let signing = Signing {
+            hand,
+            services: &services,
+            service: &Service::with_client(registry.http()),
+            trust: &trust,
+        };
         attest::run(&registry, &signing, &request, |text| session.warn(text)).await
     }
 }

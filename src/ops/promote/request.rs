@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::attestation::Commit;
 use crate::error::Error;
+use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Reference, Repository, Tag, Target};
 use crate::ops::anchor::Anchoring;
 use crate::ops::record::Recording;
@@ -14,7 +15,6 @@ use crate::policy::plan::TagOptions;
 use crate::policy::promotion::CommitHints;
 use crate::policy::{Bar, Policy, TagKind};
 use crate::registry::tag_writer::{self, CandidateTag};
-use crate::terminal::interrupt::Interrupt;
 
 /// The inputs of `promote`.
 pub struct Request<'a> {

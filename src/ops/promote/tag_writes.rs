@@ -10,6 +10,7 @@ use super::ApprovedImage;
 use super::current_tags::TaggedImage;
 use crate::error::{Error, Kind};
 use crate::files::journal::Journal;
+use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Reference, Tag};
 use crate::policy::moves::{Before, Move};
 use crate::policy::plan::{CurrentTag, TagStep};
@@ -19,7 +20,6 @@ use crate::registry::tag_writer::{self, Restore, Restored};
 use crate::registry::{RawManifest, Registry};
 use crate::report::promote::{Action, TagReport};
 use crate::report::verdict::in_brief;
-use crate::terminal::interrupt::Interrupt;
 
 /// Pauses between reads of a written tag that still names the old image: 6 s in all.
 const READ_BACK_PAUSES: [Duration; 4] =

@@ -8,10 +8,10 @@ use tokio::time::Instant;
 
 use super::{Progress, Request};
 use crate::error::Error;
+use crate::interrupt::Interrupt;
 use crate::registry::requested_pause;
 use crate::report::promote::Report;
 use crate::report::verdict::lacking;
-use crate::terminal::interrupt::Interrupt;
 
 /// The pause between attempts is this fraction of `--wait`, within [`MIN_PAUSE`] and [`MAX_PAUSE`].
 const PAUSES_PER_WAIT: u32 = 40;

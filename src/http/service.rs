@@ -1,18 +1,23 @@
-//! HTTP requests to token issuers, certificate authorities, logs, timestamp authorities and TUF repositories.
+//! Requests to servers other than registries: Sigstore services, TUF repositories, witnesses, Ethereum endpoints and
+//! receivers of notifications.
 
 use std::io::Read as _;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
-use backon::{BackoffBuilder as _, ExponentialBuilder};
 use flate2::read::GzDecoder;
 use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, HeaderValue, LOCATION};
-use reqwest::{Client, RequestBuilder};
+use reqwest::{Client, RequestBuilder, StatusCode};
 use url::Url;
 
+use super::body::{BodyError, read_body};
+use super::client::HttpClient;
+use super::deadline::Deadline;
+use super::pool::Route;
+use super::retry::{self, FailedAttempt, Retry, RetryPolicy};
+use super::tls::{self, PRIVATE_CA_HINT, TlsProblem};
 use crate::credentials::Secret;
 use crate::error::Error;
-use crate::registry::{PRIVATE_CA_HINT, Registry, is_distrusted, retry_after};
 use crate::sync::lock;
 
 /// The time limit of one request. Rekor v2 responds when the entry is in a checkpoint, and requires a limit
@@ -20,20 +25,14 @@ use crate::sync::lock;
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The default size limit of a response: 1 MiB.
 const MAX_BYTES: usize = 1 << 20;
-/// How often to try a request that fails, or returns 408 or 5xx.
-const MAX_TRIES: usize = 3;
-/// How long to retry if a service is busy: 429, 503, or any error with `Retry-After`. Rate limits, such as the limit of
-/// Rekor v1, are often per minute.
-const BUSY_RETRY_PERIOD: Duration = Duration::from_secs(65);
-/// How long to retry if the response can be replaced, for example by a cached file.
-const SHORT_RETRY_PERIOD: Duration = Duration::from_secs(2);
 
-/// An HTTP client for Sigstore services, with the TLS roots and proxies of the run.
+/// Sends requests to services, with the TLS roots and proxies of the run. It follows no redirect.
 #[derive(Clone)]
 pub struct Service {
-    registry: Registry,
-    retry_period: Duration,
-    deadline: Arc<Mutex<Instant>>,
+    http: HttpClient,
+    retry_policy: RetryPolicy,
+    /// At first the deadline of the client. Clones share it.
+    deadline: Arc<Mutex<Deadline>>,
 }
 
 /// A request body with its media types.
@@ -59,19 +58,18 @@ pub struct Answer {
 }
 
 impl Service {
-    /// Uses the clients of `registry`, which follow no redirect by themselves.
-    pub fn new(registry: &Registry) -> Self {
-        let deadline = Arc::new(Mutex::new(Instant::now() + registry.time_left()));
-        Self { registry: registry.clone(), retry_period: BUSY_RETRY_PERIOD, deadline }
+    pub(crate) fn with_client(http: &HttpClient) -> Self {
+        let deadline = Arc::new(Mutex::new(http.deadline()));
+        Self { http: http.clone(), retry_policy: RetryPolicy::SERVICE, deadline }
     }
 
-    /// Like [`Self::new`], with few retries: for a response that can be replaced, for example by a cached file.
-    pub(crate) fn with_few_retries(registry: &Registry) -> Self {
-        Self { retry_period: SHORT_RETRY_PERIOD, ..Self::new(registry) }
+    /// Gives up sooner on a busy service: for a response that can be replaced, for example by a cached file.
+    pub(crate) fn with_few_retries(self) -> Self {
+        Self { retry_policy: RetryPolicy::OPTIONAL_SERVICE, ..self }
     }
 
-    /// POSTs, and tries again after a lost connection or an answer of 408, 429 or 5xx. If the service is busy, it
-    /// retries for about a minute, within the time limit of the run.
+    /// POSTs, and tries again after a lost connection or an answer of 408, 429 or 5xx except 501. If the service
+    /// is busy, it retries for about a minute, within the time limit of the run.
     ///
     /// # Errors
     /// When all tries fail, or the response is too large. Other statuses than 408, 429 and 5xx are not
@@ -86,7 +84,7 @@ impl Service {
     /// See [`post`](Self::post). Plain http is an error, except for loopback and hosts that the user allowed.
     pub async fn post_unnamed(&self, url: &Url, body: &Body) -> Result<Answer, Error> {
         let host = url.host_str().unwrap_or_default();
-        if url.scheme() != "https" && !self.registry.may_be_plain(url) {
+        if url.scheme() != "https" && !self.http.allows_plain_service(url) {
             return Err(Error::request(format!("an address at `{host}` is not https"))
                 .hint(format!("`--plain-http {host}` allows plain http to that host")));
         }
@@ -110,12 +108,12 @@ impl Service {
 
     /// The time until the deadline of the run.
     pub fn time_left(&self) -> Duration {
-        lock(&self.deadline).saturating_duration_since(Instant::now())
+        lock(&self.deadline).time_left()
     }
 
     /// Gives the next step a time limit of its own, which begins now.
     pub(crate) fn restart_time_limit(&self, limit: Duration) {
-        *lock(&self.deadline) = Instant::now() + limit;
+        *lock(&self.deadline) = Deadline::after(limit);
     }
 
     async fn send(&self, url: &Url, body: &Body) -> Result<Answer, Failure> {
@@ -177,119 +175,92 @@ impl Service {
         limit: usize,
         request: impl Fn(&Client) -> RequestBuilder,
     ) -> Result<Answer, Failure> {
-        let client = self.registry.client(url).await.map_err(|error| Failure {
-            trouble: Trouble::Unreachable,
-            wait: None,
-            error: error.into(),
-        })?;
-        let mut delays = ExponentialBuilder::default()
-            .with_min_delay(Duration::from_millis(300))
-            .with_max_delay(Duration::from_secs(10))
-            .without_max_times()
-            .with_jitter()
-            .build();
-        let (begun, mut tries) = (Instant::now(), 0);
-        loop {
-            tries += 1;
-            // Boxed to keep the futures of all callers small.
-            let attempt = Box::pin(once(request(&client), url, limit));
-            let attempt = tokio::time::timeout(self.time_left(), attempt);
-            let failure = match attempt.await {
-                Ok(Ok(answer)) => return Ok(answer),
-                Ok(Err(failure)) => failure,
-                Err(_) => {
-                    let message = format!("no answer from {}: the time of the run is over", shown(url));
-                    let error = Trouble::Timeout.with(message);
-                    return Err(Failure { trouble: Trouble::Timeout, wait: None, error });
-                }
-            };
-            let delay = delays.next().unwrap_or_default();
-            match failure.delay(tries, delay, self.retry_period.saturating_sub(begun.elapsed())) {
-                Some(delay) if delay < self.time_left() => tokio::time::sleep(delay).await,
-                _ => return Err(failure),
-            }
-        }
+        let route = Route::to_named_host(url.host_str().unwrap_or_default());
+        let client = self.http.client_for(route, url).await;
+        let client =
+            client.map_err(|error| Failure { trouble: Trouble::Unreachable, error: error.into() })?;
+        // Boxed to keep the futures of all callers small.
+        let attempt = |_| Box::pin(send_once(request(&client), url, limit));
+        let timeout = || {
+            let message = format!("no answer from {}: the time of the run is over", shown(url));
+            Failure { trouble: Trouble::Timeout, error: Trouble::Timeout.with(message) }
+        };
+        let deadline = *lock(&self.deadline);
+        retry::send_with_retries(self.retry_policy, deadline, attempt, timeout).await
     }
 }
 
-async fn once(request: RequestBuilder, url: &Url, limit: usize) -> Result<Answer, Failure> {
+/// An error, with the kind that a shorter message for it needs.
+struct Failure {
+    trouble: Trouble,
+    error: Error,
+}
+
+async fn send_once(
+    request: RequestBuilder,
+    url: &Url,
+    limit: usize,
+) -> Result<Answer, FailedAttempt<Failure>> {
     let named = shown(url);
-    let broken = |message: String, error: reqwest::Error| {
-        let trouble = if error.is_timeout() { Trouble::Timeout } else { Trouble::Unreachable };
-        let said = trouble.with(message);
-        let said = if is_distrusted(&error) { said.hint(PRIVATE_CA_HINT) } else { said };
-        Failure { trouble, wait: None, error: said.because(error.without_url()) }
-    };
     let sent = request.timeout(TIMEOUT).send().await;
-    let mut response = sent.map_err(|error| broken(format!("no answer from {named}"), error))?;
-    let status = response.status().as_u16();
+    let mut response = sent.map_err(|error| connection_failure(format!("no answer from {named}"), error))?;
+    let status = response.status();
     let header = |name: &str| response.headers().get(name).and_then(|value| value.to_str().ok());
     let location = header(LOCATION.as_str()).map(str::to_owned);
     let log_index = header("x-log-index").and_then(|index| index.parse().ok());
     // A tiled log may use gzip even if the request does not accept it (C2SP `tlog-tiles`).
     let is_gzip = header(CONTENT_ENCODING.as_str()) == Some("gzip");
-    let wait = retry_after(response.headers(), SystemTime::now());
+    let pause = retry::retry_after(response.headers(), SystemTime::now());
     let too_large = || {
-        let (trouble, message) =
-            (Trouble::TooLarge, format!("the answer from {named} is larger than {limit} bytes"));
-        Failure { trouble, wait: None, error: trouble.with(message) }
+        let error = Trouble::TooLarge.with(format!("the answer from {named} is larger than {limit} bytes"));
+        failed_attempt(Trouble::TooLarge, Retry::Never, error)
     };
-    let mut bytes = Vec::new();
-    while let Some(chunk) =
-        response.chunk().await.map_err(|error| broken(format!("the answer from {named} broke off"), error))?
-    {
-        if bytes.len() + chunk.len() > limit {
-            return Err(too_large());
-        }
-        bytes.extend_from_slice(&chunk);
-    }
+    let mut bytes = read_body(&mut response, limit).await.map_err(|error| match error {
+        BodyError::TooLarge => too_large(),
+        BodyError::Broken(error) => connection_failure(format!("the answer from {named} broke off"), error),
+    })?;
     if is_gzip {
         let mut whole = Vec::new();
-        let read = GzDecoder::new(&*bytes).take(limit as u64 + 1).read_to_end(&mut whole);
-        if let Err(error) = read {
-            let trouble = Trouble::Malformed;
-            let error = trouble.with(format!("the answer from {named} is not valid gzip")).because(error);
-            return Err(Failure { trouble, wait: None, error });
+        if let Err(cause) = GzDecoder::new(&*bytes).take(limit as u64 + 1).read_to_end(&mut whole) {
+            let error = Trouble::Malformed.with(format!("the answer from {named} is not valid gzip"));
+            return Err(failed_attempt(Trouble::Malformed, Retry::Never, error.because(cause)));
         }
         if whole.len() > limit {
             return Err(too_large());
         }
         bytes = whole;
     }
-    if matches!(Trouble::of(status), Trouble::Server) {
-        let error = refused(url, status, &bytes);
-        let (wait, error) = match wait {
-            Some(wait) => {
-                let hint =
-                    format!("run the same command again after {} s, as the service requires", wait.as_secs());
-                (Some(wait), error.hint(hint))
-            }
-            None => (matches!(status, 429 | 502..=504).then_some(Duration::ZERO), error),
-        };
-        return Err(Failure { trouble: Trouble::Server, wait, error });
+    if matches!(Trouble::of(status.as_u16()), Trouble::Server) {
+        return Err(server_failure(status, pause, refused(url, status.as_u16(), &bytes)));
     }
-    Ok(Answer { status, location, log_index, bytes })
+    Ok(Answer { status: status.as_u16(), location, log_index, bytes })
 }
 
-struct Failure {
-    trouble: Trouble,
-    /// If the service is busy: how long to wait at least.
-    wait: Option<Duration>,
-    error: Error,
+fn connection_failure(message: String, cause: reqwest::Error) -> FailedAttempt<Failure> {
+    let trouble = if cause.is_timeout() { Trouble::Timeout } else { Trouble::Unreachable };
+    let error = match tls::find_problem(&cause) {
+        Some(TlsProblem::Unknown) => trouble.with(message).hint(PRIVATE_CA_HINT),
+        _ => trouble.with(message),
+    };
+    failed_attempt(trouble, Retry::Soon, error.because(cause.without_url()))
 }
 
-impl Failure {
-    /// How long to wait before the next try; `None` to give up. `tries` counts the failed tries. `left` is the remaining
-    /// time for retries of a busy service.
-    fn delay(&self, tries: usize, delay: Duration, left: Duration) -> Option<Duration> {
-        match (self.trouble, self.wait) {
-            (Trouble::TooLarge | Trouble::Malformed, _) => None,
-            (_, Some(wait)) => {
-                Some(wait.max(delay.min(left))).filter(|wait| !left.is_zero() && *wait <= left)
-            }
-            _ => (tries < MAX_TRIES).then_some(delay),
-        }
+/// `pause` is the value of `Retry-After`.
+fn server_failure(status: StatusCode, pause: Option<Duration>, mut error: Error) -> FailedAttempt<Failure> {
+    let retry = match pause {
+        _ if !retry::is_transient(status) => Retry::Never,
+        Some(pause) => Retry::After(pause),
+        None if matches!(status.as_u16(), 429 | 502..=504) => Retry::After(Duration::ZERO),
+        None => Retry::Soon,
+    };
+    if let Some(seconds) = pause.map(|pause| pause.as_secs()) {
+        error = error.hint(format!("run the same command again after {seconds} s, as the service requires"));
     }
+    failed_attempt(Trouble::Server, retry, error)
+}
+
+fn failed_attempt(trouble: Trouble, retry: Retry, error: Error) -> FailedAttempt<Failure> {
+    FailedAttempt { error: Failure { trouble, error }, retry }
 }
 
 /// The error for an unexpected response.
@@ -366,27 +337,4 @@ fn shown(url: &Url) -> Url {
     // These calls only fail for URLs without a host, which have no login.
     let _ = (url.set_username(""), url.set_password(None));
     url
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn busy_services_are_retried_for_a_minute_and_others_three_times() {
-        let failure = |trouble: Trouble, wait| Failure { trouble, wait, error: trouble.with("") };
-        let seconds = Duration::from_secs;
-        let (busy, asks) =
-            (failure(Trouble::Server, Some(seconds(0))), failure(Trouble::Server, Some(seconds(30))));
-        assert_eq!(busy.delay(20, seconds(5), seconds(20)), Some(seconds(5)));
-        // The last try is at the end of the minute.
-        assert_eq!(busy.delay(20, seconds(5), seconds(2)), Some(seconds(2)));
-        assert_eq!(busy.delay(20, seconds(5), seconds(0)), None);
-        assert_eq!(asks.delay(1, seconds(5), seconds(60)), Some(seconds(30)));
-        assert_eq!(asks.delay(1, seconds(5), seconds(29)), None);
-        let broken = failure(Trouble::Unreachable, None);
-        assert_eq!(broken.delay(2, seconds(1), seconds(0)), Some(seconds(1)));
-        assert_eq!(broken.delay(3, seconds(1), seconds(60)), None);
-        assert_eq!(failure(Trouble::TooLarge, None).delay(1, seconds(1), seconds(60)), None);
-    }
 }

@@ -6,7 +6,7 @@ use url::{Host, Url};
 
 /// The network to which an address belongs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reach {
+pub(crate) enum Reach {
     /// This machine.
     Loopback,
     /// The local network: private, carrier-grade or unique-local addresses.
@@ -19,7 +19,7 @@ pub(super) enum Reach {
 }
 
 impl Reach {
-    pub(super) fn of(address: IpAddr) -> Self {
+    pub(crate) fn of(address: IpAddr) -> Self {
         match address {
             IpAddr::V4(v4) => Self::of_v4(v4),
             IpAddr::V6(v6) => Self::of_v6(v6),
@@ -69,7 +69,7 @@ impl Reach {
 
     /// The most internal of all addresses of the URL's host. It queries DNS, and may block. A name that does
     /// not resolve counts as `Global`; the connection fails later.
-    pub(super) fn of_host(url: &Url) -> Self {
+    pub(crate) fn of_host(url: &Url) -> Self {
         match url.host() {
             Some(Host::Ipv4(address)) => Self::of_v4(address),
             Some(Host::Ipv6(address)) => Self::of_v6(address),
@@ -90,7 +90,7 @@ impl Reach {
 
     /// Whether a registry in network `self` may redirect to `target`: only to the internet or to its own
     /// network.
-    pub(super) fn may_lead_to(self, target: Self) -> bool {
+    pub(crate) fn may_lead_to(self, target: Self) -> bool {
         target == Self::Global || target == self
     }
 }

@@ -20,7 +20,7 @@ use x509_cert::der::Decode as _;
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{KeyUsage, SubjectAltName};
 
-use crate::tls::verify_handshakes_with_provider;
+use super::tls::verify_handshakes_with_provider;
 
 /// Certificates from the CA file, and from the `certs.d` folder of a host.
 #[derive(Default, Clone)]

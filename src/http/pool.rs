@@ -1,4 +1,4 @@
-//! HTTP clients, with their TLS certificates, proxies and name resolution.
+//! The `reqwest` clients of a run, with their TLS certificates, proxies and name resolution.
 
 use std::collections::HashMap;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -6,21 +6,48 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use reqwest::Client;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::redirect::Policy;
+use reqwest::{Client, ClientBuilder};
 use rustls::ClientConfig;
 use tokio::sync::OnceCell;
 use url::Url;
 
 use super::address::Reach;
 use super::certificates::{Certificates, config_without_roots};
-use super::error::Error;
+use crate::error::Error;
 use crate::files;
+use crate::oci::reference::is_loopback;
+
+/// The hint for a [`SetupError`].
+pub(crate) const SETUP_HINT: &str = "check the certificates: `--ca-file`, SSL_CERT_FILE, `certs.d`";
+
+/// A client cannot be created, because of the CA file, `certs.d` or the TLS roots.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct SetupError(String);
+
+impl From<SetupError> for Error {
+    fn from(error: SetupError) -> Self {
+        Self::undecided("cannot prepare for TLS (registry-setup)").because(error).hint(SETUP_HINT)
+    }
+}
+
+/// The settings of every client: it follows no redirect, and names `quorate` as its user agent.
+///
+/// Only a server with TLS settings of its own needs this. [`super::HttpClient`] reaches all others.
+pub(crate) fn client_builder(tls: ClientConfig, connect_timeout: Duration) -> ClientBuilder {
+    Client::builder()
+        .tls_backend_preconfigured(tls)
+        .redirect(Policy::none())
+        .referer(false)
+        .connect_timeout(connect_timeout)
+        .user_agent(concat!("quorate/", env!("CARGO_PKG_VERSION")))
+}
 
 /// The origin of a host name. It decides about proxies and allowed addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Route {
+pub(crate) enum Route {
     /// A host on this machine. No proxy is used.
     Loopback,
     /// A host that the user named. The proxy of the environment is used.
@@ -29,9 +56,16 @@ pub(super) enum Route {
     NamedByRegistry,
 }
 
+impl Route {
+    /// The route to a host (`host` or `host:port`) that the user named.
+    pub(crate) fn to_named_host(host: &str) -> Self {
+        if is_loopback(host) { Self::Loopback } else { Self::NamedByUser }
+    }
+}
+
 /// The HTTP clients of a run. There is one for each route, and one for each host that has its own
 /// certificates in `certs.d`.
-pub(super) struct Clients {
+pub(super) struct ClientPool {
     certificates: Certificates,
     connect_timeout: Duration,
     /// For http on this machine. It does not read the root certificates of the system.
@@ -42,11 +76,11 @@ pub(super) struct Clients {
     hosts: Mutex<HashMap<(Route, String), Option<Client>>>,
 }
 
-impl Clients {
+impl ClientPool {
     /// Reads the CA file, if one is given.
-    pub(super) fn new(ca_file: Option<&Path>, connect_timeout: Duration) -> Result<Self, Error> {
+    pub(super) fn new(ca_file: Option<&Path>, connect_timeout: Duration) -> Result<Self, SetupError> {
         let certificates = ca_file.map(|path| {
-            Certificates::read(path).map_err(|why| Error::Setup(format!("{}: {why}", path.display())))
+            Certificates::read(path).map_err(|why| SetupError(format!("{}: {why}", path.display())))
         });
         Ok(Self {
             certificates: certificates.transpose()?.unwrap_or_default(),
@@ -60,7 +94,7 @@ impl Clients {
     }
 
     /// The client for a URL.
-    pub(super) async fn get(&self, route: Route, url: &Url) -> Result<Client, Error> {
+    pub(super) async fn get(&self, route: Route, url: &Url) -> Result<Client, SetupError> {
         if url.scheme() == "https"
             && let Some(client) = self.of_host(route, url)?
         {
@@ -79,17 +113,17 @@ impl Clients {
     }
 
     /// The client for a host with its own certificates; `None` if the host has none.
-    fn of_host(&self, route: Route, url: &Url) -> Result<Option<Client>, Error> {
+    fn of_host(&self, route: Route, url: &Url) -> Result<Option<Client>, SetupError> {
         let host = url.host_str().unwrap_or_default();
         let name = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
         let key = (route, name);
         if let Some(known) = self.hosts.lock().unwrap_or_else(PoisonError::into_inner).get(&key) {
             return Ok(known.clone());
         }
-        let folder =
-            folder_of(&key.1).or_else(|| folder_of(&format!("{host}:{}", url.port_or_known_default()?)));
+        let folder = find_certs_folder(&key.1)
+            .or_else(|| find_certs_folder(&format!("{host}:{}", url.port_or_known_default()?)));
         let client = folder.map(|folder| {
-            let certificates = self.certificates.clone().with_folder(&folder).map_err(Error::Setup)?;
+            let certificates = self.certificates.clone().with_folder(&folder).map_err(SetupError)?;
             self.build(route, certificates.config())
         });
         let client = client.transpose()?;
@@ -97,24 +131,19 @@ impl Clients {
         Ok(client)
     }
 
-    fn build(&self, route: Route, tls: Result<ClientConfig, String>) -> Result<Client, Error> {
-        let builder = Client::builder()
-            .tls_backend_preconfigured(tls.map_err(Error::Setup)?)
-            .redirect(Policy::none())
-            .referer(false)
-            .connect_timeout(self.connect_timeout)
-            .user_agent(concat!("quorate/", env!("CARGO_PKG_VERSION")));
+    fn build(&self, route: Route, tls: Result<ClientConfig, String>) -> Result<Client, SetupError> {
+        let builder = client_builder(tls.map_err(SetupError)?, self.connect_timeout);
         let builder = match route {
             Route::Loopback => builder.no_proxy(),
             Route::NamedByUser => builder,
             Route::NamedByRegistry => builder.dns_resolver(PublicResolver::from_environment()),
         };
-        builder.build().map_err(|error| Error::Setup(chain(&error)))
+        builder.build().map_err(|error| SetupError(describe_with_causes(&error)))
     }
 }
 
 /// The folder in which docker and podman look for the certificates of a host (`host` or `host:port`).
-pub(super) fn folder_of(host: &str) -> Option<PathBuf> {
+pub(super) fn find_certs_folder(host: &str) -> Option<PathBuf> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let home = files::home();
     let settings = variable("XDG_CONFIG_HOME").or_else(|| Some(home.as_ref()?.join(".config")));
@@ -130,7 +159,7 @@ pub(super) fn folder_of(host: &str) -> Option<PathBuf> {
 }
 
 /// The messages of an error and all its causes.
-fn chain(error: &dyn std::error::Error) -> String {
+fn describe_with_causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(inner) = cause {

@@ -2,14 +2,14 @@
 
 use url::Url;
 
-use super::clients::folder_of;
+use super::pool::find_certs_folder;
 use crate::oci::reference::is_loopback;
 
 /// Whether a registry is reached without TLS. An image reference has no scheme, so the option must also name the port:
 /// another port of the host may have TLS.
 pub(super) fn is_used_for_registry(authority: &str, plain_http: &[String], tls: &[String]) -> bool {
     // A registry with certificates in `certs.d` uses TLS, even on loopback.
-    let is_local = is_loopback(authority) && folder_of(authority).is_none();
+    let is_local = is_loopback(authority) && find_certs_folder(authority).is_none();
     (is_local || contains(plain_http, authority)) && !contains(tls, authority)
 }
 

@@ -1,0 +1,20 @@
+//! Released constructors that take a [`Registry`], and only use its HTTP client.
+
+use crate::http::service::Service;
+use crate::registry::Registry;
+use crate::sigstore::trust::Roots;
+
+impl Service {
+    /// Uses the connections and the deadline of `registry`.
+    pub fn new(registry: &Registry) -> Self {
+        Self::with_client(registry.http())
+    }
+}
+
+impl Roots {
+    /// Creates a loader with the connections and the deadline of `registry`. If `offline` is set, it contacts no TUF
+    /// repository.
+    pub fn new(registry: &Registry, offline: bool) -> Self {
+        Self::with_client(registry.http(), offline)
+    }
+}

@@ -1,0 +1,25 @@
+//! HTTP for registries, Sigstore services, notifications and the servers of a cluster.
+//!
+//! ```text
+//! service                              requests to servers other than registries, and their errors
+//! client ─ deadline, plain_http        the connections and the time limit of a run
+//!   └─ pool ─ certificates, address    TLS roots, proxies, name resolution
+//! retry                                which failures are repeated, and when
+//! body, traffic, tls                   bodies of limited size; transferred bytes; TLS errors
+//! ```
+
+pub(crate) mod address;
+mod body;
+mod certificates;
+mod client;
+mod deadline;
+pub(crate) mod plain_http;
+mod pool;
+pub(crate) mod retry;
+pub(crate) mod service;
+pub(crate) mod tls;
+pub(crate) mod traffic;
+
+pub(crate) use body::{BodyError, read_body};
+pub(crate) use client::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
+pub(crate) use pool::{Route, SETUP_HINT, SetupError, client_builder};

@@ -1,0 +1,18 @@
+//! The bytes that this process has exchanged with registries, for the progress line.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+pub(crate) static SENT: ByteCounter = ByteCounter(AtomicU64::new(0));
+pub(crate) static RECEIVED: ByteCounter = ByteCounter(AtomicU64::new(0));
+
+pub(crate) struct ByteCounter(AtomicU64);
+
+impl ByteCounter {
+    pub(crate) fn add(&self, bytes: usize) {
+        self.0.fetch_add(bytes as u64, Relaxed);
+    }
+
+    pub(crate) fn total(&self) -> u64 {
+        self.0.load(Relaxed)
+    }
+}

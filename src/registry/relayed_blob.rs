@@ -1,0 +1,69 @@
+//! A blob on its way from one registry to another.
+
+use std::io;
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use tokio::sync::mpsc;
+
+use crate::oci::hashing::Hashing;
+use crate::oci::{Descriptor, Digest};
+
+/// The most pieces of a blob that wait to be sent. A piece is what one read from the connection returned.
+const MAX_QUEUED_PIECES: usize = 4;
+
+/// The digest and length of the received bytes.
+type Received = (Digest, u64);
+
+/// The content of a blob that is being copied. The last piece is held back until size and digest are
+/// verified, so that the target never stores a wrong blob.
+pub(super) struct RelayedBlob {
+    pieces: mpsc::Receiver<Bytes>,
+    held: Bytes,
+    hash: Hashing,
+    named: Received,
+    ended: bool,
+    /// Digest and length of the received bytes, if they are not those of the blob.
+    other: Arc<OnceLock<Received>>,
+}
+
+impl RelayedBlob {
+    pub(super) fn new(named: &Descriptor, other: Arc<OnceLock<Received>>) -> (mpsc::Sender<Bytes>, Self) {
+        let (sender, pieces) = mpsc::channel(MAX_QUEUED_PIECES);
+        let (held, hash) = (Bytes::new(), Hashing::default());
+        let named = (named.digest, named.size);
+        (sender, Self { pieces, held, hash, named, ended: false, other })
+    }
+
+    /// The next bytes to send.
+    ///
+    /// The reader sends an empty piece after the last one. If the channel closes without it, reading has
+    /// failed, and the reader reports why. HTTP/2 calls this once more after the last bytes.
+    ///
+    /// # Errors
+    /// At the end, when size or digest are wrong.
+    pub(super) async fn next(&mut self) -> io::Result<Option<Bytes>> {
+        if self.ended {
+            return Ok(None);
+        }
+        loop {
+            let piece = self.pieces.recv().await;
+            let piece = piece.ok_or_else(|| io::Error::other("the blob was not read completely"))?;
+            if piece.is_empty() {
+                break;
+            }
+            self.hash.update(&piece);
+            let before = std::mem::replace(&mut self.held, piece);
+            if !before.is_empty() {
+                return Ok(Some(before));
+            }
+        }
+        let found = (self.hash.digest(), self.hash.length());
+        if found != self.named {
+            let _ = self.other.set(found);
+            return Err(io::Error::other("the received bytes are not the blob"));
+        }
+        self.ended = true;
+        Ok(Some(std::mem::take(&mut self.held)).filter(|last| !last.is_empty()))
+    }
+}
