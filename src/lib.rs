@@ -48,6 +48,8 @@ mod credentials;
 mod ethereum;
 #[cfg(feature = "cli")]
 mod files;
+#[cfg(all(test, feature = "cli"))]
+mod generated;
 #[cfg(feature = "cli")]
 mod http;
 #[cfg(feature = "cli")]

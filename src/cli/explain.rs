@@ -6,7 +6,7 @@ use super::command::{Command, Finished, RunSettings};
 use super::help::{HelpPage, JOB, NETWORK};
 use super::session::Session;
 use crate::error::Error;
-use crate::report::explain as report;
+use crate::report::explain::ExplainReport;
 
 /// Explain a reason code: its meaning, cause and fix
 #[derive(Args)]
@@ -25,11 +25,13 @@ impl Command for Arguments {
     }
 
     async fn run(&self, _: &Session) -> Result<Finished, Error> {
-        let codes = report::find(self.code.as_deref());
-        if let Some(code) = self.code.as_ref().filter(|_| codes.is_empty()) {
-            return Err(Error::request(format!("there is no reason code `{code}`"))
-                .hint("`quorate explain` lists all codes"));
-        }
-        Ok(Finished::success(report::ExplainReport { codes, is_list: self.code.is_none() }))
+        let report = match &self.code {
+            None => ExplainReport::list_all(),
+            Some(code) => ExplainReport::find(code).ok_or_else(|| {
+                Error::request(format!("there is no reason code `{code}`"))
+                    .hint("`quorate explain` lists all codes")
+            })?,
+        };
+        Ok(Finished::success(report))
     }
 }

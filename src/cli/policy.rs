@@ -16,6 +16,7 @@ use crate::files;
 use crate::oci::{Reference, Repository, Target};
 use crate::ops::withdraw::run as withdraw;
 use crate::policy::version::Version;
+use crate::reason::Reason;
 use crate::registry::Access;
 use crate::report::policy::{self as report, NewBuilder, PolicyCheck, WithdrawReport};
 
@@ -165,8 +166,12 @@ fn check(
 ) -> Result<Finished, Error> {
     let policy = files::policy(file)?;
     if let Some(image) = image.filter(|image| policy.rules(image).is_empty()) {
-        return Err(Error::no(format!("the policy `{}` has no rule for `{image}` (no-rule)", shown(file)))
-            .hint("add an `[[image]]`; without it, every release of this repository is refused"));
+        return Err(Error::no(format!(
+            "the policy `{}` has no rule for `{image}` ({})",
+            shown(file),
+            Reason::NoRule
+        ))
+        .hint("add an `[[image]]`; without it, every release of this repository is refused"));
     }
     let cluster = cluster.map(|path| files::cluster(path, &policy)).transpose()?.map(|cluster| {
         let spots = cluster.weak_spots(&policy, clock::now());

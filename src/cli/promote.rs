@@ -33,7 +33,6 @@ use crate::policy::{Policy, Purpose};
 use crate::reason::Reason;
 use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;
-use crate::report::explain::fix;
 use crate::report::promote::{self as report, LINES, Outcome, Report, TagReport};
 use crate::report::verdict::refusal;
 use crate::sigstore::signer::KeySource;
@@ -313,7 +312,7 @@ impl FromStr for Expectation {
 fn tags_refused(report: &Report) -> Option<Error> {
     let Some(TagReport { tag, before, refusal: Some((reason, _)), .. }) = report.refused() else {
         let (reason, detail) = report.tags.iter().find_map(|tag| tag.refusal.as_ref())?;
-        return Some(Error::no(format!("no tag moved: {detail} ({reason})")).hint(fix(reason.code())));
+        return Some(Error::no(format!("no tag moved: {detail} ({reason})")).hint(reason.hint()));
     };
     let error = Error::no(format!("no tag moved, because `{tag}` cannot move ({reason})"));
     Some(match (reason, before) {
@@ -324,9 +323,9 @@ fn tags_refused(report: &Report) -> Option<Error> {
             images_to_adopt(report)
         )),
         (Reason::TagImmutable, _) => {
-            error.hint(without_build_metadata(report).unwrap_or_else(|| fix(reason.code()).to_owned()))
+            error.hint(without_build_metadata(report).unwrap_or_else(|| reason.hint().to_owned()))
         }
-        _ => error.hint(fix(reason.code())),
+        _ => error.hint(reason.hint()),
     })
 }
 

@@ -18,6 +18,7 @@ use super::retry::{self, FailedAttempt, Retry, RetryPolicy};
 use super::tls::{self, PRIVATE_CA_HINT, TlsProblem};
 use crate::credentials::Secret;
 use crate::error::Error;
+use crate::reason::ServiceCode;
 use crate::sync::lock;
 
 /// The time limit of one request. Rekor v2 responds when the entry is in a checkpoint, and requires a limit
@@ -304,15 +305,17 @@ impl Trouble {
     pub fn with(self, message: impl std::fmt::Display) -> Error {
         let (code, hint) = match self {
             Self::Unreachable => {
-                ("service-unreachable", "check the URL and the network; then run the same command again")
+                (ServiceCode::Unreachable, "check the URL and the network; then run the same command again")
             }
             Self::Timeout => {
-                ("service-timeout", "run the same command again, with a longer `--timeout` if necessary")
+                (ServiceCode::Timeout, "run the same command again, with a longer `--timeout` if necessary")
             }
-            Self::Server => ("service-server-error", "try again later"),
-            Self::Refused => ("service-refused", "see the response of the service in the message"),
-            Self::Malformed => ("service-malformed", "a proxy or a portal may have answered; check the URL"),
-            Self::TooLarge => ("service-too-large", "a proxy or a portal may have answered; check the URL"),
+            Self::Server => (ServiceCode::ServerError, "try again later"),
+            Self::Refused => (ServiceCode::Refused, "see the response of the service in the message"),
+            Self::Malformed => {
+                (ServiceCode::Malformed, "a proxy or a portal may have answered; check the URL")
+            }
+            Self::TooLarge => (ServiceCode::TooLarge, "a proxy or a portal may have answered; check the URL"),
         };
         let is_outage = matches!(self, Self::Unreachable | Self::Timeout | Self::Server);
         let new_error = if is_outage { Error::outage } else { Error::undecided };

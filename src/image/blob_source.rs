@@ -14,6 +14,7 @@ use crate::error::Error;
 use crate::nix::layer::StorePath;
 use crate::oci::hashing::Hashing;
 use crate::oci::{Descriptor, Digest};
+use crate::reason::PushCode;
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
@@ -67,11 +68,14 @@ impl BlobSource {
                 .hint("the archive is damaged, or changed while it was read: make or copy it again"));
         }
         if (digest, length) != (named.digest, named.size) {
-            let error =
-                Error::no("a layer differs from its digest in the image (layer-differs)").because(format!(
-                    "the layer is {digest} of {length} bytes, and the image names {} of {} bytes",
-                    named.digest, named.size
-                ));
+            let error = Error::no(format!(
+                "a layer differs from its digest in the image ({})",
+                PushCode::LayerDiffers
+            ))
+            .because(format!(
+                "the layer is {digest} of {length} bytes, and the image names {} of {} bytes",
+                named.digest, named.size
+            ));
             return Err(match self {
                 Self::Paths(paths, _) => error.hint(damaged(paths)),
                 Self::Reused(..) => {

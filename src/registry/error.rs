@@ -11,6 +11,7 @@ use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem};
 use crate::http::{SETUP_HINT, SetupError};
 use crate::oci::Digest;
 use crate::oci::reference::is_loopback;
+use crate::reason::RegistryCode;
 use crate::text::is_hidden;
 
 /// Longer messages of a server are cut off.
@@ -207,21 +208,22 @@ impl From<SetupError> for Error {
 impl Error {
     /// The stable reason code.
     pub fn reason(&self) -> &'static str {
-        match self {
-            Self::Setup(_) => "registry-setup",
-            Self::Unreachable { .. } => "registry-unreachable",
-            Self::Timeout { .. } => "registry-timeout",
-            Self::Denied { .. } => "registry-denied",
-            Self::Throttled { .. } => "registry-throttled",
-            Self::Server { .. } => "registry-server-error",
-            Self::Refused { .. } => "registry-refused",
-            Self::Malformed { .. } => "registry-malformed",
-            Self::DigestMismatch { .. } | Self::SizeMismatch { .. } => "registry-digest-mismatch",
-            Self::TooLarge { .. } => "registry-too-large",
-            Self::TooMany { .. } => "registry-too-many",
-            Self::Redirect { .. } => "registry-redirect",
-            Self::Credentials { .. } => "registry-credentials",
-        }
+        let reason = match self {
+            Self::Setup(_) => RegistryCode::Setup,
+            Self::Unreachable { .. } => RegistryCode::Unreachable,
+            Self::Timeout { .. } => RegistryCode::Timeout,
+            Self::Denied { .. } => RegistryCode::Denied,
+            Self::Throttled { .. } => RegistryCode::Throttled,
+            Self::Server { .. } => RegistryCode::ServerError,
+            Self::Refused { .. } => RegistryCode::Refused,
+            Self::Malformed { .. } => RegistryCode::Malformed,
+            Self::DigestMismatch { .. } | Self::SizeMismatch { .. } => RegistryCode::DigestMismatch,
+            Self::TooLarge { .. } => RegistryCode::TooLarge,
+            Self::TooMany { .. } => RegistryCode::TooMany,
+            Self::Redirect { .. } => RegistryCode::Redirect,
+            Self::Credentials { .. } => RegistryCode::Credentials,
+        };
+        reason.code()
     }
 
     /// Whether the registry answered with unusable content: malformed, or beyond a limit.

@@ -14,6 +14,7 @@ use crate::error::Error;
 use crate::monitor::state::Standing;
 use crate::monitor::{Open, Signed};
 use crate::oci::Digest;
+use crate::reason::FindingCode;
 use crate::text::in_line;
 
 /// The media type of the JSON document.
@@ -99,8 +100,8 @@ impl Log {
             Progress::Searched => "searched",
             Progress::Begun => "begun",
             Progress::Unread(_) => "unread",
-            Progress::Broken(Broken::Shrunk, _) => "shrunk",
-            Progress::Broken(Broken::Split, _) => "split",
+            Progress::Broken(Broken::Shrunk, _) => FindingCode::Shrunk.code(),
+            Progress::Broken(Broken::Split, _) => FindingCode::Split.code(),
         }
     }
 }
@@ -365,16 +366,18 @@ pub fn metrics(round: &Round) -> String {
         }
     };
     let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
-    let broken = |word: &str| number(round.broken().filter(|log| log.word() == word).count());
+    let broken = |code: FindingCode| round.broken().filter(|log| log.word() == code.code()).count();
+    let findings = [
+        (FindingCode::Alone, round.of(Standing::Alone).count()),
+        (FindingCode::Unknown, round.of(Standing::Unknown).count()),
+        (FindingCode::Shrunk, broken(FindingCode::Shrunk)),
+        (FindingCode::Split, broken(FindingCode::Split)),
+    ];
+    let findings = findings.map(|(code, count)| (format!("{{what=\"{code}\"}}"), number(count)));
     gauge(
         "findings",
         "Findings by kind",
-        &[
-            ("{what=\"alone\"}", number(round.of(Standing::Alone).count())),
-            ("{what=\"unknown\"}", number(round.of(Standing::Unknown).count())),
-            ("{what=\"shrunk\"}", broken("shrunk")),
-            ("{what=\"split\"}", broken("split")),
-        ],
+        &findings.each_ref().map(|(labels, count)| (labels.as_str(), *count)),
     );
     gauge(
         "waiting",

@@ -19,6 +19,7 @@ use crate::policy::version::GitTags;
 use crate::policy::{
     Agreement, Builder, Domain, ImageRule, Policy, TagKind, TrustRule, TrustSource, WeakSpot, weak_spots,
 };
+use crate::reason::WeakSpotCode;
 use crate::text::in_line;
 
 /// The media type of `policy check`'s JSON document.
@@ -72,7 +73,8 @@ pub fn text(policy: &Policy, rules: &[&ImageRule]) -> String {
 
 /// Removes the weak spots that follow from having only one builder, and writes them as one line.
 fn single_builder(text: &mut String, spots: &mut Vec<WeakSpot>) {
-    const CODES: [&str; 3] = ["quorum-below-two", "one-voice", "one-domain"];
+    const CODES: [&str; 3] =
+        [WeakSpotCode::QuorumBelowTwo.code(), WeakSpotCode::OneVoice.code(), WeakSpotCode::OneDomain.code()];
     let Some(quorum) = spots.iter().find(|spot| spot.code == CODES[0]) else { return };
     let found: Vec<&str> =
         CODES.into_iter().filter(|code| spots.iter().any(|spot| spot.code == *code)).collect();

@@ -15,6 +15,7 @@ use super::style::{Style, count, shortened, wrap};
 use crate::attestation::Commit;
 use crate::error::{Error, Kind};
 use crate::oci::{Repository, System};
+use crate::reason::RebuildCode;
 use crate::text::in_line;
 
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild.v1+json";
@@ -52,11 +53,11 @@ impl Progress {
         (Self::Unbuilt, "unbuilt"),
         (Self::Built, "built"),
         (Self::Dissented, "dissented"),
-        (Self::Failed, "failed"),
-        (Self::Invalid, "invalid"),
-        (Self::Contradiction, "contradiction"),
-        (Self::Unstable, "unstable"),
-        (Self::Differs, "differs"),
+        (Self::Failed, RebuildCode::Failed.code()),
+        (Self::Invalid, RebuildCode::Invalid.code()),
+        (Self::Contradiction, RebuildCode::Contradiction.code()),
+        (Self::Unstable, RebuildCode::Unstable.code()),
+        (Self::Differs, RebuildCode::Differs.code()),
     ];
 
     pub(crate) fn code(self) -> &'static str {

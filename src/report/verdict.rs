@@ -9,11 +9,12 @@ use super::document::Document;
 use super::split::Split;
 use super::style::{Headline, Mark, Style, either, wrap};
 pub use super::verify::{json, list_json};
-use super::{explain, markdown, text};
+use super::{markdown, text};
 use crate::anchor::Held;
 use crate::error::{Error, Kind};
 use crate::oci::{Digest, Reference, Tag};
 use crate::policy::{Candidate, Cell, Outcome, PlatformRow, Status, Verdict};
+pub use crate::reason::Note;
 use crate::reason::Reason;
 use crate::text::{in_line, printable};
 
@@ -46,51 +47,6 @@ impl Verified {
         notes.extend(candidate.is_single().then_some(Note::Single));
         notes.extend((!unavailable.is_empty()).then_some(Note::LogMissed));
         Self { verdict, tag: None, notes, split: None, anchors: held, holds: candidate.configs() }
-    }
-}
-
-/// A limit of the check that the verdict does not show.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Note {
-    /// All votes came from an offline bundle.
-    PackAlone,
-    /// All votes came from files.
-    FilesAlone,
-    /// Only some platforms of the index were checked.
-    SomePlatforms,
-    /// The image has no index, so it has only one platform.
-    Single,
-    /// A release log could not be read, and the policy allows images without it.
-    LogMissed,
-    /// A mirror has a quorum of its own, and a repository in `names` cannot be reached.
-    OriginUnread,
-}
-
-impl Note {
-    /// The stable code.
-    pub fn code(self) -> &'static str {
-        match self {
-            Self::PackAlone => "pack-alone",
-            Self::FilesAlone => "files-alone",
-            Self::SomePlatforms => "some-platforms",
-            Self::Single => "single",
-            Self::LogMissed => "log-missed",
-            Self::OriginUnread => "origin-unread",
-        }
-    }
-
-    /// The note in words.
-    pub fn text(self) -> &'static str {
-        match self {
-            Self::PackAlone => "only the offline bundle was checked: a builder may have disagreed since",
-            Self::FilesAlone => "only the given files were checked: another builder may disagree",
-            Self::SomePlatforms => "only the given platforms were checked",
-            Self::Single => "this is the image of one platform: no other platform was checked",
-            Self::LogMissed => "a release log could not be read, and the policy allows images without it",
-            Self::OriginUnread => {
-                "only the votes in this mirror were checked: its origin cannot be reached, and may have a dissent"
-            }
-        }
     }
 }
 
@@ -223,7 +179,7 @@ pub fn next(verdict: &Verdict) -> Option<(&'static str, &'static str)> {
         Outcome::Met(_) => return None,
         Outcome::Refused => {
             let reason = verdict.refusals.first().map(|refusal| refusal.reason);
-            ("the image is refused", reason.map_or("", |reason| explain::fix(reason.code())))
+            ("the image is refused", reason.map_or("", Reason::hint))
         }
         Outcome::Equivocation => (
             "conflicting votes",

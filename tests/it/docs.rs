@@ -8,9 +8,7 @@ use std::process::Command;
 
 use quorate::attestation::Statement;
 use quorate::oci::handover::Plan;
-use quorate::oci::release::Fault;
 use quorate::policy::{Glob, Policy};
-use quorate::reason::{Mismatch, Reason};
 use quorate_bed::image::{self, Image};
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Bed, Fulcio, Issuer, RegistryOptions, Witness, keyless_root};
@@ -358,54 +356,6 @@ fn every_policy_loads() {
     assert!(loaded >= 3, "there are examples");
     for block in blocks(&read(POLICY), "toml") {
         load(POLICY, &block);
-    }
-}
-
-#[test]
-fn every_reason_is_listed_with_its_text() {
-    let page = read(REASONS);
-    let (verdicts, commands) = page.split_once("\n## Codes of single commands").unwrap();
-    let listed: Vec<_> = rows(verdicts).map(|row| (code(&row[0]).to_owned(), row[1].clone())).collect();
-    let known: Vec<_> = Reason::ALL.iter().map(|r| (r.code().to_owned(), r.text().to_owned())).collect();
-    assert_eq!(listed, known);
-
-    let registry = include_str!("../../src/registry/error.rs");
-    let service = include_str!("../../src/http/service.rs");
-    let differences = include_str!("../../crates/core/src/oci/difference.rs");
-    let sources = [
-        registry,
-        service,
-        differences,
-        include_str!("../../crates/core/src/oci/pack.rs"),
-        include_str!("../../crates/core/src/policy/weak.rs"),
-        include_str!("../../crates/core/src/cluster/file.rs"),
-        include_str!("../../crates/core/src/cluster/containerd.rs"),
-        include_str!("../../crates/core/src/monitor/state.rs"),
-        include_str!("../../src/report/monitor.rs"),
-        include_str!("../../src/report/rebuild.rs"),
-    ];
-    let (_, assemble) = commands.split_once("\n### assemble\n").unwrap();
-    let (assemble, commands) = assemble.split_once("\n### ").unwrap();
-    let listed: Vec<_> = rows(assemble).map(|row| code(&row[0]).to_owned()).collect();
-    let known: Vec<_> = Fault::ALL.iter().map(|fault| fault.code().to_owned()).collect();
-    assert_eq!(listed, known);
-    let (push, commands) = commands.split_once("\n### attest\n").unwrap();
-    let (attest, commands) = commands.split_once("\n### ").unwrap();
-    let listed: Vec<_> = rows(attest).map(|row| code(&row[0]).to_owned()).collect();
-    let known: Vec<_> = Mismatch::ALL.iter().map(|what| what.code().to_owned()).collect();
-    assert_eq!(listed, known);
-    assert!(rows(push).all(|row| known.iter().any(|known| known == code(&row[0]))));
-    let listed: Vec<_> = rows(commands).map(|row| code(&row[0]).to_owned()).collect();
-    for code in &listed {
-        assert!(sources.iter().any(|source| source.contains(&format!("\"{code}\""))), "{code} is a code");
-    }
-    let codes = |source: &'static str, start: &'static str| {
-        source.split('"').filter(move |text| text.starts_with(start) && !text.contains(' '))
-    };
-    let codes =
-        codes(registry, "registry-").chain(codes(service, "service-")).chain(codes(differences, "split-"));
-    for code in codes {
-        assert!(listed.iter().any(|listed| listed == code), "{code} is listed");
     }
 }
 

@@ -13,6 +13,7 @@ use crate::oci::reference::ReferenceError;
 use crate::oci::{Reference, Repository, System};
 use crate::ops::rebuild::{Project, Scope};
 use crate::policy::{Builder, Glob, Policy};
+use crate::reason::Reason;
 
 #[derive(Args)]
 pub(super) struct ScopeArguments {
@@ -183,7 +184,8 @@ impl ScopeArguments {
             systems.iter().find(|system| builder.is_some_and(|builder| !builder.builds(**system)))
         {
             return Err(Error::request(format!(
-                "the policy does not let this builder vote for {system} (system-not-allowed)"
+                "the policy does not let this builder vote for {system} ({})",
+                Reason::SystemNotAllowed
             ))
             .hint("use `--system` with one of the builder's `systems`"));
         }

@@ -8,6 +8,7 @@ use toml::Table;
 use super::name::written_out;
 use crate::oci::Repository;
 use crate::policy::WeakSpot;
+use crate::reason::NodeCode;
 
 /// containerd's default for `max_concurrent_downloads`.
 const DEFAULT_CONCURRENT_DOWNLOADS: i64 = 3;
@@ -104,7 +105,7 @@ impl Containerd {
         };
         for name in disabled_plugins.iter().filter(is_required) {
             let detail = format!("`disabled_plugins` has {name}: containerd calls no verifier");
-            problems.push(WeakSpot { code: "verifiers-off", detail });
+            problems.push(problem(NodeCode::VerifiersOff, detail));
         }
         problems.extend(plugins.images.bypasses());
         let verifiers = plugins.verifiers.as_ref();
@@ -124,7 +125,7 @@ impl Containerd {
         let Some(image) = &self.sandbox else { return };
         if !written_out(image).is_ok_and(|image| is_covered(&image.repository)) {
             let detail = format!("the sandbox image {image} is neither covered nor exempt: no Pod can start");
-            self.problems.push(WeakSpot { code: "sandbox-refused", detail });
+            self.problems.push(problem(NodeCode::SandboxRefused, detail));
         }
     }
 
@@ -133,26 +134,29 @@ impl Containerd {
         if self.folder.is_empty() {
             return;
         }
-        let mut wrong = |code, detail| self.problems.push(WeakSpot { code, detail });
+        let mut wrong = |code, detail| self.problems.push(problem(code, detail));
         entries.sort_by(|one, other| one.name.cmp(&other.name));
         let folder = &self.folder;
         for entry in entries.iter().filter(|entry| !entry.is_program) {
             let name = &entry.name;
             wrong(
-                "no-program",
+                NodeCode::NoProgram,
                 format!("`{folder}/{name}` cannot be started: every pull of this node fails"),
             );
         }
         let most = self.most.unwrap_or(entries.len());
         match entries.iter().position(|entry| entry.is_ours) {
-            None => wrong("no-verifier", format!("`{folder}` has no link to quorate")),
+            None => wrong(NodeCode::NoVerifier, format!("`{folder}` has no link to quorate")),
             Some(at) if at >= most => {
-                wrong("skipped", format!("`max_verifiers` is {most}, and {at} other verifiers come first"));
+                wrong(
+                    NodeCode::Skipped,
+                    format!("`max_verifiers` is {most}, and {at} other verifiers come first"),
+                );
             }
             Some(_) if self.patience <= needed => {
                 let (needed, patience) = (needed.as_secs(), self.patience);
                 wrong(
-                    "impatient",
+                    NodeCode::Impatient,
                     format!(
                         "`per_verifier_timeout` is {patience:#}, and an answer may take {needed} s: \
                          lower QUORATE_TIMEOUT, or raise `per_verifier_timeout`"
@@ -192,10 +196,14 @@ impl CriOptions {
         let spot = |(_, option, instead): (bool, String, &str)| {
             let detail =
                 format!("`{option}`: containerd pulls images of Pods without calling verifiers; {instead}");
-            WeakSpot { code: "local-pull", detail }
+            problem(NodeCode::LocalPull, detail)
         };
         set.map(spot).collect()
     }
+}
+
+fn problem(code: NodeCode, detail: String) -> WeakSpot {
+    WeakSpot { code: code.code(), detail }
 }
 
 #[cfg(test)]

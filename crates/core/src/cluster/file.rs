@@ -12,6 +12,7 @@ use crate::oci::{Digest, Repository};
 use crate::policy::moment::{Age, Moment};
 use crate::policy::parser::error::{line_of, rule, text};
 use crate::policy::{ImageRule, Policy, PolicyError, WeakSpot};
+use crate::reason::WeakSpotCode;
 
 /// The default of `stale`: how long cached votes are used while a registry is down.
 pub const STALE: SignedDuration = SignedDuration::from_hours(24);
@@ -221,17 +222,23 @@ impl Cluster {
         let mut spots = Vec::new();
         for one in &self.exemptions {
             let mut weak = |code, why: &str| {
-                spots.push(WeakSpot { code, detail: format!("{}: {why}", one.pattern) });
+                spots.push(WeakSpot::new(code, format!("{}: {why}", one.pattern)));
             };
             if one.until.is_some_and(|until| until <= now) {
-                weak("exempt-ended", "the exemption has expired; remove it");
+                weak(WeakSpotCode::ExemptEnded, "the exemption has expired; remove it");
             } else if one.pattern.is_host() && one.digest.is_none() {
-                weak("exempt-host", "anyone with push access to this registry can run images here");
+                weak(
+                    WeakSpotCode::ExemptHost,
+                    "anyone with push access to this registry can run images here",
+                );
             }
             let taken = |rule: &&ImageRule| rule.pattern().is_above(&one.pattern);
             if let Some(rule) = policy.images().iter().find(taken).filter(|_| !one.is_break_glass()) {
                 let rule = rule.repository();
-                weak("exempt-policy", &format!("the exemption overrides the policy rule for {rule}"));
+                weak(
+                    WeakSpotCode::ExemptPolicy,
+                    &format!("the exemption overrides the policy rule for {rule}"),
+                );
             }
         }
         spots

@@ -13,6 +13,7 @@ use super::Signed;
 use crate::attestation::observed::tree_of;
 use crate::oci::json::{Shape, parse};
 use crate::oci::{Digest, Reference};
+use crate::reason::FindingCode;
 use crate::tlog::merkle::Frontier;
 
 /// The media type of a state file of version 1.
@@ -109,8 +110,8 @@ impl Standing {
         match self {
             Self::Waiting => "waiting",
             Self::Unread => "unread",
-            Self::Alone => "alone",
-            Self::Unknown => "unknown",
+            Self::Alone => FindingCode::Alone.code(),
+            Self::Unknown => FindingCode::Unknown.code(),
         }
     }
 }

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::{Descriptor, Digest, Manifest, Tag, media_type};
+use crate::reason::AttachmentCode;
 
 /// The most attachments that one run copies.
 pub const MAX_ATTACHMENTS: usize = 256;
@@ -83,15 +84,16 @@ pub enum Obstacle {
 impl Obstacle {
     /// The stable code in JSON reports.
     pub fn code(&self) -> &'static str {
-        match self {
-            Self::Failed(_) => "failed",
+        let reason = match self {
+            Self::Failed(_) => AttachmentCode::Failed,
             Self::Absent | Self::Malformed(_) | Self::OtherSubject | Self::Runnable | Self::ExternalLayer => {
-                "invalid"
+                AttachmentCode::Invalid
             }
-            Self::MayBeVote => "unverified-vote",
-            Self::TooMany | Self::TooLarge | Self::NoRoom => "limit",
-            Self::TagTaken(_) => "tag-taken",
-        }
+            Self::MayBeVote => AttachmentCode::UnverifiedVote,
+            Self::TooMany | Self::TooLarge | Self::NoRoom => AttachmentCode::Limit,
+            Self::TagTaken(_) => AttachmentCode::TagTaken,
+        };
+        reason.code()
     }
 }
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::Digest;
 use super::tar::{Attributes, Entry, Kind, Reader, TarError, Visit};
+pub use crate::reason::Cause;
 
 /// The maximum number of files that are compared.
 const MAX_FILES: usize = 50_000;
@@ -28,62 +29,6 @@ pub struct Difference {
     pub ours: String,
     /// The value in the other build.
     pub theirs: String,
-}
-
-/// The kinds of differences, the most severe first. If a severe difference exists, a milder one does not
-/// explain it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Cause {
-    /// One side is missing, or too large to compare.
-    Unknown,
-    /// A file has different content, or exists on one side only.
-    Files,
-    /// Files have different permissions or owners.
-    Permissions,
-    /// Fields of the configuration or the manifest differ.
-    Fields,
-    /// Only the narHash differs. The images are equal, but the store paths are not.
-    StorePath,
-    /// Only times differ.
-    Timestamps,
-    /// The same files have a different order.
-    Order,
-    /// The same files have different headers in the archive.
-    Headers,
-    /// The same archive is compressed differently.
-    Compression,
-}
-
-impl Cause {
-    /// The stable code of the difference.
-    pub fn code(self) -> &'static str {
-        match self {
-            Self::Unknown => "split-unknown",
-            Self::Files => "split-files",
-            Self::Permissions => "split-permissions",
-            Self::Fields => "split-fields",
-            Self::StorePath => "split-store-path",
-            Self::Timestamps => "split-timestamps",
-            Self::Order => "split-order",
-            Self::Headers => "split-headers",
-            Self::Compression => "split-compression",
-        }
-    }
-
-    /// The meaning, in one sentence.
-    pub fn text(self) -> &'static str {
-        match self {
-            Self::Unknown => "Something that must be compared could not be read.",
-            Self::Files => "A file has different content, or exists on one side only.",
-            Self::Permissions => "Files have other permissions or owners.",
-            Self::Fields => "Fields of the configuration or the manifest differ.",
-            Self::StorePath => "The images are equal, but the store paths that they were built from differ.",
-            Self::Timestamps => "Times differ, and nothing else.",
-            Self::Order => "The same files are in another order.",
-            Self::Headers => "The same files have other headers in the archive.",
-            Self::Compression => "The same layers are compressed in another way.",
-        }
-    }
 }
 
 /// Cuts a long text.

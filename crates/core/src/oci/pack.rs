@@ -11,6 +11,7 @@ use std::sync::Arc;
 use super::manifest::ManifestError;
 use super::media_type::{BUNDLE, PACK};
 use super::{Descriptor, Digest, Manifest};
+use crate::reason::PackCode;
 
 /// The maximum size of an offline bundle: 4 MiB, as for any manifest.
 pub const MAX_BYTES: usize = 4 << 20;
@@ -67,12 +68,13 @@ pub enum PackError {
 impl PackError {
     /// The stable reason code.
     pub fn reason(&self) -> &'static str {
-        match self {
-            Self::Malformed(_) => "pack-malformed",
-            Self::OtherType => "pack-type",
-            Self::TooLarge(_) | Self::TooMany(_) => "pack-too-large",
-            Self::NotInlined(_) | Self::NoImage | Self::OtherImage(_) => "pack-incomplete",
-        }
+        let reason = match self {
+            Self::Malformed(_) => PackCode::Malformed,
+            Self::OtherType => PackCode::Type,
+            Self::TooLarge(_) | Self::TooMany(_) => PackCode::TooLarge,
+            Self::NotInlined(_) | Self::NoImage | Self::OtherImage(_) => PackCode::Incomplete,
+        };
+        reason.code()
     }
 }
 

@@ -10,54 +10,12 @@ use super::{
     Annotations, Config, Descriptor, Digest, ImageIndex, Manifest, Place, Platform, Reference, System,
     Target, media_type,
 };
-use crate::reason::codes;
+pub use crate::reason::Fault;
 
 /// The label or manifest annotation that names the source commit (image-spec, `annotations.md`).
 const REVISION: &str = "org.opencontainers.image.revision";
 /// The most indexes around an index inside a source.
 const MAX_NESTING: usize = 4;
-
-codes! {
-    /// Why images do not make a release.
-    Fault;
-    /// How to fix the fault.
-    hint;
-
-    /// A source is an artifact.
-    NotAnImage = "source-not-an-image", "name the image, not something that is attached to it";
-    /// A manifest, index or configuration is malformed or absent, or has external URLs.
-    Malformed = "source-malformed", "build the image again, and push it";
-    /// A source has too many levels of indexes inside indexes.
-    Nested = "source-nested", "name the images, or the index that contains them";
-    /// A tag ends in another architecture or system than the image is for.
-    SuffixMismatch = "suffix-mismatch", "find out which build pushed under the wrong tag. If a cross build states the wrong architecture, set `arch` of nix2container or `architecture` of dockerTools";
-    /// A plan, a descriptor or an index states another platform than the image is for.
-    PlatformMismatch = "platform-mismatch", "find out which build handed over the wrong image";
-    /// A descriptor states another media type or size than the manifest has.
-    DescriptorMismatch = "descriptor-mismatch", "create the descriptor again from the pushed manifest";
-    /// No Nix system builds for the platform.
-    PlatformUnknown = "platform-unknown", "use a platform that Nix builds for, such as `linux/amd64` or `linux/arm64`";
-    /// Two images have one platform.
-    DuplicatePlatform = "duplicate-platform", "leave one of them out";
-    /// One image is given twice.
-    DuplicateDigest = "duplicate-digest", "leave one of them out; if they should differ, find out which build handed over the wrong image";
-    /// A platform that the release must have is not there.
-    PlatformMissing = "platform-missing", "add the image, or list the expected platforms with `--platforms`";
-    /// A platform that the release must not have is there.
-    PlatformExtra = "platform-extra", "leave the image out, or list the expected platforms with `--platforms`";
-    /// An image has no label or annotation with its commit.
-    RevisionMissing = "revision-missing", "build it with the label `org.opencontainers.image.revision`, or leave out `--commit`";
-    /// An image was built from another commit than the one expected.
-    RevisionMismatch = "revision-mismatch", "assemble the images of one commit. If an image inherits the label `org.opencontainers.image.revision` from its base image, set this label in its own build";
-    /// The images were built from different commits.
-    RevisionsDiffer = "revisions-differ", "assemble the images of one commit. If an image inherits the label `org.opencontainers.image.revision` from its base image, set this label in its own build";
-    /// A layer does not match the configuration, or fails strict parsing.
-    Content = "content-mismatch", "push the image again, from the build";
-    /// The programs in an image are for another machine than the image.
-    Programs = "programs-mismatch", "find out which build made it: the image would not run";
-    /// An annotation is for a platform that is not there.
-    AnnotationPlatform = "annotation-platform", "add the image, or leave the annotation out";
-}
 
 /// Why the images cannot form a release. The detail names the source.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,6 +8,7 @@ use unicode_security::skeleton;
 use super::builder::{Builder, Claims, Domain};
 use super::model::{ImageRule, Policy};
 use crate::attestation::{CertificateClaim, Matcher, MaySign, Transparency};
+use crate::reason::WeakSpotCode;
 
 /// Something that a policy allows, but that its owner may not intend.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,38 +19,50 @@ pub struct WeakSpot {
     pub detail: String,
 }
 
+impl WeakSpot {
+    pub(crate) fn new(code: WeakSpotCode, detail: String) -> Self {
+        Self { code: code.code(), detail }
+    }
+}
+
 /// Finds the weak spots of `rule`, in a fixed order.
 pub fn weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
     let mut spots = Vec::new();
-    let mut weak = |code, detail: String| spots.push(WeakSpot { code, detail });
+    let mut weak = |code, detail: String| spots.push(WeakSpot::new(code, detail));
     let builders: Vec<&Builder> = policy.builders().iter().filter(|builder| builder.has_voice()).collect();
     let by_certificate = |builder: &&Builder| builder.credentials.iter().any(|c| c.issuer().is_some());
     if rule.run.quorum.get() < 2 {
         let single = "a single builder can approve an image".to_owned();
         let by_job = ": anyone who can start its job, for example by pushing a git tag, can release";
-        weak("quorum-below-two", single + if builders.iter().any(by_certificate) { by_job } else { "" });
+        weak(
+            WeakSpotCode::QuorumBelowTwo,
+            single + if builders.iter().any(by_certificate) { by_job } else { "" },
+        );
     }
     if rule.voices < 2 {
-        weak("one-voice", "only one operator can ever agree on some platform".to_owned());
+        weak(WeakSpotCode::OneVoice, "only one operator can ever agree on some platform".to_owned());
     }
     if let Some(strictest) = rule.environments.values().max().filter(|most| **most > rule.run.quorum) {
         let run = rule.run.quorum;
         weak(
-            "verify-below-strictest",
+            WeakSpotCode::VerifyBelowStrictest,
             format!("images run with a quorum of {run}, but an environment requires {strictest}"),
         );
     }
     if rule.sources.is_empty() {
-        weak("no-sources", "builders may agree on a build of any repository".to_owned());
+        weak(WeakSpotCode::NoSources, "builders may agree on a build of any repository".to_owned());
     }
     if rule.refs.is_empty() && rule.tag_rules().iter().any(|tag| !tag.feed.refs.is_empty()) {
         weak(
-            "any-branch",
+            WeakSpotCode::AnyBranch,
             "only tag rules have `refs`, so the image of any branch can run by its digest".to_owned(),
         );
     }
     if !rule.types.is_empty() {
-        weak("unbound", "statements count that name a manifest and a commit, but no content".to_owned());
+        weak(
+            WeakSpotCode::Unbound,
+            "statements count that name a manifest and a commit, but no content".to_owned(),
+        );
     }
     let issuer = builders.iter().all(by_certificate).then_some(Domain::Issuer);
     for domain in
@@ -57,13 +70,13 @@ pub fn weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
     {
         let named: Option<BTreeSet<&str>> = builders.iter().map(|builder| builder.domain(domain)).collect();
         if let Some(one) = named.filter(|named| named.len() == 1).and_then(|named| named.first().copied()) {
-            weak("one-domain", format!("all builders have the same {}, {one:?}", domain.as_str()));
+            weak(WeakSpotCode::OneDomain, format!("all builders have the same {}, {one:?}", domain.as_str()));
         }
     }
     for domain in rule.distinct_by.iter() {
         for (one, other) in similar_names(&builders, domain) {
             weak(
-                "alike",
+                WeakSpotCode::Alike,
                 format!(
                     "{one:?} and {other:?} count as two {}s; check that they are not the same",
                     domain.as_str()
@@ -73,7 +86,7 @@ pub fn weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
     }
     for (one, other) in common_repositories(&builders) {
         weak(
-            "one-repository",
+            WeakSpotCode::OneRepository,
             format!(
                 "{one} and {other} count as two, but anyone who can write to their common repository can sign as both"
             ),
@@ -89,7 +102,7 @@ pub fn weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
         {
             if matcher.san.is_uri() && !requires_id(matcher) {
                 weak(
-                    "no-owner-id",
+                    WeakSpotCode::NoOwnerId,
                     format!(
                         "{name}: if the repository's owner is renamed, the next owner of the name can sign; add an id to `require`"
                     ),
@@ -97,7 +110,10 @@ pub fn weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
             }
             let elsewhere = claims == Claims::Source && !is_workflow_of(matcher, &rule.sources);
             if rule.refs.is_empty() && (leaves_ref_open(matcher) || elsewhere && !requires_ref(matcher)) {
-                weak("any-ref", format!("{name}: certificates for more than one ref are accepted"));
+                weak(
+                    WeakSpotCode::AnyRef,
+                    format!("{name}: certificates for more than one ref are accepted"),
+                );
             }
         }
         weak_monitoring(policy, builder, &mut weak);
@@ -107,14 +123,14 @@ pub fn weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
 }
 
 /// Finds out whether logs show every signature of a builder, so that its owner can monitor them.
-fn weak_monitoring(policy: &Policy, builder: &Builder, weak: &mut impl FnMut(&'static str, String)) {
+fn weak_monitoring(policy: &Policy, builder: &Builder, weak: &mut impl FnMut(WeakSpotCode, String)) {
     let name = &builder.name;
     let trust = policy.trusts().get(&builder.trust);
     if let Some(Transparency::Rekor { witnesses, .. }) = trust.map(|trust| &trust.transparency) {
         // The version of Rekor is only known once there is an entry.
         if builder.credentials.iter().any(|credential| is_ed25519(&credential.may_sign)) {
             weak(
-                "rekor-v1-only",
+                WeakSpotCode::RekorV1Only,
                 format!(
                     "{name}: Rekor v2 does not accept its Ed25519 key, so only Rekor v1 can log its votes"
                 ),
@@ -122,7 +138,7 @@ fn weak_monitoring(policy: &Policy, builder: &Builder, weak: &mut impl FnMut(&'s
         }
         if witnesses.may_part() {
             weak(
-                "witnesses-apart",
+                WeakSpotCode::WitnessesApart,
                 format!(
                     "{name}: {} of {} witnesses are enough, so a log can show two different histories",
                     witnesses.wanted(),
@@ -131,7 +147,10 @@ fn weak_monitoring(policy: &Policy, builder: &Builder, weak: &mut impl FnMut(&'s
             );
         }
     } else {
-        weak("no-log", format!("{name}: its signatures need not be in a log, so they cannot be monitored"));
+        weak(
+            WeakSpotCode::NoLog,
+            format!("{name}: its signatures need not be in a log, so they cannot be monitored"),
+        );
     }
 }
 
@@ -144,11 +163,11 @@ fn weak_logs(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
             let detail = format!(
                 "the log {log}: half of its witnesses or fewer are enough, so it can show two different histories"
             );
-            spots.push(WeakSpot { code: "witnesses-apart", detail });
+            spots.push(WeakSpot::new(WeakSpotCode::WitnessesApart, detail));
         }
         if anchor.may_be_missed {
             let detail = format!("the log {log}: images run even if an attacker withholds it");
-            spots.push(WeakSpot { code: "log-missed", detail });
+            spots.push(WeakSpot::new(WeakSpotCode::LogMissed, detail));
         }
     }
     spots

@@ -1,0 +1,25 @@
+//! The files of the repository that are generated from the code. The test fails if one of them is stale, and
+//! `UPDATE_GENERATED=1 cargo test --lib generated` writes them again.
+
+mod reasons;
+
+use std::fs;
+
+/// The path and the content of each generated file. Cargo runs tests in the folder of the package.
+fn generate_files() -> Vec<(String, String)> {
+    vec![(reasons::PAGE.to_owned(), reasons::generate_page())]
+}
+
+#[test]
+fn generated_files_are_current() {
+    let mut stale = generate_files();
+    stale.retain(|(path, text)| !fs::read_to_string(path).is_ok_and(|found| found == *text));
+    if std::env::var_os("UPDATE_GENERATED").is_some() {
+        for (path, text) in stale {
+            fs::write(path, text).unwrap();
+        }
+        return;
+    }
+    let paths: Vec<String> = stale.into_iter().map(|(path, _)| path).collect();
+    assert!(paths.is_empty(), "stale: {paths:?}; run `UPDATE_GENERATED=1 cargo test --lib generated`");
+}

@@ -1,0 +1,40 @@
+//! The page of the manual with all reason codes.
+
+use std::fmt::Write as _;
+
+use crate::reason::{Explanation, all_topics};
+
+pub(super) const PAGE: &str = "src/report/reasons.md";
+
+const INTRODUCTION: &str = "\
+<!-- Generated from crates/core/src/reason/table.rs. -->
+# Reason codes
+
+Every refusal and every rejected vote has a code. `quorate explain CODE` prints the row of this page. Scripts may rely on
+the codes; the texts can change. In JSON, the code is in `reason`.
+
+A code after a builder explains why its vote does not count for a platform. Other builders can still reach the quorum. A
+code after `ignored` is about an attestation that is not a vote. It does not change the result.
+";
+
+pub(super) fn generate_page() -> String {
+    let mut page = INTRODUCTION.to_owned();
+    for topic in all_topics() {
+        let _ = writeln!(page, "\n## {}\n", topic.title);
+        if let Some(about) = topic.about {
+            let _ = writeln!(page, "{about}\n");
+        }
+        let has_causes = topic.codes.iter().any(|one| one.cause.is_some());
+        page.push_str(if has_causes {
+            "| code | meaning | cause | fix |\n|---|---|---|---|\n"
+        } else {
+            "| code | meaning | fix |\n|---|---|---|\n"
+        });
+        for Explanation { code, meaning, cause, fix, manual } in topic.codes {
+            let cause = if has_causes { format!(" {} |", cause.unwrap_or_default()) } else { String::new() };
+            let link = manual.map(|section| format!(" ([more](../../docs/{section}))")).unwrap_or_default();
+            let _ = writeln!(page, "| `{code}` | {meaning} |{cause} {fix}{link} |");
+        }
+    }
+    page
+}
