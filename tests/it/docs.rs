@@ -220,18 +220,6 @@ fn every_page_is_listed_or_has_moved() {
     }
 }
 
-#[test]
-fn tests_that_a_page_names_exist() {
-    let mut named = 0;
-    for link in read(THREATS).split("[`").skip(1) {
-        let Some((name, rest)) = link.split_once("`](") else { continue };
-        let file = rest.split(')').next().unwrap();
-        assert!(read(&format!("tests/{file}")).contains(&format!("fn {name}(")), "{name}");
-        named += 1;
-    }
-    assert!(named >= 20, "only {named}");
-}
-
 /// The README compares `quorate` with the fastest other tool of each table.
 #[test]
 fn the_figures_in_the_readme_are_measured() {

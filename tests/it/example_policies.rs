@@ -400,14 +400,3 @@ fn strict_needs_every_operator_with_a_current_key() {
     let short = example.refused(&other, "short", "github");
     cells(&short, "garnix", "rejected key-outside-window");
 }
-
-#[test]
-fn every_example_is_tested() {
-    let tests =
-        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/example_policies.rs"))
-            .unwrap();
-    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("policies")).unwrap() {
-        let name = entry.unwrap().file_name().into_string().unwrap();
-        assert!(name == "keys" || tests.contains(&format!("Example::new(\"{name}\")")), "{name}");
-    }
-}

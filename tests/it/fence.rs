@@ -1,5 +1,6 @@
-//! Architecture rules: code without I/O never names code that does I/O.
+//! The only tests that search Rust source text: architecture rules, and lists that must name the tests.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -50,14 +51,45 @@ const ONE_WAY: &[(&str, &[&str])] = &[
     ("src/ethereum.rs", &["crate::registry", "crate::sigstore"]),
 ];
 
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+fn read(file: &str) -> String {
+    fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
+}
+
+/// The names in a folder.
+fn list(folder: &str) -> impl Iterator<Item = String> {
+    fs::read_dir(root().join(folder)).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap())
+}
+
+/// All files below a path.
 fn files(path: &Path) -> Vec<PathBuf> {
     if path.is_file() {
         return vec![path.to_owned()];
     }
-    let mut all: Vec<PathBuf> =
-        fs::read_dir(path).unwrap().flat_map(|entry| files(&entry.unwrap().path())).collect();
-    all.retain(|file| file.extension().is_some_and(|extension| extension == "rs"));
-    all
+    fs::read_dir(path).unwrap().flat_map(|entry| files(&entry.unwrap().path())).collect()
+}
+
+fn is_rust(file: &Path) -> bool {
+    file.extension().is_some_and(|extension| extension == "rs")
+}
+
+/// Names such as `GITHUB_TOKEN` that are a string of the program, or a word in one of its templates.
+pub(crate) fn find_names_in_capitals() -> BTreeSet<String> {
+    let is_part = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
+    let is_name =
+        |word: &&str| word.chars().all(is_part) && word.contains('_') && word.trim_matches('_') == *word;
+    let mut names = BTreeSet::new();
+    for file in ["src", "crates/core/src"].iter().flat_map(|folder| files(&root().join(folder))) {
+        let (text, is_rust) = (fs::read_to_string(&file).unwrap(), is_rust(&file));
+        if is_rust || file.extension().is_some_and(|extension| extension == "yml") {
+            let words = text.split(|c| if is_rust { c == '"' } else { !is_part(c) });
+            names.extend(words.filter(is_name).map(str::to_owned));
+        }
+    }
+    names
 }
 
 /// Code lines with their numbers, without comments and test items. An item ends with a line that starts with
@@ -77,8 +109,8 @@ fn code(text: &str) -> Vec<(usize, &str)> {
 }
 
 fn violations(folder: &str, forbidden: &[&str]) -> Vec<String> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let found = files(&root.join(folder));
+    let mut found = files(&root().join(folder));
+    found.retain(|file| is_rust(file));
     assert!(!found.is_empty(), "{folder} has no files");
     let mut violations = Vec::new();
     for file in found {
@@ -90,7 +122,7 @@ fn violations(folder: &str, forbidden: &[&str]) -> Vec<String> {
             for name in forbidden {
                 if line.contains(name) {
                     violations
-                        .push(format!("{}:{number}: {name}", file.strip_prefix(root).unwrap().display()));
+                        .push(format!("{}:{number}: {name}", file.strip_prefix(root()).unwrap().display()));
                 }
             }
         }
@@ -141,4 +173,34 @@ fn forbidden_names_are_found() {
                 std::net\n\n#[cfg(test)]\nmod tests {\n    std::fs;\n}\n";
     let said: Vec<_> = code(text).into_iter().filter(|(_, line)| line.contains("std::")).collect();
     assert_eq!(said, [(8, "std::env"), (11, "std::net")], "lines after a test item are checked");
+}
+
+/// A file that is not declared is not compiled, so its tests do not run.
+#[test]
+fn every_test_file_is_declared() {
+    let main = read("tests/it/main.rs");
+    for name in list("tests/it") {
+        let declaration = format!("mod {};", name.trim_end_matches(".rs"));
+        assert!(name == "main.rs" || main.lines().any(|line| line == declaration), "main.rs lacks {name}");
+    }
+}
+
+#[test]
+fn every_example_policy_is_tested() {
+    let tests = read("tests/it/example_policies.rs");
+    for name in list("policies") {
+        assert!(name == "keys" || tests.contains(&format!("Example::new(\"{name}\")")), "{name}");
+    }
+}
+
+#[test]
+fn tests_that_the_list_of_threats_names_exist() {
+    let mut named = 0;
+    for link in read("tests/threats.md").split("[`").skip(1) {
+        let Some((name, rest)) = link.split_once("`](") else { continue };
+        let file = rest.split(')').next().unwrap();
+        assert!(read(&format!("tests/{file}")).contains(&format!("fn {name}(")), "{name}");
+        named += 1;
+    }
+    assert!(named >= 20, "only {named}");
 }

@@ -72,15 +72,3 @@ mod vote_tags;
 mod wait;
 mod webhook;
 mod wycheproof;
-
-/// A file that is not declared above is not compiled, so its tests do not run.
-#[test]
-fn every_file_is_declared() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it");
-    for entry in std::fs::read_dir(folder).unwrap() {
-        let name = entry.unwrap().file_name().into_string().unwrap();
-        let module = name.trim_end_matches(".rs");
-        let named = include_str!("main.rs").lines().any(|line| line == format!("mod {module};"));
-        assert!(module == "main" || named, "{name} is not declared in main.rs");
-    }
-}

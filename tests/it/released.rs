@@ -132,7 +132,7 @@ fn write_what_is_offered() {
         &command_line::folded(command_line::today()),
     );
     facts::write("schemas.txt", &about("The fields of the schemas"), &schemas::today());
-    facts::write("words.txt", &about("The reason codes and variables"), &words::promised());
+    facts::write("words.txt", &about("The reason codes and variables"), &words::today());
     facts::write("jobs.txt", &about("The actions, workflows and the GitLab component"), &recipes::jobs());
     facts::write("nix.txt", &about("The flake"), &recipes::nix());
 }

@@ -158,7 +158,9 @@ fn policies(folder: &Path) -> Vec<String> {
     let below = entries.flat_map(|path| {
         if path.is_dir() {
             policies(&path)
-        } else if path.extension().is_some_and(|extension| extension == "toml") {
+        } else if path.extension().is_some_and(|extension| extension == "toml")
+            && !path.ends_with("Cargo.toml")
+        {
             vec![fs::read_to_string(path).unwrap()]
         } else {
             Vec::new()
