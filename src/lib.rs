@@ -78,6 +78,8 @@ mod sync;
 #[cfg(feature = "cli")]
 mod terminal;
 
+#[cfg(feature = "cli")]
+use quorate_core::limits;
 pub use quorate_core::{
     anchor, attestation, cluster, error, monitor, nix, oci, policy, project, reason, tlog,
 };

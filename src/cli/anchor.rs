@@ -11,6 +11,7 @@ use super::option_files::shown;
 use super::rules::Rules;
 use super::session::Session;
 use super::signing::{PASSPHRASE, secure};
+use super::timeouts;
 use super::typed::named;
 use crate::attestation::LogKey;
 use crate::error::Error;
@@ -27,9 +28,6 @@ use crate::report::key::KeyReport;
 use crate::report::transaction::{CallJson, TransactionReport};
 use crate::report::verdict::refusal;
 use crate::sigstore::signer::{KeyPair, KeySource};
-
-/// Time limit in seconds. Witnesses can be slow.
-const LIMIT: u64 = 120;
 
 /// Manage release logs, which independent witnesses sign
 ///
@@ -174,7 +172,7 @@ impl Command for Arguments {
                     let keys = log_keys(&signer.keys, &signer.key_passphrase_env)?;
                     let anchoring = anchoring(keys, &policy.anchors_of(&image.repository), session)?;
                     // Each image has its own time limit.
-                    let registry = registry.with_deadline(session.timeout_or(LIMIT));
+                    let registry = registry.with_deadline(session.timeout_or(timeouts::ANCHOR));
                     let asked = (image, &evidence_from[..]);
                     let (verdict, done) = submit(&registry, &policy, &trusts, asked, &anchoring).await?;
                     if let Some(error) = refusal(&verdict) {
@@ -221,7 +219,7 @@ async fn transaction(image: &Reference, rules: &Rules, session: &Session) -> Res
         return Err(Error::request("the policy has no contract for this image")
             .hint("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));
     }
-    let registry = session.registry(LIMIT)?;
+    let registry = session.registry(timeouts::ANCHOR)?;
     registry.announce(&image.repository, Access::Push)?;
     let evidence_from = rules.evidence_from(&registry)?;
     let trusts = rules.trust.load_for(&policy, &registry, session).await?;
@@ -249,7 +247,7 @@ fn begun(session: &Session, policy: &Policy, access: Access) -> Result<Registry,
     if policy.anchors().is_empty() {
         return Err(Error::request("the policy has no release log").hint(ADD_LOG));
     }
-    let registry = session.registry(LIMIT)?;
+    let registry = session.registry(timeouts::ANCHOR)?;
     for anchor in policy.anchors() {
         registry.announce(&anchor.place().repository, access)?;
     }

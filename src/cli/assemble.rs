@@ -11,6 +11,7 @@ use jiff::Timestamp;
 use super::command::{Command, Finished, RunSettings};
 use super::help::HelpPage;
 use super::session::{OutputFormat, Session};
+use super::timeouts;
 use super::typed::{AnyPlatform, List, members, named, plain};
 use crate::attestation::Commit;
 use crate::error::{Error, Kind};
@@ -258,7 +259,7 @@ impl Command for Arguments {
         let stores = || request.sources.iter().map(|source| source.place.store());
         // Layers may be large.
         let reads_layers = self.check_content || stores().any(|store| store != self.target.store);
-        let registry = session.registry(if reads_layers { 600 } else { 60 })?;
+        let registry = session.registry(if reads_layers { timeouts::TRANSFER } else { timeouts::CHECK })?;
         for store in stores() {
             if let Store::Repository(repository) = store {
                 registry.announce(&repository, Access::Pull)?;

@@ -11,6 +11,7 @@ use super::help::HelpPage;
 use super::option_files::{public_key, read, shown};
 use super::session::Session;
 use super::signing::{PASSPHRASE, SigningArguments};
+use super::timeouts;
 use super::trust::TrustArguments;
 use super::typed::named;
 use crate::attestation::{MaySign, PublicKey, Trusts};
@@ -102,7 +103,7 @@ impl Command for Arguments {
     }
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let registry = session.registry(600)?;
+        let registry = session.registry(timeouts::TRANSFER)?;
         let store = self.attach_to.as_ref().unwrap_or(&self.image.repository);
         let reports = if let Some(path) = &self.bundle {
             vec![Box::pin(self.attach_signed(path, &registry, store, session)).await?]

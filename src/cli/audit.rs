@@ -11,6 +11,7 @@ use super::help::{HelpPage, POLICY_REQUIRED};
 use super::option_files::shown;
 use super::rules::Judgement;
 use super::session::Session;
+use super::timeouts;
 use crate::clock;
 use crate::cluster::object::{complete, may_have_kind, read};
 use crate::cluster::pin::Pins;
@@ -60,8 +61,6 @@ pub(super) struct Arguments {
     report: Option<PathBuf>,
 }
 
-/// The time limit without `--timeout`.
-const TIMEOUT_SECONDS: u64 = 600;
 /// From so many repositories of one owner on, `--exempt` prints one exemption for the owner.
 const MANY: usize = 5;
 
@@ -80,7 +79,7 @@ impl Command for Arguments {
         RunSettings {
             media_type: report::MEDIA_TYPE,
             report_file: self.report.clone(),
-            ..defaults.or_time_limit(TIMEOUT_SECONDS)
+            ..defaults.or_time_limit(timeouts::AUDIT)
         }
     }
 
@@ -189,7 +188,7 @@ impl Arguments {
         cluster: Option<&Cluster>,
         workloads: Vec<Workload>,
     ) -> Result<Audit, Error> {
-        let registry = session.registry(TIMEOUT_SECONDS)?;
+        let registry = session.registry(timeouts::AUDIT)?;
         let evidence_from = self.judgement.rules.evidence_from(&registry)?;
         let images = workloads.iter().flat_map(|one| &one.uses).filter_map(|one| one.image.as_ref().ok());
         let repositories: BTreeSet<&Repository> = images.map(|image| &image.repository).collect();

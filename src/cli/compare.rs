@@ -7,6 +7,7 @@ use clap::Args;
 use super::command::{Command, Finished};
 use super::help::HelpPage;
 use super::session::Session;
+use super::timeouts;
 use super::typed::named;
 use crate::error::Error;
 use crate::image::built::Built;
@@ -47,7 +48,7 @@ impl Command for Arguments {
     const HELP: &[HelpPage] = &[HelpPage::new("compare", &["one", "other"])];
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let registry = session.registry(600)?;
+        let registry = session.registry(timeouts::TRANSFER)?;
         for source in [&self.one, &self.other] {
             announce(&registry, source)?;
         }

@@ -6,7 +6,8 @@ use clap::Args;
 
 use super::command::{Command, Finished, RunSettings};
 use super::help::HelpPage;
-use super::session::{CHECK_TIMEOUT_SECONDS, Session};
+use super::session::Session;
+use super::timeouts;
 use super::trust::TrustArguments;
 use super::typed::named;
 use crate::error::Error;
@@ -38,13 +39,13 @@ impl Command for Arguments {
     const HELP: &[HelpPage] = &[HelpPage::new("inspect", &["image", "policy"])];
 
     fn settings(&self, defaults: RunSettings) -> RunSettings {
-        RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(CHECK_TIMEOUT_SECONDS) }
+        RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(timeouts::CHECK) }
     }
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let policy = self.policy.as_deref().map(files::policy).transpose()?;
         let verified = policy.is_some();
-        let registry = session.registry(CHECK_TIMEOUT_SECONDS)?;
+        let registry = session.registry(timeouts::CHECK)?;
         let trusts = match &policy {
             Some(policy) => Some(self.trust.load_for(policy, &registry, session).await?),
             None => None,

@@ -31,6 +31,7 @@ mod run;
 mod service;
 mod session;
 mod signing;
+pub(crate) mod timeouts;
 mod trust;
 mod typed;
 mod verify;

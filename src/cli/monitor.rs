@@ -16,6 +16,7 @@ use super::rules::Rules;
 use super::service::ServiceArguments;
 use super::session::Session;
 use super::signing::secure;
+use super::timeouts;
 use super::typed::{named, time};
 use crate::attestation::Observed;
 use crate::error::Error;
@@ -26,9 +27,6 @@ use crate::oci::Repository;
 use crate::ops::monitor::{Request, run};
 use crate::report::monitor::{self as report, Round};
 use crate::text::unmarked;
-
-/// Time limit in seconds for reading all new log entries.
-const LIMIT: u64 = 3_600;
 
 /// Watch the logs for votes that no release explains
 ///
@@ -88,7 +86,7 @@ impl Command for Arguments {
     const HELP: &[HelpPage] = &[HelpPage::new("monitor", &["policy", "state", "every", "first"])];
 
     fn settings(&self, defaults: RunSettings) -> RunSettings {
-        let time_limit = defaults.time_limit.unwrap_or(Duration::from_secs(LIMIT));
+        let time_limit = defaults.time_limit.unwrap_or(Duration::from_secs(timeouts::MONITOR));
         let time_limit = self.service.every.is_none().then_some(time_limit);
         RunSettings { media_type: report::MEDIA_TYPE, time_limit, ..defaults }
     }
@@ -107,7 +105,7 @@ impl Arguments {
             );
         }
         let policy = self.rules.policy_at_hand(session)?;
-        let registry = session.registry(LIMIT)?;
+        let registry = session.registry(timeouts::MONITOR)?;
         let trusts = self.rules.trust.load_for(&policy, &registry, session).await?;
         let (logs, _) = trusts.logs();
         if logs.is_empty() {

@@ -13,6 +13,7 @@ use super::help::{HelpPage, VOTES};
 use super::option_files::read;
 use super::rules::Rules;
 use super::session::Session;
+use super::timeouts;
 use super::trust::TrustArguments;
 use crate::admission::admit::{self, Guard, ImageAnswer};
 use crate::admission::containerd;
@@ -29,8 +30,6 @@ use crate::policy::Policy;
 use crate::registry::Registry;
 use crate::report::node::{NodeAnswer, NodeCheck, is_allowed};
 
-/// Time limit in seconds. By default, containerd stops an image verifier after 10 seconds and ignores its output.
-const DEFAULT_TIMEOUT_SECONDS: u64 = 8;
 /// The answer comes this much before the time limit.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(250);
 /// Time limit for the download of a trusted root, if there is a cached one.
@@ -116,7 +115,7 @@ impl Command for Arguments {
     ];
 
     fn settings(&self, defaults: RunSettings) -> RunSettings {
-        let timeout = defaults.time_limit.unwrap_or(Duration::from_secs(DEFAULT_TIMEOUT_SECONDS));
+        let timeout = defaults.time_limit.unwrap_or(Duration::from_secs(timeouts::NODE));
         // containerd waits only a little longer.
         let time_limit = Some(timeout.saturating_sub(Duration::from_secs(1)));
         RunSettings { time_limit, shows_progress: false, ..defaults }
@@ -154,7 +153,7 @@ impl Settings {
             None => Credentials::from_environment(),
         };
         let ca_file = session.options.ca_file.clone().or_else(|| self.file("ca.crt"));
-        session.registry_with(DEFAULT_TIMEOUT_SECONDS, credentials, ca_file)
+        session.registry_with(timeouts::NODE, credentials, ca_file)
     }
 
     /// An optional file in the folder. If it cannot be read, its settings are unknown, and reading it fails.
@@ -178,7 +177,7 @@ impl Check {
                 .because(error)
                 .hint("run `containerd config dump | quorate node check`")
         })?;
-        let needed = session.options.timeout.unwrap_or(DEFAULT_TIMEOUT_SECONDS);
+        let needed = session.options.timeout.unwrap_or(timeouts::NODE);
         let needed = SignedDuration::from_secs(i64::try_from(needed).unwrap_or(i64::MAX));
         containerd.look(containerd::in_folder(Path::new(&containerd.folder))?, needed);
         if cluster.as_ref().is_some_and(|cluster| cluster.on_nodes() == Mode::Enforce) {
@@ -222,7 +221,7 @@ impl Verify {
 
     async fn judge(&self, cluster: Option<&Path>, session: &Session) -> ImageAnswer {
         let begun = Instant::now();
-        let given = session.timeout_or(DEFAULT_TIMEOUT_SECONDS);
+        let given = session.timeout_or(timeouts::NODE);
         match self.guard(cluster, session).await {
             Ok((guard, pulled)) => {
                 let left = given.saturating_sub(begun.elapsed() + DEADLINE_MARGIN);

@@ -11,7 +11,8 @@ use super::command::{Command, Finished, RunSettings};
 use super::help::HelpPage;
 use super::option_files::shown;
 use super::rules::Judgement;
-use super::session::{CHECK_TIMEOUT_SECONDS, Session};
+use super::session::Session;
+use super::timeouts;
 use super::typed::{named, web_address};
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
@@ -62,13 +63,13 @@ impl Command for Arguments {
     const HELP: &[HelpPage] = &[HelpPage::new("pack", &["image", "policy", "out", "attach", "page"])];
 
     fn settings(&self, defaults: RunSettings) -> RunSettings {
-        RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(CHECK_TIMEOUT_SECONDS) }
+        RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(timeouts::CHECK) }
     }
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let policy = self.judgement.rules.policy_at_hand(session)?;
         let empty = self.page.as_deref().map(empty_page).transpose()?;
-        let registry = session.registry(CHECK_TIMEOUT_SECONDS)?;
+        let registry = session.registry(timeouts::CHECK)?;
         let repository = &self.image.repository;
         registry.announce(repository, if self.attach { Access::Push } else { Access::Pull })?;
         let request = Request {

@@ -8,7 +8,8 @@ use clap::{Args, Subcommand};
 use super::command::{Command, Finished, RunSettings};
 use super::help::{HelpPage, NETWORK};
 use super::option_files::shown;
-use super::session::{CHECK_TIMEOUT_SECONDS, Session};
+use super::session::Session;
+use super::timeouts;
 use super::typed::named;
 use crate::clock;
 use crate::error::Error;
@@ -118,7 +119,7 @@ impl Command for Arguments {
         } else {
             defaults.media_type
         };
-        RunSettings { media_type, shows_progress: false, ..defaults.or_time_limit(CHECK_TIMEOUT_SECONDS) }
+        RunSettings { media_type, shows_progress: false, ..defaults.or_time_limit(timeouts::CHECK) }
     }
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
@@ -127,7 +128,7 @@ impl Command for Arguments {
                 check(file, image.as_ref(), cluster.as_deref(), *strict)
             }
             Action::Withdraw { image, reason } => {
-                let registry = session.registry(CHECK_TIMEOUT_SECONDS)?;
+                let registry = session.registry(timeouts::CHECK)?;
                 registry.announce(&image.repository, Access::Pull)?;
                 let (digest, configs) = withdraw(&registry, image).await?;
                 let version = match &image.target {

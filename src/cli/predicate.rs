@@ -6,6 +6,7 @@ use super::build::BuildArguments;
 use super::command::{Command, Finished};
 use super::help::HelpPage;
 use super::session::Session;
+use super::timeouts;
 use crate::error::Error;
 use crate::report::predicate::PredicateReport;
 
@@ -26,7 +27,7 @@ impl Command for Arguments {
     const HELP: &[HelpPage] = &[HelpPage::new("predicate", &["builder", "system", "result"])];
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let build = self.build.build(&session.registry(600)?, session.printer).await?;
+        let build = self.build.build(&session.registry(timeouts::TRANSFER)?, session.printer).await?;
         let json = build
             .to_predicate()
             .map_err(|why| Error::request(format!("these values do not make a valid vote: {why}")))?;

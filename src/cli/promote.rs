@@ -17,6 +17,7 @@ use super::help::HelpPage;
 use super::rules::Judgement;
 use super::session::Session;
 use super::signing::{PASSPHRASE, SigningArguments};
+use super::timeouts;
 use super::typed::{List, members, named, time, web_address};
 use crate::attestation::{Trust, Verifier};
 use crate::ci::git;
@@ -39,12 +40,8 @@ use crate::sigstore::signer::KeySource;
 use crate::sigstore::signing_config::Services;
 use crate::terminal::Printer;
 
-/// The most steps of a promotion that have the time limit [`LOOK`].
+/// The most steps of a promotion that have the time limit [`timeouts::CHECK`].
 const MAX_STEPS: u32 = 10;
-/// Time limit in seconds for each step, such as a check of the image, or writing the tags.
-const LOOK: u64 = 60;
-/// Time limit in seconds for copying an image to another repository.
-const COPYING: u64 = 600;
 
 /// Move tags to an image that enough builders approve
 ///
@@ -154,7 +151,7 @@ impl Command for Arguments {
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let policy = self.judgement.rules.policy_at_hand(session)?;
-        let registry = session.registry(LOOK)?;
+        let registry = session.registry(timeouts::CHECK)?;
         let access = if self.dry_run { Access::Pull } else { Access::Push };
         let place = self.to.as_ref().unwrap_or(&self.image.repository);
         if *place != self.image.repository {
@@ -194,8 +191,8 @@ impl Command for Arguments {
             allow: Allowances { rollback: self.allow_rollback, adopt: None },
             adopt: members(&self.adopt),
             wait: self.wait,
-            look: session.timeout_or(LOOK),
-            copying: session.timeout_or(COPYING),
+            look: session.timeout_or(timeouts::CHECK),
+            copying: session.timeout_or(timeouts::TRANSFER),
             recording,
             journal: self.journal.clone(),
             untag,
@@ -230,8 +227,8 @@ impl Command for Arguments {
 impl Arguments {
     /// The longest time that a promotion can take: waiting, copying and several checks.
     fn limit(&self, given: Option<Duration>) -> Duration {
-        let look = given.unwrap_or(Duration::from_secs(LOOK));
-        let copying = self.to.as_ref().map(|_| given.unwrap_or(Duration::from_secs(COPYING)));
+        let look = given.unwrap_or(Duration::from_secs(timeouts::CHECK));
+        let copying = self.to.as_ref().map(|_| given.unwrap_or(Duration::from_secs(timeouts::TRANSFER)));
         self.wait.unwrap_or_default() + copying.unwrap_or_default() + look * MAX_STEPS
     }
 

@@ -9,6 +9,7 @@ use clap::{Args, ValueEnum};
 use super::command::{Command, Finished, RunSettings};
 use super::help::HelpPage;
 use super::session::Session;
+use super::timeouts;
 use super::typed::{List, members, plain};
 use crate::attestation::Commit;
 use crate::error::Error;
@@ -170,7 +171,7 @@ impl Command for Arguments {
             policy: self.policy.as_deref().map(files::policy).transpose()?,
             dry_run: self.dry_run,
         };
-        let registry = session.registry(600)?;
+        let registry = session.registry(timeouts::TRANSFER)?;
         if !self.dry_run {
             for (repository, _) in &request.targets {
                 registry.announce(repository, Access::Push)?;

@@ -4,7 +4,8 @@ use clap::Args;
 
 use super::command::{Command, Finished, RunSettings};
 use super::help::HelpPage;
-use super::session::{CHECK_TIMEOUT_SECONDS, Session};
+use super::session::Session;
+use super::timeouts;
 use super::typed::named;
 use crate::error::Error;
 use crate::oci::{Descriptor, Reference};
@@ -27,11 +28,11 @@ impl Command for Arguments {
     const HELP: &[HelpPage] = &[HelpPage::new("resolve", &["image"])];
 
     fn settings(&self, defaults: RunSettings) -> RunSettings {
-        defaults.or_time_limit(CHECK_TIMEOUT_SECONDS)
+        defaults.or_time_limit(timeouts::CHECK)
     }
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let registry = session.registry(CHECK_TIMEOUT_SECONDS)?;
+        let registry = session.registry(timeouts::CHECK)?;
         registry.announce(&self.image.repository, Access::Pull)?;
         let found = resolve(&registry, &self.image).await?;
         let manifest = Descriptor::of(&found.media_type, &found.bytes);

@@ -13,13 +13,11 @@ use super::typed::named;
 use crate::attestation::Commit;
 use crate::error::Error;
 use crate::files;
+use crate::limits::MAX_EVIDENCE_REPOSITORIES;
 use crate::oci::{Digest, Repository};
 use crate::policy::requested_quorum::RequestedQuorum;
 use crate::policy::{Bar, Policy, Purpose};
 use crate::registry::{Access, Registry};
-
-/// The highest number of repositories in `--evidence-from`.
-const MAX_PLACES: usize = 8;
 
 /// Options of commands that read a policy and votes.
 #[derive(Args)]
@@ -115,9 +113,9 @@ impl Rules {
 
     /// The further repositories with votes.
     pub(super) fn evidence_from(&self, registry: &Registry) -> Result<Vec<Repository>, Error> {
-        if self.evidence_from.len() > MAX_PLACES {
+        if self.evidence_from.len() > MAX_EVIDENCE_REPOSITORIES {
             return Err(Error::request(format!(
-                "`--evidence-from` names more than {MAX_PLACES} repositories"
+                "`--evidence-from` names more than {MAX_EVIDENCE_REPOSITORIES} repositories"
             )));
         }
         for place in &self.evidence_from {

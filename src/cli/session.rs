@@ -18,8 +18,6 @@ use crate::terminal::{Color, Printer};
 
 /// The highest value of `--timeout`, in seconds.
 pub(super) const DAY: u64 = 24 * 60 * 60;
-/// The time limit without `--timeout` of a command that transfers no layers.
-pub(super) const CHECK_TIMEOUT_SECONDS: u64 = 60;
 
 /// Options of every command.
 #[derive(Args)]

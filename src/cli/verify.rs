@@ -9,7 +9,8 @@ use clap::{Args, ValueEnum};
 use super::command::{Command, Finished, RunSettings};
 use super::help::{HelpPage, POLICY_REQUIRED};
 use super::rules::Judgement;
-use super::session::{CHECK_TIMEOUT_SECONDS, Session};
+use super::session::Session;
+use super::timeouts;
 use super::typed::{AnyPlatform, List, members, named};
 use crate::error::Error;
 use crate::files::{self, Bundles};
@@ -91,7 +92,7 @@ impl Command for Arguments {
         RunSettings {
             media_type,
             report_file: self.report.clone(),
-            ..defaults.or_time_limit(CHECK_TIMEOUT_SECONDS)
+            ..defaults.or_time_limit(timeouts::CHECK)
         }
     }
 
@@ -99,7 +100,7 @@ impl Command for Arguments {
         let policy = self.judgement.rules.policy()?;
         let source = self.source()?;
         let bundles = files::bundles(&self.bundle)?;
-        let registry = session.registry(CHECK_TIMEOUT_SECONDS)?;
+        let registry = session.registry(timeouts::CHECK)?;
         let evidence_from = self.judgement.rules.evidence_from(&registry)?;
         let trust = &self.judgement.rules.trust;
         let trusts = if matches!(source, Source::Registry | Source::AttachedPack) {

@@ -18,16 +18,13 @@ use tempfile::NamedTempFile;
 use crate::attestation::{Rejection, bundle};
 use crate::cluster::{Cluster, Mode};
 use crate::error::Error;
+use crate::limits::{MAX_VOTE_FILES, MAX_VOTE_FILES_BYTES};
 use crate::oci::pack::Parts;
 use crate::policy::{Policy, PolicyError};
 use crate::reason::Reason;
 
 /// Larger files are refused: 4 MiB.
 const MAX_BYTES: u64 = 4 << 20;
-/// The most bundles in a run. The limit for an image in a registry is the same.
-const MAX_BUNDLES: usize = 200;
-/// The most bytes of all bundles together. The limit for an image in a registry is the same.
-const MAX_BUNDLE_BYTES: usize = 16 << 20;
 
 /// Reads a file.
 ///
@@ -190,8 +187,8 @@ pub fn bundles(paths: &[PathBuf]) -> Result<Bundles, Error> {
         } else {
             files.push(path.clone());
         }
-        if files.len() > MAX_BUNDLES {
-            return Err(too_many(&format!("{MAX_BUNDLES} bundles")));
+        if files.len() > MAX_VOTE_FILES {
+            return Err(too_many(&format!("{MAX_VOTE_FILES} bundles")));
         }
     }
     let (mut found, mut bytes_read) = (Bundles::default(), 0);
@@ -203,8 +200,8 @@ pub fn bundles(paths: &[PathBuf]) -> Result<Bundles, Error> {
             continue;
         }
         bytes_read += bytes.len();
-        if bytes_read > MAX_BUNDLE_BYTES {
-            return Err(too_many(&format!("{} MiB of bundles", MAX_BUNDLE_BYTES >> 20)));
+        if bytes_read > MAX_VOTE_FILES_BYTES {
+            return Err(too_many(&format!("{} MiB of bundles", MAX_VOTE_FILES_BYTES >> 20)));
         }
         found.bundles.push(bytes.into());
     }
@@ -219,7 +216,7 @@ fn in_folder(path: &Path) -> Result<Vec<PathBuf>, Error> {
         if file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
             files.push(file);
         }
-        if files.len() > MAX_BUNDLES {
+        if files.len() > MAX_VOTE_FILES {
             break;
         }
     }

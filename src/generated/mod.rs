@@ -1,13 +1,17 @@
 //! The files of the repository that are generated from the code. The test fails if one of them is stale, and
 //! `UPDATE_GENERATED=1 cargo test --lib generated` writes them again.
 
+mod limits;
 mod reasons;
 
 use std::fs;
 
 /// The path and the content of each generated file. Cargo runs tests in the folder of the package.
 fn generate_files() -> Vec<(String, String)> {
-    vec![(reasons::PAGE.to_owned(), reasons::generate_page())]
+    vec![
+        (reasons::PAGE.to_owned(), reasons::generate_page()),
+        (limits::PAGE.to_owned(), limits::update_page(&fs::read_to_string(limits::PAGE).unwrap())),
+    ]
 }
 
 #[test]

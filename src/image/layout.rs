@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::error::Error;
 use crate::files;
+use crate::limits::MAX_MANIFEST;
 use crate::oci::choice::REF_NAME;
 use crate::oci::json::{Shape, parse};
 use crate::oci::place::{Entry, LAYOUT_SCHEME};
@@ -17,8 +18,6 @@ use crate::registry::RawManifest;
 
 /// The most image names in an error message.
 const MAX_NAMES: usize = 10;
-/// The largest manifest or index: 4 MiB.
-const MAX_MANIFEST: u64 = 4 << 20;
 const VERSION: &str = r#"{"imageLayoutVersion":"1.0.0"}"#;
 
 /// An image layout.

@@ -19,6 +19,7 @@ use crate::error::Error;
 use crate::files;
 use crate::image::layer_cache::LayerCache;
 use crate::image::layers;
+use crate::limits::MAX_ATTESTATIONS;
 use crate::oci::{
     Config, Descriptor, Digest, ImageIndex, Manifest, Platform, Reference, Repository, Slot, Store, System,
     Tag, media_type,
@@ -26,7 +27,7 @@ use crate::oci::{
 use crate::policy::collected_votes::RECOMPRESSED_HINT;
 use crate::policy::{Agreement, Policy};
 use crate::reason::{Mismatch, Reason};
-use crate::registry::{Collected, MAX_ATTESTATIONS, RawManifest, Registry};
+use crate::registry::{Collected, RawManifest, Registry};
 use crate::report::attest::{Attached, Attested, Difference, Report, Unfinished};
 use crate::sigstore::pending::Pending;
 

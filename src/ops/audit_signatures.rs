@@ -6,11 +6,12 @@ use std::collections::BTreeSet;
 use futures_util::future::{join_all, try_join_all};
 
 use super::context::Context;
-use super::gather::{MAX_CHILDREN, Proof, prove};
+use super::gather::{Proof, prove};
 use crate::attestation::envelope::pae;
 use crate::attestation::{Bundle, Provenance, Sealed};
 use crate::clock;
 use crate::error::Error;
+use crate::limits::MAX_CHILDREN;
 use crate::monitor::{Open, Signed};
 use crate::oci::{Digest, ImageIndex, Repository, Tag, Target, media_type};
 use crate::policy::consent::{Said, is_shared};

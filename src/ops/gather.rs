@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
-pub(crate) use quorate_core::gather::{Gathered, MAX_CHILDREN, Proof, Proven, assess, children, prove};
+pub(crate) use quorate_core::gather::{Gathered, Proof, Proven, assess, children, prove};
 
 use crate::attestation::Rejection;
 use crate::attestation::predicate::{BUILD_V1, DISSENT_V1};

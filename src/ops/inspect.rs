@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use futures_util::future::{try_join, try_join_all, try_join3};
 use tokio::sync::OnceCell;
 
-use super::gather::{MAX_CHILDREN, PREDICATE_TYPES, predicate_types, prove, resolve};
+use super::gather::{PREDICATE_TYPES, predicate_types, prove, resolve};
 use crate::attestation::{Bundle, Rejection, Trusts};
 use crate::error::Error;
+use crate::limits::MAX_CHILDREN;
 use crate::oci::attachment::list_cosign_tags;
 use crate::oci::{
     Config, Descriptor, Digest, ImageIndex, Manifest, Reference, Repository, Slot, Target, media_type,

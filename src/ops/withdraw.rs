@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 
-use super::gather::{MAX_CHILDREN, resolve};
+use super::gather::resolve;
 use crate::error::Error;
 use crate::image::images;
+use crate::limits::MAX_CHILDREN;
 use crate::oci::{
     Descriptor, Digest, ImageIndex, Manifest, Platform, Reference, Repository, Store, Tag, media_type,
 };

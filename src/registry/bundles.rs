@@ -6,6 +6,7 @@ use futures_util::future::{try_join, try_join_all};
 
 use crate::attestation::predicate::DISSENT_V1;
 use crate::http::retry::RetryPolicy;
+use crate::limits::{MAX_ATTESTATION_BYTES, MAX_ATTESTATIONS};
 use crate::oci::attachment::{PREDICATE_TYPE, describe_referrer, may_have_predicate_type};
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Slot, Tag, media_type};
 use crate::reason::Reason;
@@ -18,9 +19,7 @@ use super::referrers::Referrers;
 use super::vote_tags::{MAX_BUNDLE_MANIFEST, SlotTags, TaggedManifest, VoteTag};
 
 /// The most bytes of a bundle.
-const MAX_BUNDLE: u64 = 1024 * 1024;
-/// The most attestations that are read for one subject.
-pub(crate) const MAX_ATTESTATIONS: usize = 200;
+const MAX_BUNDLE: u64 = MAX_ATTESTATION_BYTES as u64;
 
 /// The result of attaching a bundle.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,12 +8,13 @@ use std::sync::{Arc, Mutex};
 
 use reqwest::{Method, StatusCode};
 
+use super::Registry;
 use super::error::Error;
 use super::host::Access;
 use super::manifest::{ACCEPT, Fetched, named_digest};
 use super::tag_writer::is_of_evidence;
 use super::transport::{Call, Follow};
-use super::{MAX_HELD_BYTES, Registry};
+use crate::limits::MAX_HELD_BYTES;
 use crate::oci::{Digest, Reference, Repository, Target};
 use crate::sync::lock;
 

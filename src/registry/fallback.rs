@@ -7,6 +7,7 @@
 use serde_json::{Value, json};
 
 use crate::http::retry::RetryPolicy;
+use crate::limits::{MAX_MANIFEST, MAX_REFERRERS};
 use crate::oci::attachment::describe_referrer;
 use crate::oci::json::{Shape, parse};
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag, media_type};
@@ -14,8 +15,8 @@ use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag, media_type};
 use super::Registry;
 use super::error::Error;
 use super::late_tags::LateTagRecord;
-use super::manifest::{Fetched, MAX_MANIFEST, RawManifest};
-use super::referrers::{MAX_ENTRIES, entries};
+use super::manifest::{Fetched, RawManifest};
+use super::referrers::entries;
 
 /// The referrers tag of a subject, `sha256-<hex>`.
 pub(super) fn tag(subject: Digest) -> Option<Tag> {
@@ -45,9 +46,9 @@ impl Registry {
         match entries(&found.bytes) {
             // The entries of an aliased index are its images.
             _ if found.digest == subject => Ok(Vec::new()),
-            Ok(entries) if entries.len() > MAX_ENTRIES => {
+            Ok(entries) if entries.len() > MAX_REFERRERS => {
                 let what = format!("the referrers tag of {repository}@{subject}");
-                Err(Error::TooMany { what, limit: MAX_ENTRIES })
+                Err(Error::TooMany { what, limit: MAX_REFERRERS })
             }
             Ok(entries) => Ok(entries),
             Err(_) if parse(&found.bytes, &Shape::Any).is_ok_and(|read| read.is_object()) => Ok(Vec::new()),
@@ -125,8 +126,8 @@ fn merged(now: Option<&RawManifest>, manifests: &[&Manifest]) -> Result<Option<V
     if entries.len() == known {
         return Ok(None);
     }
-    if entries.len() > MAX_ENTRIES {
-        return Err(format!("it is full: {MAX_ENTRIES} entries"));
+    if entries.len() > MAX_REFERRERS {
+        return Err(format!("it is full: {MAX_REFERRERS} entries"));
     }
     let bytes = serde_json::to_vec(&index).map_err(|error| error.to_string())?;
     if bytes.len() as u64 > MAX_MANIFEST {

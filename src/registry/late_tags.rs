@@ -8,11 +8,12 @@ use std::time::{Duration, Instant};
 
 use crate::files;
 use crate::http::retry;
+use crate::limits::MAX_MANIFEST;
 use crate::oci::{Digest, Reference};
 
 use super::Registry;
 use super::error::Error;
-use super::manifest::{Fetched, MAX_MANIFEST};
+use super::manifest::Fetched;
 
 /// A writer waits this long for a new tag, so that the next job finds it.
 const MAX_WAIT_FOR_TAG: Duration = Duration::from_secs(10);

@@ -8,15 +8,13 @@ use reqwest::{Method, StatusCode};
 
 use crate::http::retry::Retry;
 use crate::interrupt::Interrupt;
+use crate::limits::MAX_MANIFEST;
 use crate::oci::{Digest, Reference, Repository, Tag, Target, media_type};
 
 use super::Registry;
 use super::error::{Asked, Error, Reply};
 use super::host::{Access, Host};
 use super::transport::{Answer, Call, Follow, Payload, unexpected};
-
-/// The most bytes of a manifest or index.
-pub(super) const MAX_MANIFEST: u64 = 4 * 1024 * 1024;
 
 /// All accepted media types in one header. Some registries only read the first `Accept` header. Others return
 /// 404 for manifests that they would have to convert.

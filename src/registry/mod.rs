@@ -51,12 +51,12 @@ use tokio::sync::Semaphore;
 use crate::credentials::Credentials;
 use crate::http::retry::{Backoff, RetryPolicy};
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
+use crate::limits::MAX_HELD_BYTES;
 use crate::oci::Repository;
 use crate::sync::lock;
 
 use host::Host;
 
-pub(crate) use bundles::MAX_ATTESTATIONS;
 pub use bundles::{Attached, Collected, Place, Skipped};
 pub use error::{Asked, Error, Reply};
 pub use host::Access;
@@ -65,9 +65,6 @@ pub use referrers::Referrers;
 pub(crate) use run_error::{is_too_much, requested_pause};
 pub use tags::Untagged;
 pub(crate) use transport::Sink;
-
-/// The most bytes of manifests, lists and blobs that one run may hold, however many there are.
-const MAX_HELD_BYTES: u64 = 16 * 1024 * 1024;
 
 /// How a run connects to registries.
 #[derive(Debug, Clone)]

@@ -7,9 +7,7 @@ use url::Url;
 
 use super::error::{Asked, Error};
 use super::transport::{Answer, Call, restore_https};
-
-/// The most pages of one list, if its caller sets no other limit.
-const MAX_PAGES: usize = 20;
+use crate::limits::MAX_REFERRER_PAGES;
 
 /// The pages of one list. Links to other URLs are refused.
 pub(super) struct Pages {
@@ -24,7 +22,7 @@ pub(super) struct Pages {
 
 impl Pages {
     pub(super) fn new(first: Call, what: String) -> Self {
-        Self { next: Some(first.url.clone()), first, what, asked: HashSet::new(), limit: MAX_PAGES }
+        Self { next: Some(first.url.clone()), first, what, asked: HashSet::new(), limit: MAX_REFERRER_PAGES }
     }
 
     /// The same list with another limit of pages.

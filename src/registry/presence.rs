@@ -2,12 +2,13 @@
 
 use reqwest::{Method, StatusCode};
 
+use crate::limits::MAX_MANIFEST;
 use crate::oci::{Digest, Reference, Repository};
 
 use super::Registry;
 use super::error::Error;
 use super::host::Access;
-use super::manifest::{ACCEPT, MAX_MANIFEST};
+use super::manifest::ACCEPT;
 use super::transport::{Call, Follow};
 
 impl Registry {

@@ -3,18 +3,15 @@
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
 
+use crate::limits::{MAX_MANIFEST, MAX_REFERRERS};
 use crate::oci::json::{Shape, parse};
 use crate::oci::{Descriptor, Digest, Repository, media_type};
 
 use super::Registry;
 use super::error::Error;
 use super::host::Access;
-use super::manifest::MAX_MANIFEST;
 use super::pages::Pages;
 use super::transport::{Answer, Call, Follow};
-
-/// The most entries in a list of referrers.
-pub(super) const MAX_ENTRIES: usize = 1000;
 
 /// The response of the referrers API.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,8 +56,8 @@ impl Registry {
             pages.turn(&answer, &asked)?;
             self.count_held(&answer.body)?;
             listed.extend(entries(&answer.body).map_err(|why| Error::Malformed { asked, why })?);
-            if listed.len() > MAX_ENTRIES {
-                return Err(Error::TooMany { what, limit: MAX_ENTRIES });
+            if listed.len() > MAX_REFERRERS {
+                return Err(Error::TooMany { what, limit: MAX_REFERRERS });
             }
         }
         Ok(Referrers::Listed(listed))

@@ -7,20 +7,18 @@ use futures_util::future::{try_join, try_join_all};
 use reqwest::{Method, StatusCode};
 use serde::Deserialize;
 
+use crate::limits::{MAX_LISTED_TAGS, MAX_MANIFEST};
 use crate::oci::{Digest, Repository, Tag};
 
 use super::Registry;
 use super::error::{Error, Reply};
 use super::host::Access;
-use super::manifest::MAX_MANIFEST;
 use super::pages::Pages;
 use super::referrers::Referrers;
 use super::transport::{Call, Follow, reply};
 
 /// The number of tags to request in one page.
 const PAGE_SIZE: usize = 1000;
-/// The most tags in a repository that are listed. `quorate` itself adds some for each release.
-const MAX_TAGS: usize = 100_000;
 /// The most pages of a tag list. Some registries return 100 tags in a page, whatever number is requested.
 const MAX_PAGES: usize = 1000;
 
@@ -76,8 +74,8 @@ impl Registry {
             let before = listed.len();
             // Names that are not valid tags are skipped, because they cannot be requested.
             listed.extend(page.tags.into_iter().flatten().filter_map(|tag| tag.parse::<Tag>().ok()));
-            if listed.len() > MAX_TAGS {
-                return Err(Error::TooMany { what, limit: MAX_TAGS });
+            if listed.len() > MAX_LISTED_TAGS {
+                return Err(Error::TooMany { what, limit: MAX_LISTED_TAGS });
             }
             // Some registries link to a next page after the last one. It is empty, or repeats the first.
             if listed.len() == before {

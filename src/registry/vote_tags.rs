@@ -8,6 +8,7 @@ use std::sync::Mutex;
 
 use futures_util::future::try_join_all;
 
+use crate::limits::MAX_SLOT_TAGS;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{Digest, Manifest, Repository, Slot, Tag, media_type};
 use crate::sync::lock;
@@ -18,9 +19,6 @@ use super::manifest::Fetched;
 
 /// The most bytes of a manifest that contains a bundle as base64.
 pub(super) const MAX_BUNDLE_MANIFEST: u64 = 3 * 1024 * 1024 / 2;
-/// The most tags of one slot. Earlier versions could fill the first 100 with one vote. The others leave room for as many
-/// attestations as a reader accepts.
-const MAX_SLOT_TAGS: usize = 300;
 /// The most tags of one slot that are requested at a time.
 const MAX_CONCURRENT_TAGS: usize = 16;
 

@@ -244,53 +244,6 @@ fn the_figures_in_the_readme_are_measured() {
     }
 }
 
-/// The value of a constant, as the page writes it.
-fn limit(file: &str, name: &str) -> String {
-    let source = read(file);
-    let (_, rest) = source.split_once(&format!("const {name}: ")).unwrap_or_else(|| panic!("{file}: {name}"));
-    let value = rest.split_once(" = ").unwrap().1.split_once(';').unwrap().0.replace('_', "");
-    let factors = |text: &str| text.split(" * ").map(|part| part.parse::<u64>().unwrap()).product::<u64>();
-    let value = match value.split_once(" << ") {
-        Some((number, bits)) => factors(number) << factors(bits),
-        None => factors(&value),
-    };
-    match value {
-        _ if value.is_multiple_of(1 << 20) => format!("{} MiB", value >> 20),
-        1_000.. => format!("{},{:03}", value / 1_000, value % 1_000),
-        _ => value.to_string(),
-    }
-}
-
-#[test]
-fn limits_are_as_in_the_code() {
-    let known = [
-        ("manifest or index", "src/registry/manifest.rs", "MAX_MANIFEST"),
-        ("vote or other attestation", "src/registry/bundles.rs", "MAX_BUNDLE"),
-        ("attestations of one platform, in each repository", "src/registry/bundles.rs", "MAX_ATTESTATIONS"),
-        ("log entries of a vote", "crates/core/src/attestation/bundle.rs", "MAX_LOG_ENTRIES"),
-        ("timestamps of a vote", "crates/core/src/attestation/bundle.rs", "MAX_TIMESTAMPS"),
-        ("images in an index", "crates/core/src/gather.rs", "MAX_CHILDREN"),
-        ("pages of a list of referrers", "src/registry/pages.rs", "MAX_PAGES"),
-        ("entries of a list of referrers", "src/registry/referrers.rs", "MAX_ENTRIES"),
-        ("vote tags of one builder for one image", "src/registry/vote_tags.rs", "MAX_SLOT_TAGS"),
-        ("manifests and votes in one run", "src/registry/mod.rs", "MAX_HELD_BYTES"),
-        ("tags that `promote` searches for a newer release", "src/registry/tags.rs", "MAX_TAGS"),
-        ("repositories for `--evidence-from`", "src/cli/rules.rs", "MAX_PLACES"),
-        ("votes from files", "src/files/mod.rs", "MAX_BUNDLES"),
-        ("size of votes from files", "src/files/mod.rs", "MAX_BUNDLE_BYTES"),
-        ("offline bundle", "crates/core/src/oci/pack.rs", "MAX_BYTES"),
-        (
-            "decompressed zstd layer above 1 GiB, in multiples of the layer",
-            "crates/core/src/oci/zstd.rs",
-            "MAX_RATIO",
-        ),
-    ];
-    let (table, _) = chapter(COMMANDS, "Size limits");
-    let listed: Vec<&str> = table.lines().filter(|line| line.starts_with("| ")).skip(1).collect();
-    let known = known.map(|(what, file, name)| format!("| {what} | {} |", limit(file, name)));
-    assert_eq!(listed, known);
-}
-
 /// `cmd` compares the help pages with the program.
 #[test]
 fn commands_are_described_as_in_their_help_pages() {

@@ -115,7 +115,7 @@ fn violations(folder: &str, forbidden: &[&str]) -> Vec<String> {
     let mut violations = Vec::new();
     for file in found {
         // Separate test modules may read files.
-        if ["model.rs", "vectors.rs", "props.rs", "tests.rs"].iter().any(|name| file.ends_with(name)) {
+        if ["second_model.rs", "vectors.rs", "props.rs", "tests.rs"].iter().any(|name| file.ends_with(name)) {
             continue;
         }
         for (number, line) in code(&fs::read_to_string(&file).unwrap()) {

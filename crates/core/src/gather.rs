@@ -6,13 +6,11 @@ use jiff::Timestamp;
 
 use crate::attestation::verify::{verify, verify_provenance};
 use crate::attestation::{Attestation, Bundle, Provenance, Rejection, Sealed, Signer, Trusts};
+use crate::limits::MAX_CHILDREN;
 use crate::oci::pack::{Part, Parts};
 use crate::oci::{Descriptor, Digest, ImageIndex, Repository, media_type};
 use crate::policy::{Candidate, Evidence, Policy};
 use crate::reason::Reason;
-
-/// The most children of an index that are fetched. No policy can name more platforms.
-pub const MAX_CHILDREN: usize = 64;
 
 /// An image with its verified and rejected statements.
 pub struct Gathered {

@@ -26,6 +26,8 @@ pub mod error;
 pub mod gather;
 #[doc(hidden)]
 pub mod glob;
+#[doc(hidden)]
+pub mod limits;
 pub mod monitor;
 pub mod nix;
 pub mod oci;

@@ -18,6 +18,7 @@ use super::rules::Rules;
 use super::service::ServiceArguments;
 use super::session::Session;
 use super::signing::{PASSPHRASE, SigningArguments};
+use super::timeouts;
 use super::typed::named;
 use crate::attestation::{PublicKey, Remarks, Trust};
 use crate::error::Error;
@@ -42,9 +43,6 @@ use crate::{clock, files, report};
 use machine::MachineArguments;
 use scope::ScopeArguments;
 use secrets::Secrets;
-
-/// The time limit in seconds for the requests of one step, without `--timeout`.
-const STEP_TIMEOUT: u64 = 600;
 
 /// Be a second builder: build each release again, and vote
 ///
@@ -186,7 +184,7 @@ impl Arguments {
     ) -> Result<(Finished, String), Error> {
         let policy = self.needs_policy().then(|| self.rules.policy()).transpose()?;
         let policy = policy.as_ref();
-        let registry = &session.registry(STEP_TIMEOUT)?;
+        let registry = &session.registry(timeouts::TRANSFER)?;
         let signs = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
         let key = if signs { self.signer(policy, registry, session).await?.0.key().cloned() } else { None };
         let builder = policy.map(|policy| self.builder(policy, key.as_ref())).transpose()?;
@@ -208,7 +206,7 @@ impl Arguments {
         let builds = self.handover().cloned().unwrap_or_else(|| folder.path().join("builds"));
         let rebuild = Rebuild {
             registry,
-            timeout: session.timeout_or(STEP_TIMEOUT),
+            timeout: session.timeout_or(timeouts::TRANSFER),
             context: policy
                 .zip(trusts.as_ref())
                 .map(|(policy, trusts)| Context::new(registry, policy, trusts, &places)),
@@ -254,7 +252,9 @@ impl Arguments {
         if self.dry_run || !self.service.notifies() || findings.is_subset(&folder.state.notified) {
             return Ok(());
         }
-        self.service.notify(&Service::with_client(&session.http(STEP_TIMEOUT)?), &report.json()).await?;
+        self.service
+            .notify(&Service::with_client(&session.http(timeouts::TRANSFER)?), &report.json())
+            .await?;
         folder.state.notified.extend(findings);
         folder.save()
     }
@@ -327,7 +327,7 @@ impl Arguments {
         policy: Option<&Policy>,
         session: &Session,
     ) -> Result<Vec<report::attest::Report>, Error> {
-        let registry = session.registry(STEP_TIMEOUT)?;
+        let registry = session.registry(timeouts::TRANSFER)?;
         registry.announce(&request.image.repository, Access::Pull)?;
         registry.announce(&request.store, Access::Push)?;
         let (hand, trust, services) = self.signer(policy, &registry, session).await?;

@@ -12,17 +12,16 @@ use sigstore_types::{
 use super::identity::Identity;
 use super::key::PublicKey;
 use super::statement::{PAYLOAD_TYPE, Statement};
+use crate::limits::{MAX_ATTESTATION_BYTES, MAX_LOG_ENTRIES, MAX_TIMESTAMPS};
 use crate::oci::Digest;
 use crate::oci::json::{self, Shape};
 use crate::oci::media_type::BUNDLE;
 use crate::reason::Reason;
 
 /// The largest accepted bundle: 1 MiB. Bundles usually have 4 to 16 KiB.
-pub const MAX_BYTES: usize = 1 << 20;
-const MAX_LOG_ENTRIES: usize = 8;
+pub const MAX_BYTES: usize = MAX_ATTESTATION_BYTES;
 /// Each line after the tree head is a signature.
 const MAX_CHECKPOINT_LINES: usize = 100;
-const MAX_TIMESTAMPS: usize = 32;
 
 const RAW_BYTES_SHAPE: Shape = Shape::Closed(&[("rawBytes", Shape::Any)]);
 const LOG_ENTRY_SHAPE: Shape = Shape::Closed(&[

@@ -11,10 +11,11 @@ use std::sync::Arc;
 use super::manifest::ManifestError;
 use super::media_type::{BUNDLE, PACK};
 use super::{Descriptor, Digest, Manifest};
+use crate::limits::MAX_PACK_BYTES;
 use crate::reason::PackCode;
 
 /// The maximum size of an offline bundle: 4 MiB, as for any manifest.
-pub const MAX_BYTES: usize = 4 << 20;
+pub const MAX_BYTES: usize = MAX_PACK_BYTES;
 /// The maximum number of parts of an offline bundle.
 #[doc(hidden)]
 pub const MAX_PARTS: usize = 1_000;

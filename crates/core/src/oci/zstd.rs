@@ -5,13 +5,12 @@ use std::io::{self, Write};
 use ruzstd::decoding::errors::FrameDecoderError;
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
+use crate::limits::MAX_ZSTD_RATIO;
+
 /// The maximum window of a frame. RFC 8878 requires every decoder to support it (section 3.1.1.1.2).
 const MAX_WINDOW_BYTES: u64 = 8 << 20;
 /// This much output is always allowed. Four bytes can become 128 KiB of zeros, and layers do contain zeros.
 const OUTPUT_ALWAYS_ALLOWED: u64 = 1 << 30;
-/// The maximum output for each further byte of input, similar to DEFLATE. Callers only check their deadline
-/// between two pieces, so no piece may take minutes.
-const MAX_RATIO: u64 = 1100;
 /// The first bytes of a frame.
 pub(super) const MAGIC: [u8; 4] = 0xfd2f_b528_u32.to_le_bytes();
 /// The maximum size of a block, compressed and decompressed.
@@ -151,10 +150,10 @@ impl<W: Write> ZstdDecoder<W> {
                 self.output_bytes += self.frame.collect_to_writer(&mut self.to)? as u64;
                 self.begin_part(Part::BlockHeader, BLOCK_HEADER_BYTES);
                 if self.output_bytes
-                    > self.input_bytes.saturating_mul(MAX_RATIO).saturating_add(OUTPUT_ALWAYS_ALLOWED)
+                    > self.input_bytes.saturating_mul(MAX_ZSTD_RATIO).saturating_add(OUTPUT_ALWAYS_ALLOWED)
                 {
                     return Err(malformed(&format!(
-                        "{} bytes became {}, more than 1 GiB and {MAX_RATIO} times as many",
+                        "{} bytes became {}, more than 1 GiB and {MAX_ZSTD_RATIO} times as many",
                         self.input_bytes, self.output_bytes
                     )));
                 }

@@ -1,0 +1,48 @@
+//! The size limits that the manual lists. Its table is generated from this file.
+
+/// Defines each constant, and `LIMITS`.
+macro_rules! limits {
+    ($($(#[$attribute:meta])* $name:ident: $type:ty = $value:expr, $label:literal;)+) => {
+        $($(#[$attribute])* pub const $name: $type = $value;)+
+
+        /// The label of each limit in the manual, and its value.
+        pub const LIMITS: &[(&str, u64)] = &[$(($label, $name as u64)),+];
+    };
+}
+
+limits! {
+    /// The most bytes of a manifest or index.
+    MAX_MANIFEST: u64 = 4 << 20, "manifest or index";
+    /// The most bytes of a bundle. Bundles usually have 4 to 16 KiB.
+    MAX_ATTESTATION_BYTES: usize = 1 << 20, "vote or other attestation";
+    /// The most attestations that are read for one subject.
+    MAX_ATTESTATIONS: usize = 200, "attestations of one platform, in each repository";
+    /// The most log entries in a bundle.
+    MAX_LOG_ENTRIES: usize = 8, "log entries of a vote";
+    /// The most timestamps in a bundle.
+    MAX_TIMESTAMPS: usize = 32, "timestamps of a vote";
+    /// The most children of an index that are fetched. No policy can name more platforms.
+    MAX_CHILDREN: usize = 64, "images in an index";
+    /// The most pages of one list, if its caller sets no other limit.
+    MAX_REFERRER_PAGES: usize = 20, "pages of a list of referrers";
+    /// The most entries in a list of referrers.
+    MAX_REFERRERS: usize = 1_000, "entries of a list of referrers";
+    /// The most tags of one slot. Earlier versions could fill the first 100 with one vote. The others leave room for as many
+    /// attestations as a reader accepts.
+    MAX_SLOT_TAGS: usize = 300, "vote tags of one builder for one image";
+    /// The most bytes of manifests, lists and blobs that one run may hold, however many there are.
+    MAX_HELD_BYTES: u64 = 16 << 20, "manifests and votes in one run";
+    /// The most tags in a repository that are listed. `quorate` itself adds some for each release.
+    MAX_LISTED_TAGS: usize = 100_000, "tags that `promote` searches for a newer release";
+    /// The highest number of repositories in `--evidence-from`.
+    MAX_EVIDENCE_REPOSITORIES: usize = 8, "repositories for `--evidence-from`";
+    /// The most votes that a run reads from files.
+    MAX_VOTE_FILES: usize = 200, "votes from files";
+    /// The most bytes of all votes that a run reads from files.
+    MAX_VOTE_FILES_BYTES: usize = 16 << 20, "size of votes from files";
+    /// The most bytes of an offline bundle, as of any manifest.
+    MAX_PACK_BYTES: usize = 4 << 20, "offline bundle";
+    /// The most output of zstd for each further byte of input, similar to DEFLATE. Callers only check their deadline
+    /// between two pieces, so no piece may take minutes.
+    MAX_ZSTD_RATIO: u64 = 1_100, "decompressed zstd layer above 1 GiB, in multiples of the layer";
+}

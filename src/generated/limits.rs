@@ -1,0 +1,47 @@
+//! The tables of time limits and size limits in the manual.
+
+use std::fmt::Write as _;
+
+use crate::cli::timeouts;
+use crate::limits::LIMITS;
+
+pub(super) const PAGE: &str = "docs/commands.md";
+
+/// The page with current tables. The rest of it is written by hand.
+pub(super) fn update_page(page: &str) -> String {
+    let seconds = |seconds: u64| format!("{} s", format_number(seconds));
+    let times = [
+        ("`verify`, `inspect`, `resolve`, `policy`, `pack`, `promote`", seconds(timeouts::CHECK)),
+        ("`push`, `attest`, and commands that copy images", seconds(timeouts::TRANSFER)),
+        ("`audit`", seconds(timeouts::AUDIT)),
+        ("`anchor`", seconds(timeouts::ANCHOR)),
+        ("`rebuild`", seconds(timeouts::TRANSFER) + " for each vote"),
+        ("`monitor`", seconds(timeouts::MONITOR) + "; with `--every`, none"),
+        ("`node`", seconds(timeouts::NODE)),
+        ("`webhook`", "none".to_owned()),
+    ];
+    let sizes = LIMITS.iter().map(|&(label, limit)| {
+        let is_size = limit.is_multiple_of(1 << 20);
+        (label, if is_size { format!("{} MiB", limit >> 20) } else { format_number(limit) })
+    });
+    let page = replace_rows(page, "| command | default of `--timeout` |\n|---|---|\n", times);
+    replace_rows(&page, "| what | limit |\n|---|---|\n", sizes)
+}
+
+fn replace_rows(page: &str, header: &str, rows: impl IntoIterator<Item = (&'static str, String)>) -> String {
+    let (before, rest) = page.split_once(header).unwrap();
+    let mut page = format!("{before}{header}");
+    for (label, value) in rows {
+        let _ = writeln!(page, "| {label} | {value} |");
+    }
+    page.extend(rest.split_inclusive('\n').skip_while(|line| line.starts_with('|')));
+    page
+}
+
+/// A number with commas between its thousands.
+fn format_number(number: u64) -> String {
+    match number {
+        ..1_000 => number.to_string(),
+        _ => format!("{},{:03}", format_number(number / 1_000), number % 1_000),
+    }
+}
