@@ -13,7 +13,8 @@ use futures_util::future::join_all;
 
 use super::log_cache::{InCluster, LogCache};
 use super::vote_cache::{Completeness, Generation, ImageVotes, VoteCache};
-use crate::admission::vote_store::Folder;
+use super::vote_import::{SharedVotes, import_votes};
+use super::vote_store::Folder;
 use crate::attestation::Trusts;
 use crate::clock;
 use crate::cluster::kept::Kept;
@@ -105,7 +106,14 @@ impl Guard {
 
     /// Keeps the votes of another replica; returns the number of images.
     pub fn take(&self, heard: &[u8]) -> usize {
-        Kept::several(heard).filter(|kept| self.votes.keep(kept.clone())).count()
+        self.import_all(Kept::several(heard).map(|kept| SharedVotes { kept, has_dissent: false }))
+    }
+
+    /// Keeps the votes of another replica, and returns the number of images for which that worked.
+    pub(super) fn import_all(&self, images: impl Iterator<Item = SharedVotes>) -> usize {
+        let rules = self.rules();
+        let results = images.map(|votes| import_votes(&self.votes.folder, &rules, votes));
+        results.filter_map(|result| result.map_err(|error| self.votes.report_trouble(error)).ok()).count()
     }
 
     /// Why votes could not be kept since the last call.

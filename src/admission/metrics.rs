@@ -44,6 +44,28 @@ pub struct Metrics {
     duration: Histogram,
     certificate: Gauge<i64, AtomicI64>,
     current: Gauge<i64, AtomicI64>,
+    pub(super) kept: KeptVotesMetrics,
+}
+
+/// The metrics of kept votes.
+#[derive(Default)]
+pub(super) struct KeptVotesMetrics {
+    pub(super) used: Counter,
+    pub(super) images: Gauge,
+    pub(super) store_is_current: Gauge,
+}
+
+impl KeptVotesMetrics {
+    fn register(registry: &mut Registry) -> Self {
+        let metrics = Self::default();
+        metrics.store_is_current.set(1);
+        let about = "Answers for an image that rely on kept votes, because its registry is down";
+        registry.register("kept_votes_used", about, metrics.used.clone());
+        registry.register("kept_images", "Images whose votes this replica keeps", metrics.images.clone());
+        let about = "0 if kept votes cannot be read from or written to the Kubernetes API; otherwise 1";
+        registry.register("vote_store_current", about, metrics.store_is_current.clone());
+        metrics
+    }
 }
 
 impl Default for Metrics {
@@ -59,7 +81,8 @@ impl Default for Metrics {
         registry.register("certificate_expiry_timestamp_seconds", about, certificate.clone());
         let about = "1 if the current settings are loaded; 0 if changed files cannot be loaded";
         registry.register("rules_current", about, current.clone());
-        Self { registry, reviews, duration, certificate, current }
+        let kept = KeptVotesMetrics::register(&mut registry);
+        Self { registry, kept, reviews, duration, certificate, current }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The HTTP handlers of the admission webhook, and the code that it shares with nodes.
 
 pub(crate) mod admit;
+mod api_store;
 pub(crate) mod certificate;
 pub(crate) mod containerd;
 pub(crate) mod install;
@@ -8,14 +9,19 @@ mod log_cache;
 pub(crate) mod metrics;
 pub(crate) mod reload;
 pub(crate) mod replicas;
+pub(crate) mod rules_loader;
 pub(crate) mod serve;
 pub(crate) mod server;
 mod shared_read;
 pub(crate) mod syslog;
+mod tuf_archive;
+mod twins;
 mod vote_cache;
+mod vote_import;
 pub(crate) mod vote_store;
 mod votes_to_keep;
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -56,13 +62,16 @@ pub struct Webhook {
     /// Why the changed settings cannot be loaded.
     problem: RwLock<Option<String>>,
     log: Log,
+    /// Identifies this process to other replicas.
+    run: u64,
 }
 
 impl Webhook {
     /// Creates a webhook that decides with `guard` and reports to `log`.
     pub fn new(guard: Arc<Guard>, log: Log) -> Arc<Self> {
         let (metrics, ready) = (Metrics::default(), AtomicBool::new(true));
-        Arc::new(Self { guard, metrics, ready, problem: RwLock::default(), log })
+        let run = RandomState::new().hash_one(std::process::id());
+        Arc::new(Self { guard, metrics, ready, problem: RwLock::default(), log, run })
     }
 
     /// Makes the readiness probe fail before a shutdown.
@@ -86,10 +95,12 @@ impl Webhook {
             (Method::GET, HEARD) if request.by_twin => {
                 let page =
                     request.query.strip_prefix("page=").and_then(|page| page.parse().ok()).unwrap_or(0);
-                let guard = self.guard.clone();
-                let votes = tokio::task::spawn_blocking(move || guard.kept_votes(page)).await;
-                let (status, body) = (StatusCode::OK, votes.unwrap_or_default());
-                return Reply { status, media_type: "application/x-ndjson", body };
+                return reply_with_votes(move || self.guard.kept_votes(page)).await;
+            }
+            (Method::GET, twins::CHANGES_PATH) if request.by_twin => {
+                let render =
+                    move || twins::render_changes(&self.guard.votes.folder, self.run, &request.query);
+                return reply_with_votes(render).await;
             }
             (Method::POST, _) => {
                 return Reply::text(
@@ -124,7 +135,7 @@ impl Webhook {
                     .guard
                     .answers(workload, namespace, time_limit(&request.query, API_SERVER_TIMEOUT_SECONDS))
                     .await;
-                self.metrics.count(path, &workload.kind, most_severe(&answers), begun.elapsed());
+                self.count_review(path, &workload.kind, &answers, begun.elapsed());
                 let mode =
                     rules.cluster.as_ref().map_or_else(Mode::default, |cluster| cluster.mode(namespace));
                 if mutates {
@@ -158,8 +169,13 @@ impl Webhook {
         };
         let (_, answers) =
             self.guard.answers(&request.images, "", time_limit(query, GATEKEEPER_TIMEOUT_SECONDS)).await;
-        self.metrics.count(path, "", most_severe(&answers), begun.elapsed());
+        self.count_review(path, "", &answers, begun.elapsed());
         Reply::json(&request.json(&answers))
+    }
+
+    fn count_review(&self, path: &'static str, kind: &str, answers: &[Answered<'_>], took: Duration) {
+        self.metrics.count(path, kind, most_severe(answers), took);
+        self.metrics.kept.used.inc_by(answers.iter().map(|one| u64::from(one.late)).sum());
     }
 
     fn log_review(
@@ -196,6 +212,10 @@ impl Webhook {
             (&Method::GET, "/readyz") if ready => Reply::text(StatusCode::OK, "ok"),
             (&Method::GET, "/readyz") => Reply::text(StatusCode::SERVICE_UNAVAILABLE, "shutting down"),
             (&Method::GET, "/metrics") => {
+                self.metrics
+                    .kept
+                    .images
+                    .set(self.guard.votes.folder.count_images().try_into().unwrap_or(i64::MAX));
                 let (media_type, body) = (metrics::MEDIA_TYPE, self.metrics.text().into_bytes());
                 Reply { status: StatusCode::OK, media_type, body }
             }
@@ -205,6 +225,12 @@ impl Webhook {
             ),
         }
     }
+}
+
+/// The response for another replica, with the kept votes that `read` returns.
+async fn reply_with_votes(read: impl FnOnce() -> Vec<u8> + Send + 'static) -> Reply {
+    let body = tokio::task::spawn_blocking(read).await.unwrap_or_default();
+    Reply { status: StatusCode::OK, media_type: "application/x-ndjson", body }
 }
 
 /// Reads a file that an option names.

@@ -1,4 +1,4 @@
-//! Loads the settings and the certificate of the webhook, and loads them again when they change.
+//! Applies changed settings, logins and certificates to a running webhook.
 
 use std::convert::Infallible;
 use std::path::Path;
@@ -6,18 +6,13 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
-use super::admit::Rules;
 use super::certificate::{self, end_of};
+use super::rules_loader::RulesLoader;
 use super::server::Identity;
 use super::{Webhook, read_file};
-use crate::attestation::Trusts;
-use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::files;
-use crate::oci::{Digest, Repository};
 use crate::ops::failed;
-use crate::policy::Policy;
-use crate::registry::Registry;
 use crate::report::webhook as report;
 use crate::terminal::Printer;
 
@@ -25,85 +20,6 @@ use crate::terminal::Printer;
 const FILES_INTERVAL: Duration = Duration::from_secs(5);
 /// How often logins are reloaded and the features of registries are detected again.
 const LOGINS_INTERVAL: Duration = Duration::from_secs(60);
-/// How often a trusted root is fetched again.
-const TRUSTED_ROOT_INTERVAL: Duration = Duration::from_secs(6 * 3_600);
-/// The time limit for fetching all trusted roots.
-const TRUSTED_ROOT_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// The contents of the files that can change while the webhook runs.
-pub(crate) struct Settings {
-    pub(crate) policy: Policy,
-    pub(crate) cluster: Option<Cluster>,
-    /// The digest of the file in `--trusted-root`.
-    pub(crate) trusted_root: Option<Digest>,
-}
-
-/// The digests of the loaded settings, to detect changes.
-#[derive(PartialEq, Eq)]
-struct SettingsDigests {
-    policy: Digest,
-    cluster: Option<Digest>,
-    trust: Option<Digest>,
-}
-
-impl Settings {
-    fn digests(&self) -> SettingsDigests {
-        SettingsDigests {
-            policy: self.policy.digest(),
-            cluster: self.cluster.as_ref().map(Cluster::digest),
-            trust: self.trusted_root,
-        }
-    }
-}
-
-/// Where the rules of the webhook come from.
-pub(crate) struct RulesSource<R, T> {
-    /// Reads the [`Settings`].
-    pub(crate) read_settings: R,
-    /// Loads the trusted roots of a policy, with the connections and the deadline of a registry client.
-    pub(crate) load_trusts: T,
-    pub(crate) evidence_from: Vec<Repository>,
-}
-
-/// Loads the rules, and detects when they change.
-pub(super) struct RulesLoader<R, T> {
-    source: RulesSource<R, T>,
-    registry: Registry,
-    /// The settings that were loaded last, and when.
-    loaded: Option<(SettingsDigests, Instant)>,
-}
-
-impl<R, T> RulesLoader<R, T>
-where
-    R: Fn() -> Result<Settings, Error>,
-    T: AsyncFn(&Policy, &Registry) -> Result<Trusts, Error>,
-{
-    pub(super) fn new(source: RulesSource<R, T>, registry: Registry) -> Self {
-        Self { source, registry, loaded: None }
-    }
-
-    /// Loads the rules with which the webhook starts.
-    pub(super) async fn load_first(&mut self) -> Result<Rules, Error> {
-        self.load((self.source.read_settings)()?).await
-    }
-
-    /// Loads the rules if a file has changed, or if it is time to fetch the trusted roots again.
-    async fn load_changed(&mut self) -> Result<Option<Rules>, Error> {
-        let settings = (self.source.read_settings)()?;
-        let is_current = self.loaded.as_ref().is_some_and(|(digests, at)| {
-            *digests == settings.digests() && at.elapsed() < TRUSTED_ROOT_INTERVAL
-        });
-        if is_current { Ok(None) } else { self.load(settings).await.map(Some) }
-    }
-
-    async fn load(&mut self, settings: Settings) -> Result<Rules, Error> {
-        let registry = self.registry.with_deadline(TRUSTED_ROOT_TIMEOUT);
-        let trusts = (self.source.load_trusts)(&settings.policy, &registry).await?;
-        self.loaded = Some((settings.digests(), Instant::now()));
-        let Settings { policy, cluster, .. } = settings;
-        Ok(Rules { policy, cluster, trusts, evidence_from: self.source.evidence_from.clone() })
-    }
-}
 
 /// The files with the certificate of the server and its key.
 #[derive(Clone, Copy)]
@@ -139,9 +55,9 @@ impl ServerCertificate {
 }
 
 /// Applies changed files to a running webhook.
-pub(super) struct Reloader<'a, R, T> {
+pub(super) struct Reloader<'a> {
     pub(super) webhook: &'a Webhook,
-    pub(super) rules: RulesLoader<R, T>,
+    pub(super) rules: RulesLoader<'a>,
     pub(super) identity: &'a Identity,
     pub(super) certificate_files: CertificateFiles<'a>,
     /// The certificate that `identity` has.
@@ -149,11 +65,7 @@ pub(super) struct Reloader<'a, R, T> {
     pub(super) printer: Printer,
 }
 
-impl<R, T> Reloader<'_, R, T>
-where
-    R: Fn() -> Result<Settings, Error>,
-    T: AsyncFn(&Policy, &Registry) -> Result<Trusts, Error>,
-{
+impl Reloader<'_> {
     /// Reloads rules, logins and the certificate until the future is dropped. Prints each new error once.
     pub(super) async fn run(mut self) -> Infallible {
         let mut logins_read_at = Instant::now();

@@ -8,11 +8,12 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::sign::SingleCertAndKey;
 use rustls::{CertificateError, ClientConfig, Error as TlsError};
+use tokio::time::{Instant, timeout_at};
 
-use super::server::Replicas;
+use super::server::{Identity, ReplicaKey};
 use crate::error::Error;
 use crate::http;
 use crate::http::tls::verify_handshakes_with_provider;
@@ -34,42 +35,73 @@ pub async fn ask(
     max_bytes: usize,
     timeout: Duration,
 ) -> Result<Vec<Vec<u8>>, Error> {
-    let unusable = || Error::request("the server's certificate and its key cannot be used together");
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificate).collect();
-    let chain = chain.map_err(|error| unusable().because(error))?;
-    let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| unusable().because(error))?;
-    let provider = Arc::new(ring::default_provider());
-    let replicas = Replicas::of(&chain, &provider).ok_or_else(unusable)?;
-    let config = ClientConfig::builder_with_provider(provider.clone())
-        .with_safe_default_protocol_versions()
-        .map_err(|error| unusable().because(error))?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(OnlyReplicas { replicas, provider }))
-        .with_client_auth_cert(chain, key)
-        .map_err(|error| unusable().because(error))?;
-    let client = http::client_builder(config, CONNECT_TIMEOUT)
-        .no_proxy()
-        .build()
-        .map_err(|error| unusable().because(error))?;
-    let until = tokio::time::Instant::now() + timeout;
-    // A Service without Pods has no DNS entry.
-    let found = tokio::time::timeout_at(until, tokio::net::lookup_host(name)).await;
+    let client = ReplicaClient::new(Identity::new(certificate, key)?.current())?;
+    let until = Instant::now() + timeout;
+    let addresses = find_replicas(name, until).await;
+    let answers = join_all(addresses.into_iter().map(|address| client.get(address, path, max_bytes, until)));
+    Ok(answers.await.into_iter().flatten().collect())
+}
+
+/// The addresses of the replicas at `name` (`HOST:PORT`). A Service without Pods has no DNS entry.
+pub(super) async fn find_replicas(name: &str, until: Instant) -> BTreeSet<SocketAddr> {
+    let found = timeout_at(until, tokio::net::lookup_host(name)).await;
     let addresses: BTreeSet<SocketAddr> = found.into_iter().flatten().flatten().collect();
-    let answers = addresses.into_iter().take(MAX_REPLICAS).map(|address| {
-        let get = client.get(format!("https://{address}{path}")).send();
-        // Each replica has its own timeout, so that one that hangs does not hide the other answers.
-        tokio::time::timeout_at(until, async move {
-            let mut answer = get.await.ok().filter(|answer| answer.status().is_success())?;
-            http::read_body(&mut answer, max_bytes).await.ok()
-        })
-    });
-    Ok(join_all(answers).await.into_iter().filter_map(|answer| answer.ok().flatten()).collect())
+    addresses.into_iter().take(MAX_REPLICAS).collect()
+}
+
+/// Why a replica returned no data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReplicaError {
+    /// The replica has an older version, which does not know the path.
+    UnknownPath,
+    /// There is no connection, or the response is late, too large or an error.
+    NoAnswer,
+}
+
+/// A client that proves that it is a replica, and only connects to replicas.
+pub(super) struct ReplicaClient {
+    http: reqwest::Client,
+    pub(super) key: Arc<ReplicaKey>,
+}
+
+impl ReplicaClient {
+    pub(super) fn new(key: Arc<ReplicaKey>) -> Result<Self, Error> {
+        let failed = || Error::request("cannot create a client for the other replicas");
+        let provider = Arc::new(ring::default_provider());
+        let config = ClientConfig::builder_with_provider(provider.clone())
+            .with_safe_default_protocol_versions()
+            .map_err(|error| failed().because(error))?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(OnlyReplicas { key: key.clone(), provider }))
+            .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key.key.clone())));
+        let http = http::client_builder(config, CONNECT_TIMEOUT).no_proxy().build();
+        let http = http.map_err(|error| failed().because(error))?;
+        Ok(Self { http, key })
+    }
+
+    /// Sends a GET request, and returns the body of the response.
+    pub(super) async fn get(
+        &self,
+        address: SocketAddr,
+        path: &str,
+        max_bytes: usize,
+        until: Instant,
+    ) -> Result<Vec<u8>, ReplicaError> {
+        let request = self.http.get(format!("https://{address}{path}"));
+        let request = request.timeout(until.saturating_duration_since(Instant::now()));
+        let mut response = request.send().await.map_err(|_| ReplicaError::NoAnswer)?;
+        match response.status().as_u16() {
+            200 => http::read_body(&mut response, max_bytes).await.map_err(|_| ReplicaError::NoAnswer),
+            405 => Err(ReplicaError::UnknownPath),
+            _ => Err(ReplicaError::NoAnswer),
+        }
+    }
 }
 
 /// Accepts only servers that are replicas, whatever their address is.
 #[derive(Debug)]
 struct OnlyReplicas {
-    replicas: Replicas,
+    key: Arc<ReplicaKey>,
     provider: Arc<CryptoProvider>,
 }
 
@@ -83,7 +115,7 @@ impl ServerCertVerifier for OnlyReplicas {
         _: UnixTime,
     ) -> Result<ServerCertVerified, TlsError> {
         let chain: Vec<_> = [end_entity].into_iter().chain(intermediates).cloned().collect();
-        if self.replicas.include(&chain) {
+        if self.key.replicas.include(&chain) {
             Ok(ServerCertVerified::assertion())
         } else {
             Err(CertificateError::ApplicationVerificationFailure.into())

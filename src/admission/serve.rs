@@ -1,32 +1,35 @@
 //! `webhook serve`: starts the webhook, and runs it until a signal arrives.
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::join;
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
 
-use super::admit::{self, Guard};
-use super::reload::{CertificateFiles, Reloader, RulesLoader, RulesSource, ServerCertificate, Settings};
+use super::Webhook;
+use super::admit::Guard;
+use super::api_store::{ApiStore, StoreSync};
+use super::reload::{CertificateFiles, Reloader};
+use super::rules_loader::{RulesLoader, RulesSource};
 use super::server::{Answers, Identity, Server};
+use super::twins::Twins;
 use super::vote_store::Folder;
-use super::{HEARD, Webhook, replicas};
-use crate::attestation::Trusts;
 use crate::error::Error;
 use crate::files;
 use crate::interrupt::Interrupt;
-use crate::policy::Policy;
 use crate::registry::Registry;
 use crate::terminal::Printer;
 
-/// Time to copy the votes of other replicas at the start. The kubelet restarts a Pod that takes much longer.
-const COPY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Accept requests while Kubernetes removes the endpoint.
 const ACCEPT_AFTER_SIGTERM: Duration = Duration::from_secs(5);
 /// Time for requests in progress.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time to write the last votes to the Kubernetes API.
+const LAST_WRITES_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The options of `webhook serve`.
 pub(crate) struct ServeRequest<'a> {
@@ -40,83 +43,102 @@ pub(crate) struct ServeRequest<'a> {
     pub(crate) keep: Option<&'a Path>,
     /// The DNS name and port of the other replicas.
     pub(crate) twins: Option<&'a str>,
+    /// The namespace in which the Kubernetes API keeps votes.
+    pub(crate) vote_store: Option<&'a str>,
 }
 
 /// Runs the webhook until a signal arrives.
 pub(crate) async fn serve_webhook(
     request: ServeRequest<'_>,
-    source: RulesSource<
-        impl Fn() -> Result<Settings, Error>,
-        impl AsyncFn(&Policy, &Registry) -> Result<Trusts, Error>,
-    >,
+    source: RulesSource<'_>,
     printer: Printer,
     interrupt: &Interrupt,
 ) -> Result<(), Error> {
-    let ServeRequest { registry, certificate_files, .. } = &request;
-    let mut rules = RulesLoader::new(source, registry.clone());
-    let guard = Guard::new(rules.load_first().await?, registry.clone(), open_folder(request.keep)?);
+    let settings = (source.read_settings)()?;
+    let (keep, certificate_files) = (request.keep_folder()?, request.certificate_files);
     let certificate = certificate_files.read()?;
-    if let Some(twins) = request.twins {
-        copy_votes(twins, &guard, &certificate, printer).await?;
-    }
     let identity = Arc::new(Identity::new(&certificate.chain, &certificate.key)?);
-    let webhook = Webhook::new(
-        guard,
-        Box::new(move |line| {
-            // The webhook keeps running if stdout is closed.
-            let _ = printer.data(&line.to_string());
-        }),
-    );
+    let store = request.vote_store.map(|namespace| ApiStore::new(namespace, identity.clone())).transpose()?;
+
+    let tuf_cache = files::cache("tuf").unwrap_or_else(|| keep.join("tuf"));
+    if let Some(store) = &store
+        && let Err(error) = store.restore_trusted_roots(&tuf_cache).await
+    {
+        printer.error(&error);
+    }
+    let mut rules = RulesLoader::new(source, request.registry.clone(), tuf_cache, printer);
+    let guard = Guard::new(rules.load_rules(settings).await?, request.registry.clone(), Folder::open(&keep)?);
+    // The webhook keeps running if stdout is closed.
+    let webhook = Webhook::new(guard, Box::new(move |line| drop(printer.data(&line.to_string()))));
     webhook.metrics.certificate_ends(certificate.expiry());
+
+    let store_task = match store {
+        Some(store) => {
+            let sync = StoreSync::new(store, webhook.clone(), rules.archive.subscribe());
+            Some(StoreSyncTask::start(sync, printer).await)
+        }
+        None => None,
+    };
+    if let Some(name) = request.twins {
+        start_copying(Twins::new(name, webhook.guard.clone(), identity.clone(), webhook.run)?, printer)
+            .await?;
+    }
+
     let servers = WebhookServers::listen(&request, &identity, printer).await?;
     interrupt.hold();
-    let reloader = Reloader {
-        webhook: &webhook,
-        rules,
-        identity: &identity,
-        certificate_files: *certificate_files,
-        certificate,
-        printer,
-    };
+    let reloader =
+        Reloader { webhook: &webhook, rules, identity: &identity, certificate_files, certificate, printer };
     tokio::select! {
-        () = servers.serve(&webhook, interrupt) => Ok(()),
+        () = servers.serve(&webhook, interrupt) => {}
         never = reloader.run() => match never {},
     }
-}
-
-fn open_folder(keep: Option<&Path>) -> Result<Folder, Error> {
-    let path = keep.map(Path::to_owned).or_else(|| files::cache("webhook"));
-    let missing = || Error::request("there is no cache folder for votes").hint("add `--keep FOLDER`");
-    Folder::open(&path.ok_or_else(missing)?)
-}
-
-/// Copies the votes of the other replicas, the images that were used last first.
-async fn copy_votes(
-    replicas: &str,
-    guard: &Guard,
-    certificate: &ServerCertificate,
-    printer: Printer,
-) -> Result<(), Error> {
-    let identity = (&*certificate.chain, &*certificate.key);
-    let (begun, mut images, mut last) = (Instant::now(), 0, Vec::new());
-    for page in 0.. {
-        let (path, left) = (format!("{HEARD}?page={page}"), COPY_TIMEOUT.saturating_sub(begun.elapsed()));
-        // A file may have grown since its page was planned.
-        let most = 2 * admit::MAX_SHARED;
-        let mut answers = replicas::ask(replicas, &path, identity, most, left).await?;
-        answers.retain(|votes| !votes.is_empty());
-        // Replicas of an older version have one page.
-        if answers.is_empty() || answers == last {
-            break;
-        }
-        images += answers.iter().map(|votes| guard.take(votes)).sum::<usize>();
-        last = answers;
+    if let Some(task) = store_task {
+        task.finish().await;
     }
-    printer.talk(&match images {
-        0 => "no votes copied: no other replica answered, or none has votes".to_owned(),
-        _ => format!("copied the votes for {images} images from other replicas"),
-    });
     Ok(())
+}
+
+impl ServeRequest<'_> {
+    fn keep_folder(&self) -> Result<PathBuf, Error> {
+        let folder = self.keep.map(Path::to_owned).or_else(|| files::cache("webhook"));
+        folder.ok_or_else(|| Error::request("there is no cache folder for votes").hint("add `--keep FOLDER`"))
+    }
+}
+
+/// Copies the votes of the other replicas once, and then in the background.
+async fn start_copying(mut twins: Twins, printer: Printer) -> Result<(), Error> {
+    printer.talk(&match twins.copy_votes().await? {
+        0 => "no votes copied: no other replica answered, or none has votes".to_owned(),
+        images => format!("copied the votes for {images} images from other replicas"),
+    });
+    tokio::spawn(twins.keep_copying());
+    Ok(())
+}
+
+/// The task that shares votes through the Kubernetes API.
+struct StoreSyncTask {
+    task: JoinHandle<()>,
+    /// The task ends when this is dropped.
+    running: oneshot::Sender<()>,
+}
+
+impl StoreSyncTask {
+    /// Imports the stored votes, and continues in the background. The webhook also starts if the API fails.
+    async fn start(mut sync: StoreSync, printer: Printer) -> Self {
+        match sync.import_at_startup().await {
+            Ok(images) => {
+                printer.talk(&format!("read the votes for {images} images from the Kubernetes API"))
+            }
+            Err(error) => printer.error(&error),
+        }
+        let (running, ended) = oneshot::channel();
+        Self { task: tokio::spawn(sync.run(ended.map(|_| ()))), running }
+    }
+
+    async fn finish(self) {
+        drop(self.running);
+        let _ = tokio::time::timeout(LAST_WRITES_TIMEOUT, self.task).await;
+    }
 }
 
 /// The two servers of the webhook.
@@ -148,7 +170,7 @@ impl WebhookServers {
         let handler = webhook.clone();
         let answer_status: Answers =
             Arc::new(move |request| std::future::ready(handler.status(&request)).boxed());
-        let (reviews_running, reviews_ended) = tokio::sync::oneshot::channel::<()>();
+        let (reviews_running, reviews_ended) = oneshot::channel::<()>();
         let reviews = async {
             let end = async {
                 interrupt.coming().await;

@@ -2,6 +2,8 @@
 //!
 //! Requests for the same image share one read. Kept votes only grow, so a dissent still counts if the registry no
 //! longer returns it. While the registry is down, the kept votes decide.
+//!
+//! Other replicas add votes to the folder at any time. A cached image is used only until that happens.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -14,12 +16,12 @@ use tokio::sync::Semaphore;
 use super::admit::Rules;
 use super::log_cache;
 use super::shared_read::SharedRead;
-use super::votes_to_keep::to_keep;
-use crate::admission::vote_store::Folder;
+use super::vote_store::{FileRevision, Folder, NewVotes, VoteOrigin};
+use super::votes_to_keep::{has_dissent, to_keep};
 use crate::clock;
 use crate::cluster::Cluster;
 use crate::cluster::file::STALE;
-use crate::cluster::kept::{About, Kept};
+use crate::cluster::kept::{About, Kept, MAX_LENGTH};
 use crate::error::Error;
 use crate::oci::pack::Parts;
 use crate::oci::{Digest, Reference, Repository, Tag, Target};
@@ -69,6 +71,8 @@ pub(super) struct CachedImage {
     pub(super) completeness: Completeness,
     /// When the registry last returned all votes.
     answered: Timestamp,
+    /// The revision of the image's file. All votes of that revision are in `evidence`.
+    revision: u64,
 }
 
 /// Whether a read reached all repositories that have votes on an image.
@@ -108,7 +112,13 @@ impl Freshness {
 }
 
 impl CachedImage {
-    fn new(candidate: Candidate, evidence: Evidence, parts: &Parts, answered: Timestamp) -> Self {
+    fn new(
+        candidate: Candidate,
+        evidence: Evidence,
+        parts: &Parts,
+        answered: Timestamp,
+        revision: u64,
+    ) -> Self {
         let children = parts.children.values().map(|part| part.bytes.len());
         let bundles = parts.bundles.values().map(|bundle| bundle.len());
         let bytes = CACHED_IMAGE_OVERHEAD + parts.root.bytes.len() + children.chain(bundles).sum::<usize>();
@@ -120,6 +130,7 @@ impl CachedImage {
             read_at: None,
             completeness: Completeness::Complete,
             answered,
+            revision,
         }
     }
 
@@ -256,10 +267,19 @@ impl VoteCache {
         lock(&self.trouble).take()
     }
 
-    /// Keeps votes on disk; whether that worked. If not, the votes count all the same until they leave the memory.
-    pub(super) fn keep(&self, kept: Kept) -> bool {
-        let done = self.folder.put(kept, &BTreeSet::new());
-        done.map_err(|error| *lock(&self.trouble) = Some(error)).is_ok()
+    /// Reports that votes could not be kept. They count all the same until they leave the memory.
+    pub(super) fn report_trouble(&self, error: Error) {
+        *lock(&self.trouble) = Some(error);
+    }
+
+    /// An image from memory, unless the folder has received other votes since.
+    fn cached(&self, generation: &Generation, image: &Reference) -> Option<Arc<CachedImage>> {
+        let cached = generation.cache().get(image);
+        cached.filter(|cached| self.has_all_kept_votes(&image.repository, cached))
+    }
+
+    fn has_all_kept_votes(&self, repository: &Repository, image: &CachedImage) -> bool {
+        self.folder.revision(&repository.at_digest(image.candidate.digest())) <= image.revision
     }
 
     /// The votes on an image, by `until`.
@@ -273,12 +293,12 @@ impl VoteCache {
         until: tokio::time::Instant,
     ) -> Result<ImageVotes, Arc<Error>> {
         let current = |image| Ok(ImageVotes { image, is_late: false });
-        let cached = generation.cache().get(image);
-        let cached = cached.map(|cached| (cached.freshness(&generation.rules, image), cached));
+        let cached =
+            self.cached(generation, image).map(|cached| (cached.freshness(&generation.rules, image), cached));
         if let Some((Freshness::Fresh, cached)) = cached {
             return current(cached);
         }
-        let read = self.begin_read(generation, image, namespace);
+        let mut read = self.begin_read(generation, image, namespace);
         if let Some((Freshness::RefreshInBackground, cached)) = cached {
             return current(cached);
         }
@@ -288,17 +308,28 @@ impl VoteCache {
         {
             return Ok(found);
         }
-        let error = match read.result.result_by(until).await {
-            Some(Ok(image)) => return current(image),
-            Some(Err(error)) => error,
-            None => Arc::new(self.timed_out(&read)),
+        let waiting_since = Instant::now();
+        let error = loop {
+            match read.result.result_by(until).await {
+                Some(Ok(found)) if self.has_all_kept_votes(&image.repository, &found) => {
+                    return current(found);
+                }
+                // Votes of another replica arrived during the read.
+                Some(Ok(_)) => read = self.begin_read(generation, image, namespace),
+                Some(Err(error)) => break error,
+                None => break Arc::new(self.timed_out(&read, &image.repository, waiting_since.elapsed())),
+            }
         };
         error.is_outage().then(late).flatten().ok_or(error)
     }
 
     /// The error for a request that ends before the read does.
-    fn timed_out(&self, read: &Read) -> Error {
+    fn timed_out(&self, read: &Read, repository: &Repository, waited: Duration) -> Error {
         let is_read = read.has_begun.load(Ordering::Relaxed);
+        if is_read && waited >= REGISTRY_SLOW_AFTER {
+            // The next request for the same Pod need not wait again. The end of the read corrects this.
+            lock(&self.outages).insert(repository.clone(), Instant::now());
+        }
         if is_read || self.slow_reads.load(Ordering::Relaxed) > 0 {
             return Error::outage(
                 "its registry has not answered in time; reading goes on, and the next request may succeed",
@@ -323,17 +354,21 @@ impl VoteCache {
             Target::Digest(_) => image.clone(),
             Target::Tag(_) => image.repository.at_digest(self.named(generation, image)?),
         };
-        let cached = generation.cache().get(&by_digest);
-        let kept = cached.or_else(|| {
+        let summary = self.folder.summary(&by_digest);
+        let kept = self.cached(generation, &by_digest).or_else(|| {
             let Kept { about, parts } = self.folder.get(&by_digest)?;
             let Rules { policy, trusts, .. } = &*generation.rules;
             let gathered = assess(&image.repository, &parts, Vec::new(), policy, trusts);
-            let kept = CachedImage::new(gathered.candidate, gathered.evidence, &parts, about.answered);
+            let revision = summary.map_or(0, |summary| summary.revision);
+            let kept =
+                CachedImage::new(gathered.candidate, gathered.evidence, &parts, about.answered, revision);
             let kept = Arc::new(kept);
             generation.cache().insert(by_digest, &kept);
             Some(kept)
         });
-        kept.filter(|image| generation.may_use(image.answered))
+        // Another replica may have read the same votes later.
+        let answered = summary.map_or(Timestamp::MIN, |summary| summary.answered);
+        kept.filter(|image| generation.may_use(image.answered.max(answered)))
     }
 
     /// The read of an image that is under way, or a new one. It goes on if no request waits for it any more.
@@ -429,7 +464,7 @@ impl VoteCache {
         let by_digest = repository.at_digest(raw.digest);
         if matches!(image.target, Target::Tag(_)) {
             // Only the digest of the tag had to be read.
-            let cached = generation.cache().get(&by_digest);
+            let cached = self.cached(generation, &by_digest);
             let is_fresh =
                 |cached: &Arc<CachedImage>| cached.freshness(&generation.rules, image) == Freshness::Fresh;
             if let Some(cached) = cached.filter(is_fresh) {
@@ -438,6 +473,7 @@ impl VoteCache {
         }
         let (mut parts, skipped) = context.fetch(repository.into(), raw).await?;
         let (mut kept, mut answered_before) = (BTreeMap::new(), None);
+        let mut revision = self.folder.revision(&by_digest);
         if let Some(Kept { about, parts: earlier }) = self.folder.votes(&by_digest)? {
             log_cache::proofs(&earlier).for_each(|part| parts.add_child(part.clone()));
             (kept, answered_before) = (earlier.bundles, Some(about.answered));
@@ -460,13 +496,21 @@ impl VoteCache {
             _ => BTreeMap::new(),
         };
         let about = About { repository: repository.clone(), digest: parts.digest(), answered, tags };
-        let (bundles, needless) = to_keep(&parts, &file, &gathered.proven);
+        let (bundles, needless) = to_keep(&parts, &file, &gathered.proven, MAX_LENGTH);
         if !bundles.is_empty() {
+            let kept = Kept {
+                about,
+                parts: Parts { root: parts.root.clone(), children: parts.children.clone(), bundles },
+            };
+            let has_dissent = has_dissent(&verdict, &gathered.proven);
             // Before any request learns of them.
-            let parts = Parts { root: parts.root.clone(), children: parts.children.clone(), bundles };
-            self.write(Kept { about, parts }, needless).await;
+            let written =
+                self.write(NewVotes { kept, needless, has_dissent, origin: VoteOrigin::Registry }).await;
+            let was_judged =
+                |file: &FileRevision| file.bundles.iter().all(|one| parts.bundles.contains_key(one));
+            revision = written.filter(was_judged).map_or(revision, |file| file.number);
         }
-        let read = CachedImage::new(gathered.candidate, gathered.evidence, &parts, answered);
+        let read = CachedImage::new(gathered.candidate, gathered.evidence, &parts, answered, revision);
         Ok(Arc::new(CachedImage { read_at: Some(Instant::now()), completeness, ..read }))
     }
 
@@ -481,14 +525,14 @@ impl VoteCache {
         let about =
             About { repository, digest: candidate.digest(), answered, tags: [(tag.clone(), now)].into() };
         let parts = Parts::of(candidate.media_type(), candidate.bytes().to_vec());
-        self.write(Kept { about, parts }, BTreeSet::new()).await;
+        let (kept, origin) = (Kept { about, parts }, VoteOrigin::Registry);
+        self.write(NewVotes { kept, needless: BTreeSet::new(), has_dissent: false, origin }).await;
     }
 
-    async fn write(&self, kept: Kept, needless: BTreeSet<Digest>) {
+    async fn write(&self, votes: NewVotes) -> Option<FileRevision> {
         let folder = self.folder.clone();
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || folder.put(kept, &needless)).await {
-            *lock(&self.trouble) = Some(error);
-        }
+        let written = tokio::task::spawn_blocking(move || folder.add_votes(votes)).await.ok()?;
+        written.map_err(|error| self.report_trouble(error)).ok()
     }
 }
 

@@ -8,16 +8,19 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
 use jiff::{SignedDuration, Timestamp};
+use tokio::sync::Notify;
 
 use crate::cluster::kept::{About, Kept, MAX_HEAD, MAX_LENGTH};
 use crate::error::Error;
 use crate::files;
-use crate::oci::{Digest, Reference};
+use crate::oci::{Digest, Reference, Target};
 
 /// The suffix of a file name. Before it is the digest of the image's reference.
 const SUFFIX: &str = ".kept";
+/// The suffix of an empty file that marks an image with a dissent. Such images are removed last.
+const DISSENT_SUFFIX: &str = ".dissent";
 /// The total size of all files. When it is exceeded, the least recently used images are removed.
-const MAX_BYTES: usize = 256 << 20;
+pub(super) const MAX_BYTES: usize = 256 << 20;
 /// A file is only rewritten for a new time if that is later by more than this.
 const TIME_UPDATE_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
 
@@ -28,6 +31,8 @@ pub struct Folder {
     index: Mutex<Index>,
     /// Locked while votes are added to a file, so that none is lost between reading and writing.
     adding: Mutex<()>,
+    /// Notified after each change of a file.
+    pub(super) changed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -36,33 +41,102 @@ struct Index {
     /// The image that each tag last named, and when.
     tags: HashMap<Reference, (Digest, Timestamp)>,
     bytes: usize,
+    /// The number of the latest change. Changes are numbered from 1 each time the folder is opened.
+    last_change: u64,
 }
 
 #[derive(Debug)]
 struct FileEntry {
-    bytes: usize,
+    summary: KeptSummary,
     used: SystemTime,
 }
 
+/// The facts about a file that are known without reading it.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct KeptSummary {
+    /// The result of [`hash_reference`] for the image.
+    pub(super) key: Digest,
+    pub(super) bytes: usize,
+    /// When a registry last returned all votes.
+    pub(super) answered: Timestamp,
+    /// Whether a builder dissents, or has conflicting votes.
+    pub(super) has_dissent: bool,
+    /// The number of the latest change of the file.
+    pub(super) change: u64,
+    /// The number of the latest change that added votes or proofs.
+    pub(super) revision: u64,
+}
+
+/// Votes to add to the file of an image.
+pub(super) struct NewVotes {
+    pub(super) kept: Kept,
+    /// The bundles to remove from the file.
+    pub(super) needless: BTreeSet<Digest>,
+    pub(super) has_dissent: bool,
+    pub(super) origin: VoteOrigin,
+}
+
+/// Where new votes come from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum VoteOrigin {
+    Registry,
+    /// Another replica or the Kubernetes API, from which the votes can be copied again after a crash.
+    Replica,
+}
+
+/// The votes in a file, at one revision.
+pub(super) struct FileRevision {
+    pub(super) number: u64,
+    pub(super) bundles: BTreeSet<Digest>,
+}
+
 impl Index {
-    fn add(&mut self, about: &About, bytes: usize, used: SystemTime) {
+    /// Records a change of a file, and returns its revision.
+    fn add(&mut self, about: &About, file: &FileChange) -> u64 {
         for (tag, at) in &about.tags {
             let named = self.tags.entry(about.repository.at_tag(tag.clone())).or_insert((about.digest, *at));
             if named.1 <= *at {
                 *named = (about.digest, *at);
             }
         }
-        let before = self.images.insert(about.image(), FileEntry { bytes, used });
-        self.bytes = self.bytes + bytes - before.map_or(0, |before| before.bytes);
+        self.last_change += 1;
+        let (image, change) = (about.image(), self.last_change);
+        let before = self.images.remove(&image);
+        let used = before.as_ref().map_or(file.used, |before| before.used.max(file.used));
+        let before = before.map(|before| before.summary);
+        let summary = KeptSummary {
+            key: hash_reference(&image),
+            bytes: file.bytes,
+            answered: about.answered,
+            has_dissent: file.has_dissent || before.is_some_and(|before| before.has_dissent),
+            change,
+            revision: before.filter(|_| !file.has_new_parts).map_or(change, |before| before.revision),
+        };
+        self.images.insert(image, FileEntry { summary, used });
+        self.bytes = self.bytes + file.bytes - before.map_or(0, |before| before.bytes);
+        summary.revision
     }
 
-    /// Removes the least recently used image.
+    /// Removes the least recently used image. Images with a dissent stay, unless they fill half of the folder.
     fn remove_oldest(&mut self) -> Option<Reference> {
-        let oldest = self.images.iter().min_by_key(|(_, entry)| entry.used)?.0.clone();
-        self.bytes -= self.images.remove(&oldest).map_or(0, |gone| gone.bytes);
-        self.tags.retain(|tag, (digest, _)| tag.repository.at_digest(*digest) != oldest);
+        let dissents = self.images.values().filter(|entry| entry.summary.has_dissent);
+        let keeps_dissents = dissents.map(|entry| entry.summary.bytes).sum::<usize>() <= self.bytes / 2;
+        let priority = |entry: &FileEntry| (keeps_dissents && entry.summary.has_dissent, entry.used);
+        let oldest = self.images.iter().min_by_key(|(_, entry)| priority(entry))?.0.clone();
+        self.bytes -= self.images.remove(&oldest).map_or(0, |gone| gone.summary.bytes);
+        self.tags.retain(|tag, (digest, _)| {
+            oldest.target != Target::Digest(*digest) || tag.repository != oldest.repository
+        });
         Some(oldest)
     }
+}
+
+/// A file that was found or written.
+struct FileChange {
+    bytes: usize,
+    used: SystemTime,
+    has_dissent: bool,
+    has_new_parts: bool,
 }
 
 impl Folder {
@@ -85,8 +159,9 @@ impl Folder {
                 continue;
             }
             match about(&file) {
-                Ok((about, bytes, used)) if file.ends_with(name(&about.image())) => {
-                    index.add(&about, bytes, used);
+                Ok((about, bytes, used)) if file.ends_with(name(&about.image(), SUFFIX)) => {
+                    let has_dissent = path.join(name(&about.image(), DISSENT_SUFFIX)).exists();
+                    index.add(&about, &FileChange { bytes, used, has_dissent, has_new_parts: true });
                 }
                 // This file is only an error for its own image, when it is read.
                 Err(error) if error.kind() != std::io::ErrorKind::InvalidData => {}
@@ -96,7 +171,12 @@ impl Folder {
         }
         // Checks now that the folder is writable.
         tempfile::Builder::new().prefix(".part-").tempfile_in(path).map_err(cannot)?;
-        Ok(Self { path: path.to_owned(), index: Mutex::new(index), adding: Mutex::default() })
+        Ok(Self {
+            path: path.to_owned(),
+            index: Mutex::new(index),
+            adding: Mutex::default(),
+            changed: Notify::new(),
+        })
     }
 
     /// The stored votes on an image, which is given by digest; `None` if they cannot be read.
@@ -110,9 +190,42 @@ impl Folder {
         if let Some(entry) = self.index().images.get_mut(image) {
             entry.used = SystemTime::now();
         }
+        self.peek_votes(image)
+    }
+
+    /// Like [`Self::votes`], but the image does not count as used.
+    pub(super) fn peek_votes(&self, image: &Reference) -> Result<Option<Kept>, Error> {
         self.read(image).map_err(|error| {
             Error::undecided(format!("the stored votes on `{image}` cannot be read")).because(error)
         })
+    }
+
+    /// The summary of an image's file. A file that is read afterwards is at least as new.
+    pub(super) fn summary(&self, image: &Reference) -> Option<KeptSummary> {
+        self.index().images.get(image).map(|entry| entry.summary)
+    }
+
+    /// The revision of an image's votes; 0 if there are none.
+    pub(super) fn revision(&self, image: &Reference) -> u64 {
+        self.summary(image).map_or(0, |summary| summary.revision)
+    }
+
+    /// The files whose latest change has a number above `change`, in the order of their changes.
+    pub(super) fn list_changes_after(&self, change: u64) -> Vec<(Reference, KeptSummary)> {
+        let mut changes: Vec<_> = self
+            .index()
+            .images
+            .iter()
+            .filter(|(_, entry)| entry.summary.change > change)
+            .map(|(image, entry)| (image.clone(), entry.summary))
+            .collect();
+        changes.sort_unstable_by_key(|(_, summary)| summary.change);
+        changes
+    }
+
+    /// The number of images in the folder.
+    pub(super) fn count_images(&self) -> usize {
+        self.index().images.len()
     }
 
     /// The image that a tag last named, and when.
@@ -125,6 +238,13 @@ impl Folder {
     /// # Errors
     /// When the votes on one image are too large, or the file cannot be written.
     pub fn put(&self, new: Kept, needless: &BTreeSet<Digest>) -> Result<(), Error> {
+        let (needless, origin) = (needless.clone(), VoteOrigin::Registry);
+        self.add_votes(NewVotes { kept: new, needless, has_dissent: false, origin }).map(drop)
+    }
+
+    /// Adds votes to the stored votes on the same image.
+    pub(super) fn add_votes(&self, new: NewVotes) -> Result<FileRevision, Error> {
+        let NewVotes { kept: new, needless, has_dissent, origin } = new;
         let image = new.about.image();
         let _adding = self.adding.lock().unwrap_or_else(PoisonError::into_inner);
         // Another process may use the same folder, if the file system supports locks.
@@ -136,19 +256,39 @@ impl Folder {
         let mut all = before.clone().unwrap_or_else(|| new.clone());
         all.join(new);
         all.parts.bundles.retain(|digest, _| !needless.contains(digest));
-        if before.is_some_and(|before| !is_news(&before, &all)) {
-            return Ok(());
+        let bundles = all.parts.bundles.keys().copied().collect();
+        let known = self.summary(&image);
+        let has_new_dissent = has_dissent && !known.is_some_and(|known| known.has_dissent);
+        let has_new_parts = before.as_ref().is_none_or(|before| has_new_parts(&all, before));
+        let is_unchanged = |before: &Kept| before.parts == all.parts && !has_news(&all, before);
+        if let Some(known) = known.filter(|_| !has_new_dissent && before.as_ref().is_some_and(is_unchanged)) {
+            return Ok(FileRevision { number: known.revision, bundles });
         }
         let bytes = all.to_bytes().map_err(|error| failed(error.into()))?;
-        files::replace(&self.path.join(name(&image)), |file| file.write_all(&bytes))
-            .map_err(|error| failed(error.into()))?;
+        let path = self.path.join(name(&image, SUFFIX));
+        let written = if before.is_none() && origin == VoteOrigin::Replica {
+            // A new replica copies thousands of files, and cannot wait for the disk each time.
+            fs::write(&path, &bytes)
+        } else {
+            files::replace(&path, |file| file.write_all(&bytes))
+        };
+        written.map_err(|error| failed(error.into()))?;
+        if has_new_dissent {
+            // Without this file, the image only loses its priority after a restart.
+            let _ = fs::write(self.path.join(name(&image, DISSENT_SUFFIX)), b"");
+        }
+        let used = SystemTime::now().min(all.about.answered.max(Timestamp::UNIX_EPOCH).into());
         let mut index = self.index();
-        index.add(&all.about, bytes.len(), SystemTime::now());
+        let number =
+            index.add(&all.about, &FileChange { bytes: bytes.len(), used, has_dissent, has_new_parts });
         while index.bytes > MAX_BYTES {
             let Some(oldest) = index.remove_oldest() else { break };
-            let _ = fs::remove_file(self.path.join(name(&oldest)));
+            for suffix in [SUFFIX, DISSENT_SUFFIX] {
+                let _ = fs::remove_file(self.path.join(name(&oldest, suffix)));
+            }
         }
-        Ok(())
+        self.changed.notify_one();
+        Ok(FileRevision { number, bundles })
     }
 
     /// The first page of the files, with at most `most` bytes.
@@ -165,7 +305,7 @@ impl Folder {
             .index()
             .images
             .iter()
-            .map(|(image, entry)| (entry.used, image.clone(), entry.bytes))
+            .map(|(image, entry)| (entry.used, image.clone(), entry.summary.bytes))
             .collect();
         images.sort_by(|one, other| other.cmp(one));
         let (mut number, mut length, mut bytes) = (0, 0, Vec::new());
@@ -178,14 +318,14 @@ impl Folder {
                 break;
             }
             if number == page {
-                bytes.extend(files::read(&self.path.join(name(&image))).unwrap_or_default());
+                bytes.extend(files::read(&self.path.join(name(&image, SUFFIX))).unwrap_or_default());
             }
         }
         bytes
     }
 
     fn read(&self, image: &Reference) -> std::io::Result<Option<Kept>> {
-        match files::read(&self.path.join(name(image))) {
+        match files::read(&self.path.join(name(image, SUFFIX))) {
             Ok(bytes) => Ok(Kept::parse(&bytes).ok().filter(|kept| kept.about.image() == *image)),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
@@ -197,20 +337,28 @@ impl Folder {
     }
 }
 
-/// Whether `now` has new votes or tags, or a time that is late enough to be written.
-fn is_news(before: &Kept, now: &Kept) -> bool {
+/// Whether `kept` has votes, proofs or tags that `other` lacks, or a time that is late enough to be written.
+pub(super) fn has_news(kept: &Kept, other: &Kept) -> bool {
     let is_later = |now: Timestamp, before: Timestamp| now.duration_since(before) > TIME_UPDATE_INTERVAL;
-    let named = |tag| before.about.tags.get(tag);
-    now.parts != before.parts
-        || is_later(now.about.answered, before.about.answered)
-        || now.about.tags.iter().any(|(tag, at)| named(tag).is_none_or(|before| is_later(*at, *before)))
+    let named = |tag| other.about.tags.get(tag);
+    has_new_parts(kept, other)
+        || is_later(kept.about.answered, other.about.answered)
+        || kept.about.tags.iter().any(|(tag, at)| named(tag).is_none_or(|before| is_later(*at, *before)))
 }
 
-/// The name of an image's file. It is a hash, because references contain characters that file names cannot
-/// have everywhere.
-fn name(image: &Reference) -> String {
-    let digest = Digest::of(image.to_string().as_bytes()).to_string();
-    format!("{}{SUFFIX}", digest.trim_start_matches("sha256:"))
+fn has_new_parts(kept: &Kept, other: &Kept) -> bool {
+    kept.parts.bundles.keys().any(|digest| !other.parts.bundles.contains_key(digest))
+        || kept.parts.children.keys().any(|digest| !other.parts.children.contains_key(digest))
+}
+
+/// Identifies an image in the names of files and objects, which cannot have all characters of a reference.
+pub(super) fn hash_reference(image: &Reference) -> Digest {
+    Digest::of(image.to_string().as_bytes())
+}
+
+/// The name of an image's file.
+fn name(image: &Reference, suffix: &str) -> String {
+    hash_reference(image).hex() + suffix
 }
 
 /// The first line of a file, the length of the file, and when it was written.
@@ -231,6 +379,25 @@ mod tests {
     use super::*;
     use crate::oci::media_type::INDEX;
     use crate::oci::pack::Parts;
+
+    #[test]
+    fn dissents_are_removed_last_unless_they_fill_half_of_the_folder() {
+        let list_removals = |dissents: &[bool]| {
+            let mut index = Index::default();
+            for (age, has_dissent) in (0..).zip(dissents) {
+                let (repository, digest) = (format!("ghcr.io/acme/{age}").parse().unwrap(), Digest::of(b""));
+                let about = About { repository, digest, answered: Timestamp::UNIX_EPOCH, tags: [].into() };
+                let used = SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(age);
+                index.add(
+                    &about,
+                    &FileChange { bytes: 1, used, has_dissent: *has_dissent, has_new_parts: true },
+                );
+            }
+            [(); 2].map(|()| index.remove_oldest().unwrap().repository.to_string())
+        };
+        assert_eq!(list_removals(&[true, false, false, false]), ["ghcr.io/acme/1", "ghcr.io/acme/2"]);
+        assert_eq!(list_removals(&[true, true, true, false]), ["ghcr.io/acme/0", "ghcr.io/acme/1"]);
+    }
 
     #[test]
     fn pages_have_every_image_once() {

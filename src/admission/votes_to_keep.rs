@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use crate::attestation::Signer;
 use crate::attestation::predicate::DISSENT_V1;
-use crate::cluster::kept::{MAX_HEAD, MAX_LENGTH};
+use crate::cluster::kept::MAX_HEAD;
 use crate::oci::Digest;
 use crate::oci::pack::{MAX_PARTS, Parts};
 use crate::ops::gather::{Proof, Proven};
+use crate::policy::{Status, Verdict};
 
 /// Space for the digest, size and media type of each part in a file.
 const BYTES_PER_PART: usize = 300;
@@ -17,14 +18,15 @@ const BYTES_PER_PART: usize = 300;
 ///
 /// Of bundles with equal statements, the first and the last are enough. If the others do not fit, the
 /// signer with the most bytes loses some. So no builder can crowd out a dissent of another. `file` has
-/// the bundles that are there now.
+/// the bundles that are there now, and may grow to `max_length` bytes.
 pub(super) fn to_keep(
     parts: &Parts,
     file: &BTreeSet<Digest>,
     proven: &[Proven],
+    max_length: usize,
 ) -> (BTreeMap<Digest, Arc<[u8]>>, BTreeSet<Digest>) {
     let content: usize = parts.children.values().map(|part| size(&part.bytes)).sum();
-    let room = MAX_LENGTH.saturating_sub(MAX_HEAD + size(&parts.root.bytes) + content);
+    let room = max_length.saturating_sub(MAX_HEAD + size(&parts.root.bytes) + content);
     let most = MAX_PARTS.saturating_sub(1 + parts.children.len());
     let mut signers = by_signer(proven);
     let all = |signers: &BTreeMap<&Signer, Vec<&Proven>>| -> (usize, usize) {
@@ -51,6 +53,14 @@ pub(super) fn to_keep(
         |digest: &&Digest| !kept.contains_key(digest) && (!rejected_fit || verified.contains(digest));
     let needless = file.iter().filter(is_needless).copied().collect();
     (kept, needless)
+}
+
+/// Whether a builder dissents or has conflicting votes. A waived statement counts, because its waiver can end.
+pub(super) fn has_dissent(verdict: &Verdict, proven: &[Proven]) -> bool {
+    let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
+    cells.any(|cell| matches!(cell.status, Status::Dissent | Status::Equivocation))
+        || !verdict.waived.is_empty()
+        || proven.iter().any(|one| is_dissent(&one.attestation))
 }
 
 /// The first and last bundle with each statement, by signer: dissents first, then by age.

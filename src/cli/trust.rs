@@ -47,7 +47,7 @@ pub(super) struct TrustArguments {
     tuf_root: Option<PathBuf>,
     /// Do not contact a TUF repository: use the last trusted root, or the built-in one
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_OFFLINE")]
-    offline: bool,
+    pub(super) offline: bool,
     /// The folder for a cached trusted root, and the time after which it is downloaded again.
     #[arg(skip)]
     lasting: Option<(PathBuf, Duration)>,
@@ -124,6 +124,28 @@ impl TrustArguments {
         })
     }
 
+    /// The source of each trust, in the order of the policy.
+    pub(super) fn list_sources(&self, policy: &Policy, session: &Session) -> Result<Vec<TrustSource>, Error> {
+        let mut sources = Vec::new();
+        for (name, rule) in policy.trusts() {
+            sources.push(match &rule.source {
+                policy::TrustSource::Given => self.source(session)?,
+                policy::TrustSource::PublicGood => TrustSource::Instance(Instance::PublicGood),
+                policy::TrustSource::Staging => TrustSource::Instance(Instance::Staging),
+                policy::TrustSource::Json(bytes) => TrustSource::Json(bytes.clone()),
+                policy::TrustSource::Tuf { url, root } => {
+                    let url: Url = url.parse().map_err(|error| {
+                        Error::request(format!("`tuf` in [trust.{name}] of the policy is not a URL: `{url}`"))
+                            .because(error)
+                    })?;
+                    secure(&url, &session.options.plain_http)?;
+                    TrustSource::Tuf { url, root: root.clone() }
+                }
+            });
+        }
+        Ok(sources)
+    }
+
     /// Every trust of the policy. The options apply if the policy does not name a trusted root.
     pub(super) async fn load_for(
         &self,
@@ -143,26 +165,10 @@ impl TrustArguments {
     ) -> Result<(Trusts, Vec<(String, Vec<u8>)>), Error> {
         let note = |text: &str| session.note(text);
         let (mut named, mut files) = (Vec::new(), Vec::new());
-        for (name, rule) in policy.trusts() {
-            let source = match &rule.source {
-                policy::TrustSource::Given => self.source(session)?,
-                policy::TrustSource::PublicGood => TrustSource::Instance(Instance::PublicGood),
-                policy::TrustSource::Staging => TrustSource::Instance(Instance::Staging),
-                policy::TrustSource::Json(bytes) => TrustSource::Json(bytes.clone()),
-                policy::TrustSource::Tuf { url, root } => {
-                    let url: Url = url.parse().map_err(|error| {
-                        Error::request(format!("`tuf` in [trust.{name}] of the policy is not a URL: `{url}`"))
-                            .because(error)
-                    })?;
-                    secure(&url, &session.options.plain_http)?;
-                    TrustSource::Tuf { url, root: root.clone() }
-                }
-            };
-            let roots = self.roots(registry);
-            let (trust, json) =
-                roots.load_with_json(&source, rule.transparency.clone(), &rule.operators, note).await?;
+        for ((name, rule), source) in policy.trusts().iter().zip(self.list_sources(policy, session)?) {
+            let (trust, json) = self.roots(registry).load_for_rule(&source, rule, note).await?;
             files.push((name.clone(), json));
-            named.push((name.clone(), if rule.only_v2 { trust.only_v2() } else { trust }));
+            named.push((name.clone(), trust));
         }
         Ok((named.into_iter().collect(), files))
     }

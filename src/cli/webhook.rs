@@ -14,15 +14,14 @@ use super::session::{DAY, Session};
 use super::typed::{List, members, named};
 use crate::admission::certificate;
 use crate::admission::install::{DEFAULT_PORT, InstallRequest, plan_install};
-use crate::admission::reload::{CertificateFiles, RulesSource, Settings};
+use crate::admission::reload::CertificateFiles;
+use crate::admission::rules_loader::{RulesSource, Settings};
 use crate::admission::serve::{ServeRequest, serve_webhook};
 use crate::clock;
 use crate::cluster::install::NAME;
 use crate::error::Error;
 use crate::files;
 use crate::oci::Reference;
-use crate::policy::Policy;
-use crate::registry::Registry;
 use crate::report::ServiceEnded;
 use crate::report::webhook::{self as report, CertificateReport, ManifestsReport};
 
@@ -70,9 +69,12 @@ struct Serve {
     /// Folder for cached votes, which are used while a registry does not answer [default: cache folder of the user]
     #[arg(long, value_name = "FOLDER", env = "QUORATE_KEEP")]
     keep: Option<PathBuf>,
-    /// DNS name and port of the other replicas, to copy their cache at startup
+    /// DNS name and port of the other replicas, to copy their cached votes
     #[arg(long, value_name = "HOST:PORT", env = "QUORATE_TWINS")]
     twins: Option<String>,
+    /// Share cached votes and trusted roots through the Kubernetes API, in this namespace
+    #[arg(long, value_name = "NAMESPACE", env = "QUORATE_VOTE_STORE")]
+    vote_store: Option<String>,
 }
 
 /// Print the Kubernetes objects of the webhook as YAML
@@ -222,10 +224,8 @@ impl Serve {
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let registry = session.registry(DAY)?;
         let source = RulesSource {
-            read_settings: || self.read_settings(),
-            load_trusts: async |policy: &Policy, registry: &Registry| {
-                self.rules.trust.load_for(policy, registry, session).await
-            },
+            read_settings: &|| self.read_settings(session),
+            is_offline: self.rules.trust.offline,
             evidence_from: self.rules.evidence_from(&registry)?,
         };
         let request = ServeRequest {
@@ -238,14 +238,16 @@ impl Serve {
             status: self.status,
             keep: self.keep.as_deref(),
             twins: self.twins.as_deref(),
+            vote_store: self.vote_store.as_deref(),
         };
         serve_webhook(request, source, session.printer, &session.interrupt).await?;
         Ok(Finished::success(ServiceEnded(report::ended())))
     }
 
-    fn read_settings(&self) -> Result<Settings, Error> {
+    fn read_settings(&self, session: &Session) -> Result<Settings, Error> {
         let policy = self.rules.policy()?;
         let cluster = self.cluster.as_deref().map(|path| files::cluster(path, &policy)).transpose()?;
-        Ok(Settings { policy, cluster, trusted_root: self.rules.trust.file() })
+        let trust_sources = self.rules.trust.list_sources(&policy, session)?;
+        Ok(Settings { policy, cluster, trust_sources, trusted_root: self.rules.trust.file() })
     }
 }

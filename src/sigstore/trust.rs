@@ -18,6 +18,7 @@ use crate::files;
 use crate::http::HttpClient;
 use crate::http::service::{Service, refused};
 use crate::oci::Digest;
+use crate::policy::TrustRule;
 use crate::text::unmarked;
 
 /// The TUF target with the trusted root.
@@ -26,7 +27,7 @@ const TARGET: &str = "trusted_root.json";
 const SERVICES: &str = "signing_config.v0.2.json";
 const SERVICES_V2: &str = "signing_config_rekor_v2.v0.2.json";
 /// The file in the cache whose modification time is the time of the last fetch.
-const FETCHED: &str = "fetched";
+pub(crate) const FETCHED: &str = "fetched";
 /// The size limit of a file in a TUF repository: 4 MiB. Most metadata has lower limits.
 const MAX_BYTES: u64 = 4 << 20;
 
@@ -46,6 +47,28 @@ pub enum TrustSource {
         /// The contents of `root.json`, in any version.
         root: Vec<u8>,
     },
+}
+
+impl TrustSource {
+    /// The address of the TUF repository, if the trusted root comes from one.
+    pub(crate) fn tuf_url(&self) -> Option<&str> {
+        match self {
+            Self::Instance(instance) => Some(instance.url()),
+            Self::Tuf { url, .. } => Some(url.as_str()),
+            Self::File(_) | Self::Json(_) => None,
+        }
+    }
+
+    /// The folder of the TUF repository in a cache. Each combination of address and initial root has its own.
+    pub(crate) fn cache_folder(&self) -> Option<String> {
+        let (url, first) = match self {
+            Self::Instance(instance) => (instance.url().parse().ok()?, instance.root()),
+            Self::Tuf { url, root } => (url.clone(), root.as_slice()),
+            Self::File(_) | Self::Json(_) => return None,
+        };
+        let key = Digest::of(&[url.as_str().as_bytes(), first].concat()).hex();
+        Some(format!("{}-{}", url.host_str().unwrap_or_default(), key.get(..16).unwrap_or_default()))
+    }
 }
 
 /// The instances that are built in.
@@ -154,19 +177,28 @@ impl Roots {
         operators: &Operators,
         note: impl Fn(&str),
     ) -> Result<Trust, Error> {
-        Ok(self.load_with_json(source, transparency, operators, note).await?.0)
+        self.published(source, false, &note).await?.trust(transparency, operators, note)
     }
 
-    /// Like [`load_with`](Self::load_with), and also returns the JSON of the trusted root.
-    pub(crate) async fn load_with_json(
+    /// Loads a trusted root with the requirements of a policy, and also returns its JSON.
+    pub(crate) async fn load_for_rule(
         &self,
         source: &TrustSource,
-        transparency: Transparency,
-        operators: &Operators,
+        rule: &TrustRule,
         note: impl Fn(&str),
     ) -> Result<(Trust, Vec<u8>), Error> {
         let published = self.published(source, false, &note).await?;
-        Ok((published.trust(transparency, operators, note)?, published.root))
+        let trust = published.trust(rule.transparency.clone(), &rule.operators, note)?;
+        Ok((if rule.only_v2 { trust.only_v2() } else { trust }, published.root))
+    }
+
+    /// Loads the JSON of a trusted root, without parsing it.
+    pub(crate) async fn load_json(
+        &self,
+        source: &TrustSource,
+        note: impl Fn(&str),
+    ) -> Result<Vec<u8>, Error> {
+        Ok(self.published(source, false, note).await?.root)
     }
 
     /// Loads a trusted root, and the `SigningConfig` that is published with it, if there is one.
@@ -203,10 +235,8 @@ impl Roots {
             TrustSource::Instance(instance) => (parse(instance.url())?, instance.root().to_vec()),
             TrustSource::Tuf { url, root } => (url.clone(), root.clone()),
         };
-        // Each combination of repository and initial root has its own folder.
-        let key = Digest::of(&[url.as_str().as_bytes(), &first[..]].concat()).hex();
-        let name = format!("{}-{}", url.host_str().unwrap_or_default(), key.get(..16).unwrap_or_default());
-        let cache = self.cache.as_deref().map(|folder| Cache::new(&folder.join(name)));
+        let cache = self.cache.as_deref().zip(source.cache_folder());
+        let cache = cache.map(|(folder, name)| Cache::new(&folder.join(name)));
         let kept = cache.as_ref().filter(|cache| cache.is_filled());
         let (root, services) = match (self.offline, kept, source) {
             (false, Some(cache), _) if self.lasts.is_some() => {

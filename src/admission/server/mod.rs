@@ -1,11 +1,12 @@
 //! An HTTP/1.1 and HTTP/2 server, with or without TLS. The size and duration of requests are limited.
 
 mod clients;
+mod identity;
 mod waiting;
 
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -18,10 +19,6 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use rustls::ServerConfig;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::{ClientHello, ResolvesServerCert};
-use rustls::sign::CertifiedKey;
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -30,7 +27,8 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::error::Error;
 use clients::AnyClient;
-pub(crate) use clients::Replicas;
+pub use identity::Identity;
+pub(crate) use identity::ReplicaKey;
 use waiting::{QueuePlace, Waiting};
 
 /// The most bytes of a request body. The API server sends an object and its previous version, each at most 3
@@ -86,62 +84,6 @@ impl Reply {
 
 /// The function that answers requests.
 pub type Answers = Arc<dyn Fn(Asked) -> BoxFuture<'static, Reply> + Send + Sync>;
-
-/// The certificate of a server, which can be replaced while it serves.
-#[derive(Debug)]
-pub struct Identity(RwLock<Arc<Certified>>);
-
-#[derive(Debug)]
-struct Certified {
-    key: Arc<CertifiedKey>,
-    replicas: Replicas,
-}
-
-impl Identity {
-    /// Parses a certificate with its chain, and its key. Both are PEM.
-    ///
-    /// # Errors
-    /// If one of them is not PEM, or the key belongs to another certificate.
-    pub fn new(certificate: &[u8], key: &[u8]) -> Result<Self, Error> {
-        Ok(Self(RwLock::new(Arc::new(Certified::new(certificate, key)?))))
-    }
-
-    /// Uses another certificate for new connections.
-    ///
-    /// # Errors
-    /// As [`Identity::new`]. The old certificate stays in use then.
-    pub fn replace(&self, certificate: &[u8], key: &[u8]) -> Result<(), Error> {
-        let new = Arc::new(Certified::new(certificate, key)?);
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = new;
-        Ok(())
-    }
-
-    fn now(&self) -> Arc<Certified> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-}
-
-impl Certified {
-    fn new(certificate: &[u8], key: &[u8]) -> Result<Self, Error> {
-        let not_pem = || Error::request("the server's certificate is not PEM");
-        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificate).collect();
-        let chain = chain.map_err(|error| not_pem().because(error))?;
-        let key = PrivateKeyDer::from_pem_slice(key)
-            .map_err(|_| Error::request("the key of the server's certificate is not PEM"))?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let replicas = Replicas::of(&chain, &provider).ok_or_else(not_pem)?;
-        let key = CertifiedKey::from_der(chain, key, &provider).map_err(|error| {
-            Error::request("the server's certificate and its key cannot be used together").because(error)
-        })?;
-        Ok(Self { key: Arc::new(key), replicas })
-    }
-}
-
-impl ResolvesServerCert for Identity {
-    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.now().key.clone())
-    }
-}
 
 /// A socket for an address. `0.0.0.0` and `[::]` stand for all addresses of this machine: some Pods only have an IPv6
 /// address, others none.
@@ -248,7 +190,7 @@ impl Server {
                             {
                                 let shown = stream.get_ref().1.peer_certificates();
                                 let is_replica =
-                                    shown.is_some_and(|shown| identity.now().replicas.include(shown));
+                                    shown.is_some_and(|shown| identity.current().replicas.include(shown));
                                 client.serve(stream, is_replica, answers, watcher).await;
                             }
                         }

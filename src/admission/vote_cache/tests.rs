@@ -241,7 +241,7 @@ async fn no_builder_crowds_out_the_vote_of_another() {
     let keep = |parts: &Parts| {
         let file = parts.bundles.keys().copied().collect();
         let proven = assess(repository, parts, Vec::new(), policy, trusts).proven;
-        to_keep(parts, &file, &proven)
+        to_keep(parts, &file, &proven, MAX_LENGTH)
     };
     let (bundles, needless) = keep(&parts);
     assert_eq!((bundles.len(), needless.len()), (3, 0));

@@ -1,0 +1,102 @@
+//! The certificate and key of a server. A replica also uses them as a client, and to sign shared data.
+
+use std::sync::{Arc, PoisonError, RwLock};
+
+use rustls::SignatureScheme;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use webpki::EndEntityCert;
+
+use super::clients::Replicas;
+use crate::error::Error;
+
+/// One signature scheme for each type of key that a server can have.
+const SCHEMES: [SignatureScheme; 4] = [
+    SignatureScheme::ECDSA_NISTP256_SHA256,
+    SignatureScheme::ECDSA_NISTP384_SHA384,
+    SignatureScheme::ED25519,
+    SignatureScheme::RSA_PSS_SHA256,
+];
+
+/// The certificate of a server, which can be replaced while it serves.
+#[derive(Debug)]
+pub struct Identity(RwLock<Arc<ReplicaKey>>);
+
+/// The key of a replica with its certificate chain, and the other replicas that the chain identifies.
+#[derive(Debug)]
+pub(crate) struct ReplicaKey {
+    pub(crate) key: Arc<CertifiedKey>,
+    pub(crate) replicas: Replicas,
+}
+
+impl Identity {
+    /// Parses a certificate with its chain, and its key. Both are PEM.
+    ///
+    /// # Errors
+    /// If one of them is not PEM, or the key belongs to another certificate.
+    pub fn new(certificate: &[u8], key: &[u8]) -> Result<Self, Error> {
+        Ok(Self(RwLock::new(Arc::new(ReplicaKey::new(certificate, key)?))))
+    }
+
+    /// Uses another certificate for new connections.
+    ///
+    /// # Errors
+    /// As [`Identity::new`]. The old certificate stays in use then.
+    pub fn replace(&self, certificate: &[u8], key: &[u8]) -> Result<(), Error> {
+        let new = Arc::new(ReplicaKey::new(certificate, key)?);
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = new;
+        Ok(())
+    }
+
+    /// The key that is in use now.
+    pub(crate) fn current(&self) -> Arc<ReplicaKey> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+impl ReplicaKey {
+    fn new(certificate: &[u8], key: &[u8]) -> Result<Self, Error> {
+        let not_pem = || Error::request("the server's certificate is not PEM");
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificate).collect();
+        let chain = chain.map_err(|error| not_pem().because(error))?;
+        let key = PrivateKeyDer::from_pem_slice(key)
+            .map_err(|_| Error::request("the key of the server's certificate is not PEM"))?;
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let replicas = Replicas::of(&chain, &provider).ok_or_else(not_pem)?;
+        let key = CertifiedKey::from_der(chain, key, &provider).map_err(|error| {
+            Error::request("the server's certificate and its key cannot be used together").because(error)
+        })?;
+        Ok(Self { key: Arc::new(key), replicas })
+    }
+
+    /// The certificate of this replica, in DER.
+    pub(crate) fn certificate(&self) -> &[u8] {
+        self.key.cert.first().map_or(&[], |certificate| certificate)
+    }
+
+    /// Signs a message. It must begin with a text that names its purpose, so that no TLS handshake can equal it.
+    pub(crate) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
+        let failed = || Error::undecided("the key of the server's certificate cannot sign");
+        let signer = self.key.key.choose_scheme(&SCHEMES).ok_or_else(failed)?;
+        signer.sign(message).map_err(|error| failed().because(error))
+    }
+
+    /// Whether `certificate` belongs to a replica, and its key made this signature.
+    pub(crate) fn is_signed_by_replica(&self, message: &[u8], certificate: &[u8], signature: &[u8]) -> bool {
+        let chain = [CertificateDer::from(certificate)];
+        let Ok(signer) = EndEntityCert::try_from(&chain[0]) else { return false };
+        let known = rustls::crypto::ring::default_provider().signature_verification_algorithms.mapping;
+        let mut algorithms =
+            known.iter().filter(|(scheme, _)| SCHEMES.contains(scheme)).flat_map(|(_, all)| *all);
+        algorithms.any(|algorithm| signer.verify_signature(*algorithm, message, signature).is_ok())
+            && self.replicas.include(&chain)
+    }
+}
+
+impl ResolvesServerCert for Identity {
+    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        Some(self.current().key.clone())
+    }
+}

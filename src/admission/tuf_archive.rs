@@ -1,0 +1,144 @@
+//! A copy of the TUF cache, from which a new Pod gets its trusted roots while Sigstore is down.
+//!
+//! The copy is only a cache: the TUF client verifies its signatures and its expiry again.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::path::{Component, Path};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::files;
+use crate::sigstore::trust::FETCHED;
+
+/// An archive has at most this many repositories. Those with the oldest fetch are dropped.
+const MAX_REPOSITORIES: usize = 16;
+/// The cache of a repository has files at most this many folders deep.
+const MAX_DEPTH: usize = 2;
+
+/// The cached TUF repositories, by the name of their folder.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct TufArchive {
+    repositories: BTreeMap<String, CachedRepository>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct CachedRepository {
+    /// The Unix time of the last successful fetch.
+    fetched: i64,
+    /// The contents in base64, by relative path.
+    files: BTreeMap<String, String>,
+}
+
+impl TufArchive {
+    /// Reads the named repositories from a cache. A repository that cannot be read is left out.
+    pub(super) fn read(cache: &Path, names: impl Iterator<Item = String>) -> Self {
+        let read_repository = |name: String| {
+            let folder = cache.join(&name);
+            let mut repository =
+                CachedRepository { fetched: read_fetch_time(&folder)?, files: BTreeMap::new() };
+            repository.add_files(&folder, "", MAX_DEPTH).ok()?;
+            Some((name, repository))
+        };
+        Self { repositories: names.filter_map(read_repository).collect() }
+    }
+
+    /// Writes the repositories into a cache, except those that the cache has from a later fetch.
+    pub(super) fn restore(&self, cache: &Path) -> io::Result<()> {
+        for (name, repository) in &self.repositories {
+            let folder = cache.join(check_relative(name)?);
+            if read_fetch_time(&folder).is_some_and(|own| own > repository.fetched) {
+                continue;
+            }
+            for (path, content) in &repository.files {
+                let path = folder.join(check_relative(path)?);
+                fs::create_dir_all(path.parent().unwrap_or(&folder))?;
+                fs::write(path, STANDARD.decode(content).map_err(io::Error::other)?)?;
+            }
+            let fetched = Timestamp::from_second(repository.fetched).map_err(io::Error::other)?;
+            File::create(folder.join(FETCHED))?.set_modified(fetched.into())?;
+        }
+        Ok(())
+    }
+
+    /// This archive, with the repositories that `other` has from a later fetch.
+    pub(super) fn merged_with(&self, other: &Self) -> Self {
+        let mut repositories = self.repositories.clone();
+        for (name, repository) in &other.repositories {
+            if repositories.get(name).is_none_or(|own| own.fetched < repository.fetched) {
+                repositories.insert(name.clone(), repository.clone());
+            }
+        }
+        let mut newest: Vec<_> = repositories.into_iter().collect();
+        newest.sort_by_key(|(_, repository)| std::cmp::Reverse(repository.fetched));
+        Self { repositories: newest.into_iter().take(MAX_REPOSITORIES).collect() }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.repositories.is_empty()
+    }
+}
+
+impl CachedRepository {
+    fn add_files(&mut self, folder: &Path, prefix: &str, depth: usize) -> io::Result<()> {
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            let (kind, path) = (entry.file_type()?, format!("{prefix}{}", entry.file_name().display()));
+            if kind.is_file() {
+                self.files.insert(path, STANDARD.encode(files::read(&entry.path())?));
+            } else if kind.is_dir() && depth > 0 {
+                self.add_files(&entry.path(), &format!("{path}/"), depth - 1)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn read_fetch_time(repository: &Path) -> Option<i64> {
+    let modified = fs::metadata(repository.join(FETCHED)).ok()?.modified().ok()?;
+    Some(Timestamp::try_from(modified).ok()?.as_second())
+}
+
+/// Refuses a path that could lead out of its folder.
+fn check_relative(path: &str) -> io::Result<&str> {
+    let is_inside = Path::new(path).components().all(|part| matches!(part, Component::Normal(_)));
+    if is_inside { Ok(path) } else { Err(io::Error::other(format!("{path:?} is not a relative path"))) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn archive(path: &str, fetched: i64) -> TufArchive {
+        let files =
+            [(path.to_owned(), STANDARD.encode(fetched.to_string())), (FETCHED.to_owned(), String::new())];
+        TufArchive {
+            repositories: [("tuf".to_owned(), CachedRepository { fetched, files: files.into() })].into(),
+        }
+    }
+
+    #[test]
+    fn the_later_fetch_wins() {
+        let (old, new) = (archive("targets/root.json", 1_000), archive("targets/root.json", 2_000));
+        assert_eq!((&old.merged_with(&new), &new.merged_with(&old)), (&new, &new));
+        let cache = tempfile::tempdir().unwrap();
+        for (restored, expected) in [(&old, &old), (&new, &new), (&old, &new)] {
+            restored.restore(cache.path()).unwrap();
+            assert_eq!(&TufArchive::read(cache.path(), ["tuf".to_owned()].into_iter()), expected);
+        }
+    }
+
+    #[test]
+    fn no_file_is_written_outside_the_cache() {
+        let folder = tempfile::tempdir().unwrap();
+        let outside = folder.path().join("outside");
+        for path in ["../../outside", outside.to_str().unwrap()] {
+            assert!(archive(path, 1).restore(&folder.path().join("cache")).is_err());
+        }
+        assert!(!outside.exists());
+    }
+}

@@ -1,0 +1,201 @@
+//! `--twins`: replicas copy kept votes directly from each other, at startup and every few seconds.
+//!
+//! A replica requests the files that have changed since its last request. The response is a [`ChangesHeader`] on
+//! one line, followed by the files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+
+use super::HEARD;
+use super::admit::{Guard, MAX_SHARED};
+use super::replicas::{ReplicaClient, ReplicaError, find_replicas};
+use super::server::Identity;
+use super::vote_import::SharedVotes;
+use super::vote_store::Folder;
+use crate::cluster::kept::Kept;
+use crate::error::Error;
+use crate::oci::Digest;
+
+/// The path of the changed files: `?reader=RUN&run=RUN&after=CHANGE`.
+pub(super) const CHANGES_PATH: &str = "/heard/changes";
+/// Shorter than the time for which a replica accepts requests after SIGTERM.
+const COPY_INTERVAL: Duration = Duration::from_secs(2);
+/// The time limit of one round. The next round copies the rest.
+const COPY_TIMEOUT: Duration = Duration::from_secs(10);
+/// A response ends after the file that reaches this size.
+const PAGE_BYTES: usize = 4 << 20;
+
+/// A position in the changes of a replica's folder.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+struct ChangeCursor {
+    /// Identifies the process, because each process numbers its changes from 1.
+    run: u64,
+    change: u64,
+}
+
+/// The first line of a response.
+#[derive(Serialize, Deserialize)]
+struct ChangesHeader {
+    /// The last change in the response.
+    cursor: ChangeCursor,
+    /// The digests of the images that have a dissent.
+    dissents: BTreeSet<Digest>,
+}
+
+/// The response to a request for [`CHANGES_PATH`]. `run` identifies this process.
+pub(super) fn render_changes(folder: &Folder, run: u64, query: &str) -> Vec<u8> {
+    let number = |name: &str| query.split('&').find_map(|pair| pair.strip_prefix(name)?.parse::<u64>().ok());
+    let change = number("after=").filter(|_| number("run=") == Some(run)).unwrap_or(0);
+    let mut header = ChangesHeader { cursor: ChangeCursor { run, change }, dissents: BTreeSet::new() };
+    // The DNS name of the replicas also has the address of the reader.
+    let changes = if number("reader=") == Some(run) { Vec::new() } else { folder.list_changes_after(change) };
+    let mut files = Vec::new();
+    for (image, summary) in changes {
+        header.cursor.change = summary.change;
+        let Ok(Some(kept)) = folder.peek_votes(&image) else { continue };
+        header.dissents.extend(summary.has_dissent.then_some(kept.about.digest));
+        files.extend(kept.to_bytes().unwrap_or_default());
+        if files.len() >= PAGE_BYTES {
+            break;
+        }
+    }
+    // Serializing numbers and digests cannot fail.
+    [serde_json::to_vec(&header).unwrap_or_default(), b"\n".to_vec(), files].concat()
+}
+
+/// Copies the votes of the other replicas.
+pub(super) struct Twins {
+    /// The DNS name and port of the replicas.
+    name: String,
+    guard: Arc<Guard>,
+    identity: Arc<Identity>,
+    client: ReplicaClient,
+    /// Identifies this process.
+    run: u64,
+    /// The replicas of the last round. A terminating Pod leaves the DNS name, but stays here while it answers.
+    known: BTreeMap<SocketAddr, TwinState>,
+}
+
+/// The progress of the copy from one replica.
+#[derive(Clone, Copy, Default)]
+struct TwinState {
+    cursor: ChangeCursor,
+    /// For a replica of an older version: whether all of its pages were copied once.
+    has_all_pages: bool,
+    /// Whether the replica answered in the last round.
+    has_answered: bool,
+    /// The number of images that the last round copied.
+    copied: usize,
+}
+
+impl Twins {
+    pub(super) fn new(
+        name: &str,
+        guard: Arc<Guard>,
+        identity: Arc<Identity>,
+        run: u64,
+    ) -> Result<Self, Error> {
+        let client = ReplicaClient::new(identity.current())?;
+        Ok(Self { name: name.to_owned(), guard, identity, client, run, known: BTreeMap::new() })
+    }
+
+    /// Copies new votes until the future is dropped.
+    pub(super) async fn keep_copying(mut self) {
+        loop {
+            tokio::time::sleep(COPY_INTERVAL).await;
+            if let Err(error) = self.copy_votes().await {
+                self.guard.votes.report_trouble(error);
+            }
+        }
+    }
+
+    /// Copies the new votes of all replicas once, and returns the number of images.
+    pub(super) async fn copy_votes(&mut self) -> Result<usize, Error> {
+        let key = self.identity.current();
+        if !Arc::ptr_eq(&key, &self.client.key) {
+            self.client = ReplicaClient::new(key)?;
+        }
+        let listed = find_replicas(&self.name, Instant::now() + COPY_INTERVAL).await;
+        let mut twins = std::mem::take(&mut self.known);
+        twins.retain(|address, twin| twin.has_answered || listed.contains(address));
+        for address in listed {
+            twins.entry(address).or_default();
+        }
+        let until = Instant::now() + COPY_TIMEOUT;
+        join_all(twins.iter_mut().map(|(address, twin)| self.copy_from(*address, twin, until))).await;
+        self.known = twins;
+        Ok(self.known.values().map(|twin| twin.copied).sum())
+    }
+
+    async fn copy_from(&self, address: SocketAddr, twin: &mut TwinState, until: Instant) {
+        twin.copied = 0;
+        let result = match self.copy_changes(address, twin, until).await {
+            Err(ReplicaError::UnknownPath) => self.copy_pages(address, twin, until).await,
+            result => result,
+        };
+        twin.has_answered = result.is_ok() || twin.copied > 0;
+    }
+
+    async fn copy_changes(
+        &self,
+        address: SocketAddr,
+        twin: &mut TwinState,
+        until: Instant,
+    ) -> Result<(), ReplicaError> {
+        loop {
+            let ChangeCursor { run, change } = twin.cursor;
+            let path = format!("{CHANGES_PATH}?reader={}&run={run}&after={change}", self.run);
+            let mut header = self.client.get(address, &path, MAX_SHARED, until).await?;
+            let end = header.iter().position(|byte| *byte == b'\n').ok_or(ReplicaError::NoAnswer)?;
+            let files = header.split_off(end + 1);
+            let ChangesHeader { cursor, dissents } =
+                serde_json::from_slice(&header).map_err(|_| ReplicaError::NoAnswer)?;
+            let is_last = files.len() < PAGE_BYTES;
+            twin.copied += self.import_files(files, dissents).await;
+            twin.cursor = cursor;
+            if is_last {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Copies from a replica of an older version: all pages once, and then the page with the most recent images.
+    async fn copy_pages(
+        &self,
+        address: SocketAddr,
+        twin: &mut TwinState,
+        until: Instant,
+    ) -> Result<(), ReplicaError> {
+        let mut previous = Digest::of(b"");
+        for page in 0..if twin.has_all_pages { 1 } else { usize::MAX } {
+            // A file may have grown since its page was planned.
+            let files =
+                self.client.get(address, &format!("{HEARD}?page={page}"), 2 * MAX_SHARED, until).await?;
+            // The oldest version returns its only page again and again.
+            let digest = Digest::of(&files);
+            if files.is_empty() || digest == previous {
+                break;
+            }
+            previous = digest;
+            twin.copied += self.import_files(files, BTreeSet::new()).await;
+        }
+        twin.has_all_pages = true;
+        Ok(())
+    }
+
+    async fn import_files(&self, files: Vec<u8>, dissents: BTreeSet<Digest>) -> usize {
+        let guard = self.guard.clone();
+        let import = move || {
+            let share = |kept: Kept| SharedVotes { has_dissent: dissents.contains(&kept.about.digest), kept };
+            guard.import_all(Kept::several(&files).map(share))
+        };
+        spawn_blocking(import).await.unwrap_or_default()
+    }
+}

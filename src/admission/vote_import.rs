@@ -1,0 +1,97 @@
+//! Adds the votes of other replicas to the folder of this replica.
+
+use std::collections::BTreeSet;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::admit::Rules;
+use super::vote_store::{Folder, NewVotes, VoteOrigin};
+use super::votes_to_keep::{has_dissent, to_keep};
+use crate::clock;
+use crate::cluster::kept::{About, Kept, MAX_LENGTH};
+use crate::error::Error;
+use crate::oci::Digest;
+use crate::oci::pack::Parts;
+use crate::ops::expected::expected;
+use crate::ops::gather::{Gathered, Proven, assess};
+use crate::policy::{Purpose, decide};
+
+/// A time that is further in the future is ignored. It would keep old votes usable for too long.
+const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
+
+/// The votes on an image that a replica shares.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct SharedVotes {
+    pub(super) kept: Kept,
+    /// Whether the replica found a dissent or conflicting votes among them.
+    pub(super) has_dissent: bool,
+}
+
+/// Adds votes that are known to come from a replica, with their times and tags.
+///
+/// Like all kept votes, they are verified before use. They are verified here only if two different sets must fit
+/// into one file.
+pub(super) fn import_votes(folder: &Folder, rules: &Rules, votes: SharedVotes) -> Result<(), Error> {
+    let SharedVotes { mut kept, mut has_dissent } = votes;
+    forget_future_times(&mut kept.about);
+    let mut needless = BTreeSet::new();
+    let lacks_votes = |own: &Kept| kept.parts.bundles.keys().any(|one| !own.parts.bundles.contains_key(one));
+    if let Some(own) = folder.peek_votes(&kept.about.image())?.filter(lacks_votes) {
+        kept.join(own);
+        let verified = verify_votes(rules, &kept);
+        has_dissent |= verified.has_dissent;
+        let file = kept.parts.bundles.keys().copied().collect();
+        (_, needless) = to_keep(&kept.parts, &file, &verified.proven, MAX_LENGTH);
+    }
+    folder.add_votes(NewVotes { kept, needless, has_dissent, origin: VoteOrigin::Replica }).map(drop)
+}
+
+/// Adds votes of unknown origin, if they contain a verified dissent. Their times and tags are ignored.
+pub(super) fn import_foreign_dissent(folder: &Folder, rules: &Rules, kept: &Kept) -> Result<(), Error> {
+    let verified = verify_votes(rules, kept);
+    if !verified.has_dissent {
+        return Ok(());
+    }
+    let mut kept = copy_index(kept);
+    kept.parts.bundles =
+        verified.proven.into_iter().map(|one| (Digest::of(&one.bundle), one.bundle)).collect();
+    import_votes(folder, rules, SharedVotes { kept, has_dissent: true })
+}
+
+/// The votes that fit into `max_length` bytes, with a share for each builder. They can block the image, but
+/// cannot approve it during an outage.
+pub(super) fn reduce_votes(rules: &Rules, kept: &Kept, max_length: usize) -> Kept {
+    let mut reduced = copy_index(kept);
+    let proven = verify_votes(rules, kept).proven;
+    (reduced.parts.bundles, _) = to_keep(&reduced.parts, &BTreeSet::new(), &proven, max_length);
+    reduced
+}
+
+/// An entry with only the index of `kept`. Its time is too old for use in an outage.
+fn copy_index(kept: &Kept) -> Kept {
+    let about = About { answered: Timestamp::UNIX_EPOCH, tags: [].into(), ..kept.about.clone() };
+    Kept { about, parts: Parts::of(&kept.parts.root.media_type, kept.parts.root.bytes.clone()) }
+}
+
+fn forget_future_times(about: &mut About) {
+    let is_past = |time: Timestamp| time.duration_since(clock::now()) <= MAX_CLOCK_SKEW;
+    about.tags.retain(|_, time| is_past(*time));
+    if !is_past(about.answered) {
+        about.answered = Timestamp::UNIX_EPOCH;
+    }
+}
+
+struct VerifiedVotes {
+    proven: Vec<Proven>,
+    has_dissent: bool,
+}
+
+fn verify_votes(rules: &Rules, kept: &Kept) -> VerifiedVotes {
+    let (Rules { policy, trusts, .. }, repository) = (rules, &kept.about.repository);
+    let Gathered { candidate, evidence, proven } =
+        assess(repository, &kept.parts, Vec::new(), policy, trusts);
+    let has_dissent = expected(policy, repository, None, None, Purpose::Verify).is_ok_and(|expected| {
+        has_dissent(&decide(policy, &candidate, &evidence, clock::now(), &expected), &proven)
+    });
+    VerifiedVotes { proven, has_dissent }
+}
