@@ -66,6 +66,8 @@ pub mod ops;
 #[doc(hidden)]
 pub mod page;
 #[cfg(feature = "cli")]
+mod process;
+#[cfg(feature = "cli")]
 mod rebuild;
 #[cfg(feature = "cli")]
 mod registry;

@@ -5,12 +5,11 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::Value;
-use tokio::io::AsyncWriteExt as _;
-use tokio::process::Command;
 use url::Url;
 
 use crate::error::Error;
 use crate::http::service::{Body, Service, refused};
+use crate::process::{ProgramRun, new_command};
 
 /// A program that takes longer is killed.
 const PROGRAM_TIMEOUT: Duration = Duration::from_secs(60);
@@ -38,21 +37,8 @@ pub async fn post(service: &Service, url: &Url, document: &Value) -> Result<(), 
 /// When the program cannot be run, fails, or takes more than a minute.
 pub async fn run(program: &Path, document: &Value) -> Result<(), Error> {
     let failed = |why: String| Error::undecided(format!("`{}` {why}", program.display()));
-    let mut command = Command::new(program);
-    command.stdin(Stdio::piped()).stdout(Stdio::null()).kill_on_drop(true);
-    let mut child = command.spawn().map_err(|error| failed("cannot be run".to_owned()).because(error))?;
-    let input = child.stdin.take();
-    let run = async {
-        if let Some(mut input) = input {
-            // A program may exit without reading all its input.
-            let _ = input.write_all(document.to_string().as_bytes()).await;
-        }
-        child.wait().await
-    };
-    match tokio::time::timeout(PROGRAM_TIMEOUT, run).await {
-        Ok(Ok(status)) if status.success() => Ok(()),
-        Ok(Ok(status)) => Err(failed(format!("failed: {status}"))),
-        Ok(Err(error)) => Err(failed("cannot be waited for".to_owned()).because(error)),
-        Err(_) => Err(failed("took longer than a minute".to_owned())),
-    }
+    let (mut command, input) = (new_command(program), document.to_string());
+    let run = ProgramRun::new(command.stdout(Stdio::null()), PROGRAM_TIMEOUT).with_input(input.as_bytes());
+    let status = run.wait_for_exit().await.map_err(|error| failed(error.to_string()))?;
+    if status.success() { Ok(()) } else { Err(failed(format!("failed: {status}"))) }
 }

@@ -8,15 +8,13 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use tokio::io::AsyncReadExt as _;
-use tokio::process::Command;
-
 use crate::attestation::Commit;
+use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
 
 /// A `git` process that takes longer is killed.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// The most bytes read from each output of `git`.
-const MAX_OUTPUT: u64 = 64 * 1024;
+/// The most bytes read from the output of `git`.
+const MAX_OUTPUT: usize = 64 * 1024;
 /// The arguments of `git` that list changed tracked files, each as `XY PATH`.
 const LIST_CHANGES: [&str; 4] =
     ["status", "--porcelain", "--untracked-files=no", "--ignore-submodules=untracked"];
@@ -208,52 +206,25 @@ async fn line(arguments: &[&str]) -> Result<String, String> {
 
 /// Runs `git`; `None` if it is not installed.
 async fn try_run_git(arguments: &[&str]) -> Result<Option<Output>, String> {
-    let started = Command::new("git")
-        // No pager, no file system monitor, no signature checks, no replaced commits.
-        .args(["--no-optional-locks", "--no-replace-objects", "--no-pager"])
+    let mut git = new_command("git");
+    // No pager, no file system monitor, no signature checks, no replaced commits.
+    git.args(["--no-optional-locks", "--no-replace-objects", "--no-pager"])
         .args(["-c", "core.fsmonitor=false", "-c", "log.showSignature=false"])
         .args(arguments)
         .env("LC_ALL", "C")
         .env("GIT_TERMINAL_PROMPT", "0")
         .env("GIT_NO_LAZY_FETCH", "1")
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .kill_on_drop(true)
-        .spawn();
-    let mut child = match started {
-        Ok(child) => child,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(format!("`git` could not be started: {error}")),
-    };
-    let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
-    let work = async {
-        let (mut text, mut errors) = (Vec::new(), Vec::new());
-        let read_text = async {
-            if let Some(stdout) = stdout {
-                stdout.take(MAX_OUTPUT).read_to_end(&mut text).await?;
-            }
-            Ok::<_, io::Error>(())
-        };
-        let read_errors = async {
-            if let Some(stderr) = stderr {
-                stderr.take(MAX_OUTPUT).read_to_end(&mut errors).await?;
-            }
-            Ok::<_, io::Error>(())
-        };
-        futures_util::future::try_join(read_text, read_errors).await?;
-        let long = text.len() as u64 == MAX_OUTPUT;
+        .stderr(Stdio::piped());
+    let mut stdout = Vec::new();
+    let run = ProgramRun::new(&mut git, TIMEOUT)
+        .stream_output(|chunk| append_up_to(MAX_OUTPUT, &mut stdout, chunk));
+    let (ok, stderr) = match run.await {
+        Ok(output) => (output.status.success(), output.stderr),
         // Longer output is cut off. It is enough to know that there are changes.
-        let ok = long || child.wait().await?.success();
-        Ok::<_, io::Error>(Output {
-            ok,
-            text: String::from_utf8_lossy(&text).into_owned(),
-            errors: String::from_utf8_lossy(&errors).into_owned(),
-        })
+        Err(ProgramError::TooMuchOutput(_)) => (true, Vec::new()),
+        Err(ProgramError::NotStarted(error)) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(format!("`git` {error}")),
     };
-    match tokio::time::timeout(TIMEOUT, work).await {
-        Ok(Ok(output)) => Ok(Some(output)),
-        Ok(Err(error)) => Err(format!("`git`: {error}")),
-        Err(_) => Err(format!("`git` took longer than {} s", TIMEOUT.as_secs())),
-    }
+    let [text, errors] = [stdout, stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+    Ok(Some(Output { ok, text, errors }))
 }

@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, PipeReader, Read, Write};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use tempfile::{NamedTempFile, TempPath};
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 use tokio::sync::Semaphore;
 
 use super::archive;
@@ -28,14 +27,15 @@ use crate::nix::archive::{Archived, Wanted};
 use crate::nix::image::{self, LayerContent};
 use crate::oci::unpack::Packing;
 use crate::oci::{Config, Descriptor, Digest, Manifest, Repository, System, media_type};
+use crate::process::{keep_variables, new_command, start_program};
 use crate::registry::Registry;
 
 /// The most layers that are compressed at a time. Each uses all cores, while one thread reads and hashes.
 const MAX_CONCURRENT_COMPRESSIONS: usize = 2;
 /// The most blobs that are in progress. Most of them only need a request that asks whether they exist.
 const MAX_CONCURRENT_BLOBS: usize = 16;
-/// The only variables that are passed to a program that prints an image.
-const PASSED_VARIABLES: [&str; 3] = ["HOME", "PATH", "TMPDIR"];
+/// The only variables that are passed to a program that prints an image, in addition to `PATH`.
+const PASSED_VARIABLES: [&str; 2] = ["HOME", "TMPDIR"];
 
 /// An image that is ready to be pushed.
 pub struct Outgoing {
@@ -118,7 +118,7 @@ impl Outgoing {
         let (mut program, printed) = match form {
             Form::Script if how.run => {
                 let (program, printed) =
-                    start_program(&path).map_err(|error| unusable(source, error.into()))?;
+                    start_image_stream(&path).map_err(|error| unusable(source, error.into()))?;
                 (Some(program), Some(printed))
             }
             Form::Script => {
@@ -398,13 +398,12 @@ fn from_archive(archived: Archived, place: &Path, scratch: Option<TempPath>) -> 
 
 /// Starts a program that prints a docker-archive, such as the result of `streamLayeredImage`. It gets only a
 /// few variables, because others may contain credentials.
-fn start_program(path: &Path) -> io::Result<(Child, PipeReader)> {
-    let kept = PASSED_VARIABLES.iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+fn start_image_stream(path: &Path) -> io::Result<(Child, PipeReader)> {
     let (printed, output) = io::pipe()?;
     // A relative name without a slash would be searched in `PATH`.
-    let mut program = Command::new(std::path::absolute(path)?);
-    program.env_clear().envs(kept).stdin(Stdio::null()).stdout(output).kill_on_drop(true);
-    Ok((program.spawn()?, printed))
+    let mut program = new_command(std::path::absolute(path)?);
+    keep_variables(&mut program, |name| PASSED_VARIABLES.contains(&name));
+    Ok((start_program(program.stdout(output))?, printed))
 }
 
 /// Creates the manifest for an image whose build has none.

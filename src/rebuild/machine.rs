@@ -11,7 +11,7 @@ use super::job::{Job, ResultScope};
 use super::mirror::Mirror;
 use super::nix::{FlakeBuild, Nix, Repetition};
 use super::output::{BuildFolder, remove};
-use super::process::{command, logged, text};
+use super::programs::{command, logged, text};
 use super::sandbox::{LIMITS_HINT, Sandbox};
 use super::unwritable;
 use crate::error::Error;

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use tokio::process::Command;
 
-use super::process::{command, hash_output, keep_variables, text};
+use super::programs::{command, hash_output, text};
 use crate::attestation::Commit;
 use crate::error::Error;
 use crate::oci::Digest;
+use crate::process::keep_variables;
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// Git hosts also serve the commits of pull requests, under other refs.

@@ -5,6 +5,7 @@
 //! machine            one build, within limits of time and disk space
 //!   sandbox, nix     by a command, or by a flake
 //!   nix_store        the origin of the store paths of a flake
+//! programs           runs git, Nix and the sandbox
 //! output             the folder of a build, read as untrusted input
 //! state              results, failures and notifications of earlier runs
 //! work_list          the jobs that the signing half passes to the building half
@@ -16,7 +17,7 @@ pub(crate) mod mirror;
 pub(crate) mod nix;
 mod nix_store;
 pub(crate) mod output;
-pub(crate) mod process;
+mod programs;
 pub(crate) mod sandbox;
 pub(crate) mod state;
 pub(crate) mod work_list;

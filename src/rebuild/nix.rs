@@ -6,9 +6,10 @@ use tokio::process::Command;
 
 use super::nix_store::{Closure, check_origin, has_known_outputs};
 use super::output::BuildFolder;
-use super::process::{NETWORK_VARIABLES, command, keep_variables, logged, text};
+use super::programs::{NETWORK_VARIABLES, command, logged, text};
 use super::sandbox::{ISOLATION_HINT, Sandbox};
 use crate::error::Error;
+use crate::process::keep_variables;
 
 pub(crate) const NIXOS_CACHE: &str = "https://cache.nixos.org/";
 pub(crate) const NIXOS_CACHE_KEY: &str = "cache.nixos.org-1:6NCHdD59X431o0gWypbMrAURkbJ16ZPMQFGspcDShjY=";

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::nix::{NIXOS_CACHE_KEY, Nix, nix_command, store_command};
-use super::process::text;
+use super::programs::text;
 use crate::error::Error;
 
 /// Keeps the arguments of a program below the limit of the kernel.

@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use tokio::process::Command;
 
 use super::output::BuildFolder;
-use super::process::{NETWORK_VARIABLES, command, keep_variables, text};
+use super::programs::{NETWORK_VARIABLES, command, text};
 use super::unwritable;
 use crate::error::Error;
+use crate::process::keep_variables;
 
 /// The programs of the machine and their settings. A build can read these paths.
 const SYSTEM_PATHS: [&str; 25] = [

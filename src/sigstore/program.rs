@@ -6,22 +6,20 @@
 //! ```
 
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use sigstore_crypto::KeyAlgorithm;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::process::Command;
 
 use crate::attestation::{PublicKey, pem};
 use crate::error::Error;
 use crate::oci::Digest;
+use crate::process::{ProgramError, ProgramRun, new_command};
 
 /// The signing program is killed after this time. A user may have to touch a key or type a PIN.
 const PROGRAM_TIMEOUT: Duration = Duration::from_secs(120);
 /// The size limit of the program's output, in bytes.
-const MAX_OUTPUT: u64 = 16 * 1024;
+const MAX_OUTPUT: usize = 16 * 1024;
 /// The length of each of the two numbers of a P-256 signature.
 const SCALAR_BYTES: usize = 32;
 const HINT: &str = "`PROGRAM public` must print the public key, and `PROGRAM sign` the signature of the SHA-256 digest \
@@ -39,7 +37,7 @@ impl Program {
     /// # Errors
     /// When the program cannot be run, fails, or has no P-256 key.
     pub async fn new(path: &Path) -> Result<Self, Error> {
-        let printed = run(path, "public", &[]).await?;
+        let printed = run_task(path, "public", &[]).await?;
         let shown = path.display();
         let unfit = |why: String| {
             Error::request(format!("`{shown} public` did not print the public key: {why}")).hint(HINT)
@@ -62,7 +60,7 @@ impl Program {
     /// # Errors
     /// When the program fails, or signs something else or with another key.
     pub async fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
-        let printed = run(&self.path, "sign", Digest::of(message).as_bytes()).await?;
+        let printed = run_task(&self.path, "sign", Digest::of(message).as_bytes()).await?;
         let is_valid = |signature: &Vec<u8>| self.public.verifies(message, signature);
         decodings(&printed).into_iter().find(is_valid).ok_or_else(|| {
             let (shown, key) = (self.path.display(), self.public.fingerprint());
@@ -106,45 +104,20 @@ fn from_numbers(bytes: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Runs the program without a shell, and returns its stdout. Its stderr goes to the user.
-async fn run(path: &Path, task: &str, input: &[u8]) -> Result<Vec<u8>, Error> {
+async fn run_task(path: &Path, task: &str, input: &[u8]) -> Result<Vec<u8>, Error> {
     let shown = path.display();
-    let mut child = Command::new(path)
-        .arg(task)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::inherit())
-        // Kills the program after a timeout or a cancellation.
-        .kill_on_drop(true)
-        .spawn()
-        .map_err(|error| {
-            Error::request(format!("the program `{shown}` cannot be started")).because(error).hint(
-                "`--key program:PATH` names one program, which is run without a shell and without options",
-            )
-        })?;
-    let work = async {
-        if let Some(mut stdin) = child.stdin.take() {
-            // A program that needs no input may close stdin.
-            let _ = stdin.write_all(input).await;
-        }
-        let mut printed = Vec::new();
-        if let Some(stdout) = child.stdout.take() {
-            stdout.take(MAX_OUTPUT + 1).read_to_end(&mut printed).await?;
-        }
-        if printed.len() as u64 > MAX_OUTPUT {
-            return Ok(Err(format!("printed more than {MAX_OUTPUT} bytes")));
-        }
-        let status = child.wait().await?;
-        Ok::<_, std::io::Error>(if status.success() {
-            Ok(printed)
-        } else {
-            Err(format!("failed ({status})"))
-        })
-    };
     let failed = |why: String| Error::undecided(format!("`{shown} {task}` {why}")).hint(HINT);
-    match tokio::time::timeout(PROGRAM_TIMEOUT, work).await {
-        Ok(Ok(done)) => done.map_err(failed),
-        Ok(Err(error)) => Err(failed("did not complete".to_owned()).because(error)),
-        Err(_) => Err(failed(format!("took longer than {} s", PROGRAM_TIMEOUT.as_secs()))),
+    let mut command = new_command(path);
+    let run = ProgramRun::new(command.arg(task), PROGRAM_TIMEOUT).with_input(input);
+    match run.capture_output(MAX_OUTPUT).await {
+        Ok(output) if output.status.success() => Ok(output.stdout),
+        Ok(output) => Err(failed(format!("failed ({})", output.status))),
+        Err(ProgramError::NotStarted(error)) => {
+            Err(Error::request(format!("the program `{shown}` cannot be started")).because(error).hint(
+                "`--key program:PATH` names one program, which is run without a shell and without options",
+            ))
+        }
+        Err(error) => Err(failed(error.to_string())),
     }
 }
 

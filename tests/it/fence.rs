@@ -17,6 +17,7 @@ const FORBIDDEN: &[&str] = &[
     "crate::http",
     "crate::image",
     "crate::ops",
+    "crate::process",
     "crate::registry",
     "crate::sigstore",
     "crate::terminal",
@@ -164,6 +165,13 @@ fn only_the_http_module_creates_clients() {
     let mut creators = violations("src", &["Client::builder(", "reqwest::Client::new(", "reqwest::get("]);
     creators.retain(|violation| !violation.starts_with("src/http/pool.rs"));
     assert!(creators.is_empty(), "{}", creators.join("\n"));
+}
+
+#[test]
+fn only_the_process_module_starts_programs() {
+    let mut starters = violations("src", &[" Command::new(", "process::Command::new(", ".spawn()"]);
+    starters.retain(|violation| !violation.starts_with("src/process.rs"));
+    assert!(starters.is_empty(), "{}", starters.join("\n"));
 }
 
 #[test]

@@ -1,0 +1,100 @@
+//! Runs the programs of a build. Each one ends with all its children when the step that waits for it ends.
+
+use std::fs::File;
+use std::path::Path;
+use std::process::Stdio;
+
+use ring::digest::{Context, SHA256};
+use tokio::process::Command;
+
+use super::unwritable;
+use crate::error::Error;
+use crate::oci::Digest;
+use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
+use crate::text::{in_line, shortened};
+
+/// The exit code of a shell that does not find the program.
+const NOT_FOUND: i32 = 127;
+/// A program fails if it prints more text. This is enough for 200,000 git refs.
+const MAX_TEXT_BYTES: usize = 24 << 20;
+
+/// Variables that a program needs to reach the network.
+pub(super) const NETWORK_VARIABLES: [&str; 8] = [
+    "http_proxy",
+    "https_proxy",
+    "no_proxy",
+    "HTTP_PROXY",
+    "HTTPS_PROXY",
+    "NO_PROXY",
+    "SSL_CERT_FILE",
+    "SSL_CERT_DIR",
+];
+
+/// A program with umask 022, so that its files have the same permissions on every machine.
+pub(super) fn command(program: &str) -> Command {
+    let mut command = new_command("/bin/sh");
+    command.args(["-c", "umask 022 && exec \"$0\" \"$@\"", program]);
+    command
+}
+
+/// Runs a program, and returns its output.
+pub(super) async fn text(command: &mut Command) -> Result<String, Error> {
+    let mut output = Vec::new();
+    stream_output(command, |chunk| append_up_to(MAX_TEXT_BYTES, &mut output, chunk)).await?;
+    Ok(String::from_utf8_lossy(&output).into_owned())
+}
+
+/// Runs a program, and returns the digest of its output, which may have any size.
+pub(super) async fn hash_output(command: &mut Command) -> Result<Digest, Error> {
+    let mut hash = Context::new(&SHA256);
+    stream_output(command, |chunk| {
+        hash.update(chunk);
+        Ok(())
+    })
+    .await?;
+    Ok(Digest::finish(hash))
+}
+
+/// Runs a step of a build, and appends its output to `log`.
+pub(super) async fn logged(command: &mut Command, log: &Path) -> Result<(), Error> {
+    let open = || File::options().create(true).append(true).open(log).map_err(unwritable(log));
+    let run = ProgramRun::until_dropped(command.stdout(open()?).stderr(open()?)).in_own_group();
+    let status = run.wait_for_exit().await.map_err(|error| Error::undecided(format!("the build {error}")))?;
+    if status.success() { Ok(()) } else { Err(Error::undecided(format!("the build failed ({status})"))) }
+}
+
+/// Runs a program, and passes its output to `consume`.
+async fn stream_output(
+    command: &mut Command,
+    consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
+) -> Result<(), Error> {
+    let program = command.as_std().get_args().nth(2).unwrap_or_default().display().to_string();
+    let failed = || Error::undecided(format!("`{program}` failed"));
+    let run = ProgramRun::until_dropped(command.stderr(Stdio::piped())).in_own_group();
+    let output = run.stream_output(consume).await.map_err(|error| failed().because(format!("it {error}")))?;
+    match output.status.code() {
+        Some(0) => Ok(()),
+        Some(NOT_FOUND) => Err(Error::request(format!("`{program}` is not installed, or not on PATH"))),
+        _ => Err(failed().because(shortened(in_line(String::from_utf8_lossy(&output.stderr).trim())))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn print_zeros(script: &str) -> Command {
+        let mut shell = command("sh");
+        shell.args(["-c", &format!("head -c {} /dev/zero {script}", MAX_TEXT_BYTES + 1)]);
+        shell
+    }
+
+    #[tokio::test]
+    async fn large_output_is_hashed_or_dropped_but_never_kept() {
+        let refused = text(&mut print_zeros("")).await.unwrap_err().with_causes();
+        assert!(refused.contains("printed more than"), "{refused}");
+        assert_eq!(text(&mut print_zeros(">&2; echo done")).await.unwrap(), "done\n");
+        let zeros = Digest::of(&vec![0; MAX_TEXT_BYTES + 1]);
+        assert_eq!(hash_output(&mut print_zeros("")).await.unwrap(), zeros);
+    }
+}
