@@ -54,7 +54,7 @@ pub async fn checkout() -> Result<Option<Checkout>, String> {
 }
 
 /// The commit that is checked out in the current folder, if git reports one.
-pub(crate) async fn head() -> Option<Commit> {
+pub(crate) async fn find_head_commit() -> Option<Commit> {
     line(&["rev-parse", "--verify", "HEAD^{commit}"]).await.ok()?.parse().ok()
 }
 

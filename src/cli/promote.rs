@@ -234,7 +234,7 @@ impl Arguments {
 
     async fn extra_options(&self) -> ExtraOptions {
         // The checkout only tells which votes to wait for.
-        let checkout = if self.wait.is_some() { git::head().await } else { None };
+        let checkout = if self.wait.is_some() { git::find_head_commit().await } else { None };
         ExtraOptions { checkout, no_attachments: self.no_attachments }
     }
 

@@ -7,9 +7,10 @@ use std::time::Duration;
 use jiff::SignedDuration;
 use tokio::process::Command;
 
+use super::flake_build::{FlakeBuild, Repetition};
 use super::job::{Job, ResultScope};
 use super::mirror::Mirror;
-use super::nix::{FlakeBuild, Nix, Repetition};
+use super::nix::Nix;
 use super::output::{BuildFolder, remove};
 use super::programs::{command, logged, text};
 use super::sandbox::{LIMITS_HINT, Sandbox};

@@ -3,14 +3,16 @@
 //! ```text
 //! mirror             the refs of a git repository, and fresh checkouts
 //! machine            one build, within limits of time and disk space
-//!   sandbox, nix     by a command, or by a flake
-//!   nix_store        the origin of the store paths of a flake
+//!   sandbox          by a command
+//!   flake_build      by a flake
+//!   nix, nix_store   the Nix of this machine, and the origin of its store paths
 //! programs           runs git, Nix and the sandbox
 //! output             the folder of a build, read as untrusted input
 //! state              results, failures and notifications of earlier runs
 //! work_list          the jobs that the signing half passes to the building half
 //! ```
 
+mod flake_build;
 pub(crate) mod job;
 pub(crate) mod machine;
 pub(crate) mod mirror;

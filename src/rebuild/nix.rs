@@ -1,12 +1,8 @@
-//! Builds a package of a flake, in the sandbox of Nix.
-
-use std::path::PathBuf;
+//! The Nix of this machine: its allowed caches, its sandbox, and its programs without secrets.
 
 use tokio::process::Command;
 
-use super::nix_store::{Closure, check_origin, has_known_outputs};
-use super::output::BuildFolder;
-use super::programs::{NETWORK_VARIABLES, command, logged, text};
+use super::programs::{NETWORK_VARIABLES, command, text};
 use super::sandbox::{ISOLATION_HINT, Sandbox};
 use crate::error::Error;
 use crate::process::keep_variables;
@@ -14,14 +10,7 @@ use crate::process::keep_variables;
 pub(crate) const NIXOS_CACHE: &str = "https://cache.nixos.org/";
 pub(crate) const NIXOS_CACHE_KEY: &str = "cache.nixos.org-1:6NCHdD59X431o0gWypbMrAURkbJ16ZPMQFGspcDShjY=";
 
-/// A part of the message of Nix about a second output that differs. Through the daemon, the exit code does not show this.
-const NOT_DETERMINISTIC: &str = "may not be deterministic";
-/// How much of the end of the log is searched for that message.
-const SEARCHED_LOG_BYTES: u64 = 4 << 10;
-/// A remote builder would return the output that it already has.
-const NO_REMOTE_BUILDERS: [&str; 3] = ["--option", "builders", ""];
-
-const NO_FLAKE_HINT: &str = "for a project without a flake, add `--build COMMAND`";
+pub(super) const NO_FLAKE_HINT: &str = "for a project without a flake, add `--build COMMAND`";
 
 /// The binary caches that the owner of the machine allows.
 #[derive(Debug, Clone)]
@@ -46,141 +35,6 @@ impl Nix {
                  `--sign-only DIR`",
             )),
             None => Ok(()),
-        }
-    }
-}
-
-/// The result of building a flake for the second time.
-pub(super) enum Repetition {
-    /// The output of the last derivation. All earlier derivations had the same outputs as before.
-    Output(PathBuf),
-    /// This derivation had another output.
-    UnstableStep(String),
-    /// Nix cannot list all derivations of the build.
-    Impossible,
-}
-
-/// An attribute of the flake in the checkout of a build.
-pub(super) struct FlakeBuild<'a> {
-    pub(super) nix: &'a Nix,
-    pub(super) folder: &'a BuildFolder,
-    pub(super) attribute: &'a str,
-    pub(super) sandbox: Option<&'a Sandbox>,
-}
-
-impl FlakeBuild<'_> {
-    /// Builds the attribute, and returns its store path. The link in the folder keeps it in the store.
-    pub(super) async fn build(&self) -> Result<PathBuf, Error> {
-        let built = self.build_link(&[]).await;
-        let has_flake = self.folder.source().join("flake.nix").exists();
-        built.map_err(|error| if has_flake { error } else { error.hint(NO_FLAKE_HINT) })?;
-        self.check_origins().await?;
-        Ok(self.linked_output())
-    }
-
-    /// Deletes the outputs that this machine has built for the attribute, and then builds it.
-    ///
-    /// Nix keeps an output that is still in use. If the image differs, [`Self::repeat`] checks such an output.
-    pub(super) async fn build_again(&self) -> Result<PathBuf, Error> {
-        // If the flake cannot be evaluated, the build reports the cause.
-        for derivation in self.derivations(&[]).await.unwrap_or_default() {
-            for output in Closure::query(&derivation).await?.own_outputs(self.nix).await?.iter().rev() {
-                let _ = logged(store_command(None).args(["--delete", output]), &self.folder.log()).await;
-            }
-        }
-        self.build().await
-    }
-
-    /// Repeats each derivation that this machine has built for the attribute, in this run or an earlier one.
-    pub(super) async fn repeat(&self) -> Result<Repetition, Error> {
-        let derivations = self.derivations(&[]).await?;
-        // A derivation that the evaluation imports need not be an input of the result.
-        let without_imports = ["--no-eval-cache", "--option", "allow-import-from-derivation", "false"];
-        if self.derivations(&without_imports).await.is_err() {
-            return Ok(Repetition::Impossible);
-        }
-        for last in &derivations {
-            if !has_known_outputs(last).await {
-                return Ok(Repetition::Impossible);
-            }
-            for step in Closure::query(last).await?.own_derivations(self.nix).await? {
-                if step != *last && !self.is_reproducible(&step).await? {
-                    return Ok(Repetition::UnstableStep(step));
-                }
-            }
-            self.realise(last, &[]).await?;
-        }
-        // `--rebuild` only repeats the last derivation. `--keep-failed` keeps a different output as `PATH.check`.
-        let built =
-            self.build_link(&[&["--rebuild", "--keep-failed"][..], &NO_REMOTE_BUILDERS].concat()).await;
-        if built.is_err() && self.has_logged_difference() {
-            let different = self.folder.first_store_path().map(|path| format!("{}.check", path.display()));
-            return Ok(match different.map(PathBuf::from).filter(|path| path.exists()) {
-                Some(different) => Repetition::Output(different),
-                None => Repetition::UnstableStep(derivations.join(" ")),
-            });
-        }
-        built?;
-        self.check_origins().await?;
-        Ok(Repetition::Output(self.linked_output()))
-    }
-
-    /// Builds a derivation again, and compares its outputs with the outputs in the store.
-    async fn is_reproducible(&self, derivation: &str) -> Result<bool, Error> {
-        // `--check` needs all outputs, and the garbage collector may have deleted some.
-        self.realise(derivation, &[]).await?;
-        match self.realise(derivation, &[&["--check"][..], &NO_REMOTE_BUILDERS].concat()).await {
-            Err(_) if self.has_logged_difference() => Ok(false),
-            checked => checked.map(|()| true),
-        }
-    }
-
-    fn has_logged_difference(&self) -> bool {
-        self.folder.end_of_log(SEARCHED_LOG_BYTES).is_ok_and(|end| end.contains(NOT_DETERMINISTIC))
-    }
-
-    async fn check_origins(&self) -> Result<(), Error> {
-        for derivation in self.derivations(&[]).await? {
-            check_origin(self.nix, &derivation).await?;
-        }
-        Ok(())
-    }
-
-    fn linked_output(&self) -> PathBuf {
-        let link = self.folder.store_link();
-        link.read_link().unwrap_or(link)
-    }
-
-    async fn derivations(&self, options: &[&str]) -> Result<Vec<String>, Error> {
-        let paths = text(self.flake_command(&["path-info", "--derivation"]).args(options)).await?;
-        Ok(paths.lines().map(str::to_owned).collect())
-    }
-
-    async fn build_link(&self, options: &[&str]) -> Result<(), Error> {
-        let mut build = self.flake_command(&["build"]);
-        logged(build.args(options).arg("--out-link").arg(self.folder.store_link()), &self.folder.log()).await
-    }
-
-    async fn realise(&self, derivation: &str, options: &[&str]) -> Result<(), Error> {
-        let mut realise = store_command(self.sandbox);
-        self.restrict(realise.args(["--realise", derivation]).args(options));
-        logged(&mut realise, &self.folder.log()).await
-    }
-
-    fn flake_command(&self, subcommand: &[&str]) -> Command {
-        let mut nix = nix_command(self.sandbox);
-        nix.current_dir(self.folder.source()).args(subcommand);
-        nix.args([&format!(".#{}", self.attribute), "--no-update-lock-file"]);
-        nix.args(["--option", "accept-flake-config", "false", "--option", "pure-eval", "true"]);
-        self.restrict(&mut nix);
-        nix
-    }
-
-    /// Limits a command to the allowed caches, and to the sandbox of Nix.
-    fn restrict(&self, command: &mut Command) {
-        command.args(["--option", "substituters", &self.nix.caches.join(" ")]);
-        if self.sandbox.is_some() {
-            command.args(["--option", "sandbox", "true", "--option", "sandbox-fallback", "false"]);
         }
     }
 }

@@ -78,7 +78,7 @@ impl Registry {
             }
         };
         let (mut index, mut delays) = (read_index().await?, RetryPolicy::REGISTRY.delays());
-        while let Some(bytes) = merged(index.as_ref(), manifests)? {
+        while let Some(bytes) = add_missing_entries(index.as_ref(), manifests)? {
             let delay = delays.next().ok_or("other clients write to it at the same time")?;
             self.put_tag(repository, &tag, media_type::INDEX, &bytes).await.map_err(words)?;
             // A concurrent writer that read the old index may overwrite this entry. The read after the wait detects
@@ -96,8 +96,11 @@ impl Registry {
 }
 
 /// The index with `manifests` added; `None` if it contains all of them already.
-fn merged(now: Option<&RawManifest>, manifests: &[&Manifest]) -> Result<Option<Vec<u8>>, String> {
-    let mut index = match now {
+fn add_missing_entries(
+    current: Option<&RawManifest>,
+    manifests: &[&Manifest],
+) -> Result<Option<Vec<u8>>, String> {
+    let mut index = match current {
         None => json!({"schemaVersion": 2, "mediaType": media_type::INDEX, "manifests": []}),
         Some(raw) if raw.media_type == media_type::INDEX => {
             parse(&raw.bytes, &Shape::Any).map_err(|error| error.to_string())?
@@ -161,22 +164,22 @@ mod tests {
         let theirs = raw(
             r#"{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[{"mediaType":"x/y","digest":"sha512:00","size":1,"new":true}],"annotations":{"a":"b"}}"#,
         );
-        let bytes = merged(Some(&theirs), &[&ours]).unwrap().unwrap();
+        let bytes = add_missing_entries(Some(&theirs), &[&ours]).unwrap().unwrap();
         let index: Value = serde_json::from_slice(&bytes).unwrap();
         assert_eq!(index["annotations"]["a"], "b");
         assert_eq!(index["manifests"][0]["new"], true);
         assert_eq!(index["manifests"][1]["artifactType"], media_type::BUNDLE);
         assert_eq!(index["manifests"][1]["annotations"]["k"], "v");
         let again = raw(std::str::from_utf8(&bytes).unwrap());
-        assert_eq!(merged(Some(&again), &[&ours]), Ok(None));
-        let bytes = merged(None, &[&ours]).unwrap().unwrap();
+        assert_eq!(add_missing_entries(Some(&again), &[&ours]), Ok(None));
+        let bytes = add_missing_entries(None, &[&ours]).unwrap().unwrap();
         assert_eq!(entries(&bytes).unwrap().len(), 1);
         assert_eq!(
-            merged(Some(&raw(r#"{"manifests":null}"#)), &[&ours])
+            add_missing_entries(Some(&raw(r#"{"manifests":null}"#)), &[&ours])
                 .unwrap()
                 .map(|b| entries(&b).unwrap().len()),
             Some(1)
         );
-        assert!(merged(Some(&raw(r#"{"layers":[]}"#)), &[&ours]).is_err());
+        assert!(add_missing_entries(Some(&raw(r#"{"layers":[]}"#)), &[&ours]).is_err());
     }
 }
