@@ -39,9 +39,7 @@ pub(super) struct FlakeBuild<'a> {
 impl FlakeBuild<'_> {
     /// Builds the attribute, and returns its store path. The link in the folder keeps it in the store.
     pub(super) async fn build(&self) -> Result<PathBuf, Error> {
-        let built = self.build_link(&[]).await;
-        let has_flake = self.folder.source().join("flake.nix").exists();
-        built.map_err(|error| if has_flake { error } else { error.hint(NO_FLAKE_HINT) })?;
+        self.build_link(&[]).await.map_err(|error| self.hint_at_missing_flake(error))?;
         self.check_origins().await?;
         Ok(self.linked_output())
     }
@@ -50,8 +48,8 @@ impl FlakeBuild<'_> {
     ///
     /// Nix keeps an output that is still in use. If the image differs, [`Self::repeat`] checks such an output.
     pub(super) async fn build_again(&self) -> Result<PathBuf, Error> {
-        // If the flake cannot be evaluated, the build reports the cause.
-        for derivation in self.derivations(&[]).await.unwrap_or_default() {
+        let derivations = self.derivations(&[]).await.map_err(|error| self.hint_at_missing_flake(error))?;
+        for derivation in derivations {
             for output in Closure::query(&derivation).await?.own_outputs(self.nix).await?.iter().rev() {
                 let _ = logged(store_command(None).args(["--delete", output]), &self.folder.log()).await;
             }
@@ -101,6 +99,10 @@ impl FlakeBuild<'_> {
             Err(_) if self.has_logged_difference() => Ok(false),
             checked => checked.map(|()| true),
         }
+    }
+
+    fn hint_at_missing_flake(&self, error: Error) -> Error {
+        if self.folder.source().join("flake.nix").exists() { error } else { error.hint(NO_FLAKE_HINT) }
     }
 
     fn has_logged_difference(&self) -> bool {

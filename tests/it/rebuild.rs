@@ -393,6 +393,21 @@ fn an_unstable_build_signs_nothing() {
     assert_eq!(statuses(&project.rebuild(&["--retry"]).exits(0)), ["v1.0.0 voted"]);
 }
 
+/// Without the list of derivations, no output is deleted, and Nix would return the old one.
+#[test]
+fn a_retry_fails_if_the_flake_cannot_be_evaluated() {
+    let project = project();
+    let commit = release(&project, "v1.0.0");
+    let fail_once =
+        r#"if [ "$3" = path-info ] && rm "$HOME/outage"; then echo "input not fetched" >&2; exit 1; fi"#;
+    project.install("nix", &format!("{fail_once}\n{NIX}"));
+    project.env.write("outage", "");
+    let run = project.rebuild(&["--retry"]).exits(3);
+    assert!(detail(&run).contains("input not fetched"), "{}", run.stdout);
+    assert_eq!((builds(&project), project.is_approved(&commit)), (0, false));
+    assert_eq!(statuses(&project.rebuild(&["--retry"]).exits(0)), ["v1.0.0 voted"]);
+}
+
 #[test]
 fn another_nar_hash_is_a_difference_unless_only_the_image_must_agree() {
     let project = project();
