@@ -2,6 +2,7 @@
 //!
 //! Most tests begin with a [`TestEnv`].
 
+mod keys;
 pub mod peers;
 pub mod promote_faults;
 mod run;

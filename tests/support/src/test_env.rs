@@ -8,6 +8,7 @@ use quorate_bed::image::{self, Image};
 use quorate_bed::{Bed, RegistryOptions, client};
 use serde_json::Value;
 
+use crate::keys::write_builder_keys;
 use crate::{Run, quorate_program};
 
 pub const COMMIT: &str = "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
@@ -24,7 +25,7 @@ pub const ARM64: (&str, &str) = ("arm64", "aarch64-linux");
 pub const LAYER_ZSTD: &str = "application/vnd.oci.image.layer.v1.tar+zstd";
 pub const NAR_HASH: &str = "sha256-pQpattmS9VmO3ZIQUFn66az8GSmB4IvYhTTCFn6SUmo=";
 
-/// A project with servers, builders and a policy.
+/// A project with servers, builders and a policy. The builders of all projects have the same keys.
 pub struct TestEnv {
     pub bed: Bed,
     folder: tempfile::TempDir,
@@ -40,9 +41,7 @@ impl TestEnv {
     pub fn on(bed: Bed) -> Self {
         let env = Self { bed, folder: tempfile::tempdir().unwrap() };
         env.write("root.json", env.bed.trusted_root().to_string());
-        for builder in ["github", "garnix", "basement"] {
-            env.quorate(&["key", "generate", &format!("{builder}.key")]).exits(0);
-        }
+        write_builder_keys(env.folder());
         env.write("quorate.toml", env.policy(2));
         env
     }

@@ -11,6 +11,7 @@ use quorate_bed::{Log, Tsa, trusted_root};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::keys::write_builder_keys;
 use crate::peers::registries::Registry;
 
 /// The commit that is released.
@@ -57,8 +58,8 @@ impl Project {
              platforms = [\"linux/amd64\", \"linux/arm64\"]\nquorum = 2\n",
             project.image()
         );
+        write_builder_keys(project.folder.path());
         for (name, operator) in BUILDERS {
-            project.run(0, &["key", "generate", &format!("{name}.key")]);
             let _ = write!(
                 policy,
                 "\n[[builder]]\nname = \"{name}\"\noperator = \"{operator}\"\nkey = \"{name}.key.pub\"\n"
