@@ -8,7 +8,6 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
-use std::time::Duration;
 use std::{env, fs, thread};
 
 use alloy_primitives::{B256, keccak256};
@@ -17,7 +16,7 @@ use libtest_mimic::{Arguments, Failed, Trial};
 use quorate::anchor::contract::{self, Proven};
 use quorate::oci::Digest;
 use quorate_bed::client;
-use quorate_support::waiting::{wait_for_message, wait_until};
+use quorate_support::waiting::{poll_until, wait_for_message, wait_until};
 use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use serde_json::{Value, json};
 
@@ -421,7 +420,7 @@ fn agreed(tools: &Path) {
 
     // A chain that stands still, by the clock of its blocks.
     with("max_age = \"1h\"", "max_age = \"1s\"");
-    thread::sleep(Duration::from_secs(3));
+    poll_until("the last block is too old", || env.quorate(&["verify", &release.reference]).code == 3);
     env.quorate(&["verify", &release.reference]).exits(3).says("the policy allows");
 }
 

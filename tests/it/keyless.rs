@@ -9,7 +9,7 @@ use quorate_bed::issuer::{github_job, gitlab_job};
 use quorate_bed::{
     Answer, Fault, FaultAction, Fulcio, Issuer, Misissue, RegistryOptions, RekorV1, client, keyless_root,
 };
-use quorate_support::waiting::{wait_until, with_rising_timeout};
+use quorate_support::waiting::{wait_for_expiry, wait_until, with_rising_timeout};
 use quorate_support::{
     AMD64, ARM64, COMMIT, GITHUB, GITLAB, MAIN, NAR_HASH, OTHER_COMMIT, Release, Run, SOURCE, TestEnv, cell,
 };
@@ -532,7 +532,8 @@ fn a_certificate_that_expires_during_the_run_is_replaced() {
     let works = Works::new(RegistryOptions::default());
     works.policy(1);
     let release = works.env.release("git-1", "hello");
-    works.fulcio.set_lifetime(Duration::from_secs(3));
+    let lifetime = Duration::from_secs(3);
+    works.fulcio.set_lifetime(lifetime);
     let gate = quorate_bed::Gate::default();
     works.rekor.fault(gate.fault().times(1));
     std::thread::scope(|scope| {
@@ -540,7 +541,8 @@ fn a_certificate_that_expires_during_the_run_is_replaced() {
         wait_until("the first entry", || gate.is_reached());
         // The first certificate expires, and the next one does not.
         works.fulcio.set_lifetime(Duration::from_secs(600));
-        std::thread::sleep(Duration::from_secs(5));
+        // The log states its time in whole seconds.
+        wait_for_expiry("the certificate", SystemTime::now() + lifetime + Duration::from_secs(1));
         gate.open();
     });
     assert!(works.rekor.size() > 2, "a vote was signed twice");

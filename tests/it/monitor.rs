@@ -14,6 +14,7 @@ use flate2::write::GzEncoder;
 use jiff::{SignedDuration, Timestamp};
 use quorate::oci::{Digest, media_type};
 use quorate_bed::{Answer, Fault, FaultAction, Log, RegistryOptions, RekorV1, client, image, keyless_root};
+use quorate_support::waiting::poll_until;
 use quorate_support::{AMD64, Run, TestEnv};
 use serde_json::{Value, json};
 
@@ -187,7 +188,11 @@ fn builders_agree_on_what_the_policy_requires() {
     // Votes that are too old for `verify` still corroborate each other.
     let image = fs::read_to_string(env.path("image.toml")).unwrap();
     env.write("image.toml", image.replacen("quorum = 2\n", "quorum = 2\nverify_max_age = \"1s\"\n", 1));
-    thread::sleep(Duration::from_secs(2));
+    poll_until("the votes are too old", || {
+        let verdict =
+            env.quorate(&["verify", &release.reference, "--policy", "image.toml", "-o", "json"]).json();
+        quorate_support::cell(&verdict, "linux/amd64", "garnix") == "rejected too-old"
+    });
     let agreed = monitor(&env, &["--policy", "image.toml", "--agree-within", "1ms"]).exits(0).json();
     assert_eq!(agreed["totals"]["accounted"], 2);
 }

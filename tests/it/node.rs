@@ -10,6 +10,7 @@ use jiff::Timestamp;
 use quorate::cluster::kept::Kept;
 use quorate::oci::media_type;
 use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, client};
+use quorate_support::waiting::wait_for_expiry;
 use quorate_support::{AMD64, ARM64, NAR_HASH, Run, TestEnv};
 
 const BOTH: [&str; 2] = ["github", "garnix"];
@@ -204,7 +205,7 @@ fn a_node_behind_a_cache_reads_new_dissents() {
     env.bed.registry.fault(Fault::status(503).path(&good.images[1].manifest_digest));
     pull(true, "so cached votes decided");
     node.write("cluster.toml", &format!("stale = \"1s\"\n{ENFORCE}"));
-    std::thread::sleep(Duration::from_secs(2));
+    wait_for_expiry("the kept votes", (node.answered() + Duration::from_secs(2)).into());
     pull(false, "registry-server-error");
     // A dissent counts, even if the votes of the other platform cannot be read.
     node.write("cluster.toml", ENFORCE);

@@ -101,11 +101,12 @@ fn revocation_and_rules_on_time_hold_against_real_timestamps() {
 fn old_votes_still_approve_running_images_and_let_tags_move() {
     let env = TestEnv::open();
     let old = env.release("git-1", "one");
+    env.bed.tsa.set_time(Some(std::time::SystemTime::now() - std::time::Duration::from_secs(60)));
     env.attest_all(&old, &["github", "garnix"]);
+    env.bed.tsa.set_time(None);
     env.quorate(&["promote", &old.reference, "--tag", "latest"]).exits(0);
     let new = env.release("git-2", "two");
     let later = ["--commit", quorate_support::OTHER_COMMIT, "--sequence", "1763700001"];
-    std::thread::sleep(std::time::Duration::from_secs(6));
     for builder in ["github", "garnix"] {
         for system in [quorate_support::AMD64.1, quorate_support::ARM64.1] {
             env.attest(&new, builder, system, &later).exits(0);

@@ -16,7 +16,7 @@ use quorate::edge::registry::{
 };
 use quorate::oci::{Descriptor, Digest, Manifest, Repository, media_type};
 use quorate_bed::{Answer, Auth, Fault, FaultAction, Registry as Bed, RegistryOptions};
-use quorate_support::waiting::{with_rising_latency, with_rising_timeout};
+use quorate_support::waiting::{wait_for_expiry, with_rising_latency, with_rising_timeout};
 
 use crate::registry_support::*;
 
@@ -125,7 +125,7 @@ fn a_token_is_not_sent_after_its_lifetime() {
             begun.elapsed() < lifetime / 2 && found.unwrap().is_some()
         };
         let first = ask();
-        std::thread::sleep(lifetime + Duration::from_millis(100));
+        wait_for_expiry("the token", std::time::SystemTime::now() + lifetime);
         if !(first && ask()) {
             return false;
         }

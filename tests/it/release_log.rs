@@ -3,7 +3,7 @@
 #[cfg(unix)]
 use std::fmt::Write as _;
 use std::process::Stdio;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use quorate_bed::{Fault, FaultAction, Witness, client, image};
 use quorate_support::waiting::with_rising_timeout;
@@ -532,9 +532,7 @@ fn the_webhook_checks_the_log_and_works_while_it_is_down() {
     assert!(refused["status"]["message"].to_string().contains("anchor-missing"), "{refused}");
     // `latest` names an old release when the tag is read again.
     harbour.move_tag("latest", "1.0.0");
-    std::thread::sleep(Duration::from_secs(6));
-    let moved = asked(&hook, "/mutate", &latest);
-    assert!(moved["patch"].is_null(), "{moved}");
+    runtime.block_on(hook.ask_until("/mutate", "shop", &pod(&latest), |moved| moved["patch"].is_null()));
     let refused = asked(&hook, "/validate", &latest);
     assert!(refused["status"]["message"].to_string().contains("tag-outdated"), "{refused}");
 

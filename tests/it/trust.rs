@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, SystemTime};
 
 use quorate_bed::{Answer, Bed, Fault, FaultAction, Log, RegistryOptions, Tuf};
+use quorate_support::waiting::poll_until;
 use quorate_support::{Release, Run, TestEnv, cell};
 
 const PAST: &str = "2020-01-01T00:00:00Z";
@@ -247,7 +247,7 @@ fn cached_metadata_is_valid_until_it_expires() {
     let world = World::new();
     // On a busy machine, the metadata can expire before both checks have ended. Then it gets a longer life.
     let mut lives = [3, 10, 30, 100].into_iter();
-    let expiry = loop {
+    loop {
         let life = lives.next().expect("the checks take too long");
         let expiry = jiff::Timestamp::from_second(jiff::Timestamp::now().as_second() + life).unwrap();
         world.tuf.expire("timestamp", &expiry.to_string());
@@ -255,10 +255,10 @@ fn cached_metadata_is_valid_until_it_expires() {
         if jiff::Timestamp::now() < expiry {
             online.exits(0);
             offline.exits(0);
-            break SystemTime::from(expiry);
+            break;
         }
-    };
-    std::thread::sleep(expiry.duration_since(SystemTime::now()).unwrap_or_default() + Duration::from_secs(1));
+    }
+    poll_until("the metadata expires", || world.verify_offline().code != 0);
     world.verify_offline().exits(3).says("timestamp metadata expired");
     world.tuf.expire("timestamp", "2049-01-01T00:00:00Z");
     world.verify().exits(0);

@@ -12,6 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use futures_util::future::{join_all, select_all};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use quorate_bed::{Fault, FaultAction, client};
+use quorate_support::waiting::wait_for_expiry;
 use quorate_support::webhook_client::{NAME, WebhookClient, pod, trusting};
 use quorate_support::webhook_process::WebhookProcess;
 use quorate_support::{AMD64, NAR_HASH, TestEnv};
@@ -56,14 +57,8 @@ fn a_pod_runs_only_with_the_judged_digest() {
         }
         // After a new vote, the next requests but a few are approved.
         env.attest_all(&short, &BOTH);
-        let voted = Instant::now();
-        while hook.ask("/validate", "other", &pod(&short.reference)).await["warnings"]
-            .to_string()
-            .contains("not met")
-        {
-            assert!(voted.elapsed() < Duration::from_secs(300));
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        }
+        let is_met = |said: &Value| !said["warnings"].to_string().contains("not met");
+        hook.ask_until("/validate", "other", &pod(&short.reference), is_met).await;
 
         assert_eq!(hook.status("/healthz").await.0, 200);
         assert_eq!(hook.status("/readyz").await.0, 200);
@@ -169,9 +164,9 @@ fn approved_images_still_run_while_their_registry_is_down() {
         let whole = format!("{}@{}", good.reference, good.digest);
         assert!(!hook.ask("/mutate", "shop", &pod(&good.reference)).await["patch"].is_null());
         env.bed.registry.fault(Fault::status(503));
-        // After this, the tag must be read again.
-        tokio::time::sleep(Duration::from_secs(6)).await;
-        let patched = hook.ask("/mutate", "shop", &pod(&good.reference)).await;
+        let is_read_again =
+            |_: &Value| env.bed.registry.log().iter().any(|request| request.status == Some(503));
+        let patched = hook.ask_until("/mutate", "shop", &pod(&good.reference), is_read_again).await;
         assert!(!patched["patch"].is_null(), "{patched}");
         let said = hook.ask("/validate", "shop", &pod(&whole)).await;
         assert_eq!((&said["allowed"], &said["warnings"]), (&true.into(), &Value::Null), "{said}");
@@ -200,7 +195,7 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
         );
     });
     env.bed.registry.fault(Fault::status(503));
-    let port = first.serving.reviews.port();
+    let (last_read, port) = (std::time::SystemTime::now(), first.serving.reviews.port());
     // A new replica copies the votes of the first one. A restarted replica finds the stored votes.
     let second = WebhookClient::with(&env, &["--keep", "second", "--twins", &format!("localhost:{port}")]);
     drop(first);
@@ -223,7 +218,7 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
     drop((stranger, third));
     // Votes that are too old are not used.
     env.write("cluster.toml", format!("stale = \"1s\"\n{CLUSTER}"));
-    std::thread::sleep(Duration::from_secs(2));
+    wait_for_expiry("the kept votes", last_read + Duration::from_secs(2));
     let late = WebhookClient::start(&env);
     run(async {
         let said = late.ask("/validate", "shop", &pod(&whole)).await;

@@ -345,8 +345,12 @@ fn a_token_expires() {
     let path = "/v2/app/tags/list";
     let short = token_of(&token(&host, scope, Some(CREDENTIALS)));
     assert_eq!(with_token(&host, "GET", path, &short).status, 200);
-    thread::sleep(Duration::from_millis(1050));
-    let refused = with_token(&host, "GET", path, &short);
+    let poll = || {
+        thread::sleep(Duration::from_millis(50));
+        with_token(&host, "GET", path, &short)
+    };
+    let refused = std::iter::repeat_with(poll).take(100).find(|answer| answer.status != 200);
+    let refused = refused.expect("the token expires");
     assert_eq!(refused.status, 401);
     let challenge = refused.header("www-authenticate").expect("a challenge");
     assert!(challenge.ends_with(",error=\"invalid_token\""));

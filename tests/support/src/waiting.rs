@@ -2,10 +2,12 @@
 
 use std::io::Read as _;
 use std::process::Child;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 /// After this, an event is not going to come.
-const PATIENCE: Duration = Duration::from_secs(300);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
+/// The pause between two checks that each take a request or a process.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Waits until a condition holds.
 #[track_caller]
@@ -21,9 +23,15 @@ pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
 #[track_caller]
 pub fn poll_until(what: &str, mut holds: impl FnMut() -> bool) {
     wait_until(what, || {
-        std::thread::sleep(Duration::from_millis(250));
+        std::thread::sleep(POLL_INTERVAL);
         holds()
     });
+}
+
+/// Waits until the clock has passed the end of a lifetime, if a check of its expiry would change the test.
+#[track_caller]
+pub fn wait_for_expiry(what: &str, end: SystemTime) {
+    wait_until(what, || SystemTime::now() > end);
 }
 
 /// Reads the stderr of a process up to the end of `text`. The rest stays in the pipe.

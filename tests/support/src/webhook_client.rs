@@ -1,12 +1,14 @@
 //! A running webhook, and a client that sends reviews like a Kubernetes API server.
 
 use std::path::Path;
+use std::time::Instant;
 
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
 
 use crate::TestEnv;
+use crate::waiting::{PATIENCE, POLL_INTERVAL};
 use crate::webhook_process::WebhookProcess;
 
 pub const NAME: &str = "quorate.quorate.svc";
@@ -58,7 +60,26 @@ impl WebhookClient {
         self.ask_about_change(path, namespace, &Value::Null, object).await
     }
 
-    /// The same for an object that was there before.
+    /// Repeats an admission review until its `response` has a property, and returns this response.
+    pub async fn ask_until(
+        &self,
+        path: &str,
+        namespace: &str,
+        object: &Value,
+        holds: impl Fn(&Value) -> bool,
+    ) -> Value {
+        let start = Instant::now();
+        loop {
+            let response = self.ask(path, namespace, object).await;
+            if holds(&response) {
+                return response;
+            }
+            assert!(start.elapsed() < PATIENCE, "waited in vain: {response}");
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Like [`Self::ask`], for an object that was there before.
     pub async fn ask_about_change(&self, path: &str, namespace: &str, old: &Value, object: &Value) -> Value {
         let operation = if old.is_null() { "CREATE" } else { "UPDATE" };
         let review = json!({
