@@ -162,39 +162,51 @@ pub fn text(report: &Report) -> String {
 json_types! {
     pub(super) struct AnchorJson { anchored: Vec<ProvenJson>, logs: Vec<ReleaseLogJson> }
     pub(super) struct AnchoredJson {
+        /// The name of the log.
         log: String,
+        /// The position of the release in the log, from 0.
         index: Option<u64>,
-        size: Option<u64>,
+        size: Option<u64> as Minimum(1),
+        /// When the last of the required witnesses signed the log with this release.
         seen: Option<String>,
-        action: &'static str,
+        action: &'static str as Words(&["added", "already", "renewed", "planned"]),
     }
     struct ProvenJson {
         #[serde(flatten)]
         entry: AnchoredJson,
+        /// A C2SP tlog-proof that includes the record of the release.
         proof: Option<String>,
     }
     struct ReleaseLogJson {
         log: String,
         place: String,
         seen: Option<String>,
+        /// Whether the signatures of the witnesses are too old to decide which release a tag must name.
         stale: bool,
         witnesses: Vec<WitnessJson>,
+        /// How many releases have been in the log so long that tags must follow them.
         settled: usize,
         releases: Vec<ReleaseJson>,
     }
     struct WitnessJson { name: String, seen: Option<String> }
     struct ReleaseJson {
         index: usize,
-        root: String,
+        /// The Merkle root of the release's record.
+        root: String as Digest,
+        /// The repository of the release, if the policy has it.
         repository: Option<String>,
-        image: String,
-        commit: String,
+        image: String as Digest,
+        commit: String as Commit,
         sequence: u64,
         target: Option<String>,
         r#ref: Option<String>,
         systems: BTreeMap<String, SystemJson>,
     }
-    struct SystemJson { manifest: String, config_digest: String, nar_hash: String }
+    struct SystemJson {
+        manifest: String as Digest,
+        config_digest: String as Digest,
+        nar_hash: String as NarHash,
+    }
 }
 
 /// The JSON document of `anchor`.

@@ -118,20 +118,20 @@ pub fn text(report: &Report) -> String {
 
 json_types! {
     pub(super) struct AssembleJson {
-        outcome: &'static str,
+        outcome: &'static str as Words(&["assembled", "dry-run"]),
         image: ImageJson,
         size: usize,
         tags: Vec<String>,
-        annotations: BTreeMap<String, String>,
+        annotations: BTreeMap<String, String> as Annotations,
         manifests: Vec<ChildJson>,
-        left_out: Vec<String>,
-        attachments: Vec<AttachmentJson>,
+        left_out: Vec<String> as Digest,
+        attachments: Vec<AttachmentJson> as Attachments and AddedLater,
     }
     struct ChildJson {
-        platform: String,
+        platform: String as Platform,
         #[serde(flatten)]
         descriptor: DescriptorJson,
-        annotations: BTreeMap<String, String>,
+        annotations: BTreeMap<String, String> as Annotations,
         source: String,
     }
     struct MetadataJson {

@@ -193,13 +193,17 @@ pub(crate) fn describe_skipped(results: &[AttachmentResult]) -> Option<String> {
 
 json_types! {
     pub(super) struct AttachmentJson {
-        subject: Option<String>,
-        digest: Option<String>,
+        /// The manifest or index that the attachment belongs to, if it is known.
+        subject: Option<String> as Digest,
+        /// Null if the attachments of the subject could not be listed completely.
+        digest: Option<String> as Digest,
+        /// The tag under which cosign stores the attachment. A referrer has none.
         tag: Option<String>,
         artifact_type: Option<String>,
         predicate_types: Vec<String>,
-        action: &'static str,
-        reason: Option<&'static str>,
+        action: &'static str as Words(&["copied", "present", "planned", "skipped"]),
+        /// Why the attachment was skipped.
+        reason: Option<&'static str> as Codes(crate::reason::AttachmentCode::TOPICS),
         detail: Option<String>,
     }
 }

@@ -67,7 +67,7 @@ pub struct Attested {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Attached {
     /// The manifest that carries the bundle.
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(test, schemars(with = "String", transform = super::json::forms::Form::Digest))]
     pub manifest: Digest,
     /// `referrers`, or the tag of the vote.
     pub place: String,
@@ -140,37 +140,52 @@ json_types! {
     #[serde(untagged)]
     pub(super) enum AttestJson<'a> {
         One(BuildJson<'a>),
-        Several { outcome: &'static str, builds: Vec<Typed<BuildJson<'a>>> },
-        Unfinished { error: ErrorJson, builds: Vec<Typed<BuildJson<'a>>> },
+        Several {
+            outcome: &'static str as Words(&["attested", "already", "differs"]),
+            builds: Vec<Typed<BuildJson<'a>>> as WithoutField("error"),
+        },
+        Unfinished { error: ErrorJson, builds: Vec<Typed<BuildJson<'a>>> as WithoutField("reason") },
     }
     #[serde(untagged, rename_all_fields = "camelCase")]
+    #[cfg_attr(test, schemars(inline))]
     pub(super) enum BuildJson<'a> {
         Signed {
-            outcome: &'static str,
+            outcome: &'static str as Words(&["attested", "already"]),
             name: String,
             predicate_type: &'static str,
-            manifest: String,
-            system: &'static str,
+            manifest: String as Digest,
+            system: &'static str as System,
             builder: &'a str,
+            /// The fingerprint of the key, or the identity in the certificate.
             signer: SignerJson,
-            commit: String,
+            commit: String as Commit,
             sequence: u64,
-            nar_hash: String,
-            config_digest: String,
-            statement: String,
-            message: String,
-            bundle: String,
+            nar_hash: String as NarHash,
+            config_digest: String as Digest,
+            statement: String as Digest,
+            message: String as Digest,
+            bundle: String as Digest,
             log_index: Option<u64>,
             time: Option<String>,
             attached: Option<&'a Attached>,
         },
-        Differs { outcome: &'static str, manifest: String, reason: &'static str, detail: &'a str },
-        /// `monitor --record` reads the two digests.
-        Unfinished { error: ErrorJson, statement: String, message: String },
+        Differs {
+            outcome: &'static str as Word("differs"),
+            manifest: String as Digest,
+            reason: &'static str as Reason,
+            detail: &'a str,
+        },
+        Unfinished {
+            error: ErrorJson,
+            /// The SHA-256 of the statement, which a log may have.
+            statement: String as Digest and AddedLater,
+            /// The SHA-256 of the signed bytes. `monitor --record` reads both digests.
+            message: String as Digest and AddedLater,
+        },
     }
     #[serde(untagged)]
     pub(super) enum SignerJson {
-        Key { key: String },
+        Key { key: String as Digest },
         Certificate { issuer: String, san: String },
     }
 }

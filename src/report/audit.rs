@@ -309,34 +309,46 @@ fn named(image: &Image) -> String {
 
 json_types! {
     pub(super) struct AuditJson<'a> {
-        answer: Option<&'static str>,
+        /// The most severe answer; null if no image is used.
+        answer: Option<&'static str> as Answer,
         policy: DigestJson,
         cluster: Option<DigestJson>,
+        /// How many images have each answer.
         totals: AnswersJson,
+        /// The namespaces without which no node becomes ready.
         start_nodes: BTreeSet<&'a str>,
+        /// The kinds of objects that were not checked, with their numbers. Other programs can run images for them.
         unchecked: Vec<UncheckedJson<'a>>,
         workloads: Vec<WorkloadJson<'a>>,
         images: Vec<AuditedJson<'a>>,
     }
     struct AnswersJson { met: usize, exempt: usize, undecided: usize, uncovered: usize, refused: usize }
-    struct UncheckedJson<'a> { kind: &'a str, objects: usize }
+    struct UncheckedJson<'a> { kind: &'a str, objects: usize as Minimum(1) }
     struct WorkloadJson<'a> {
         namespace: Option<&'a str>,
         kind: &'a str,
         name: &'a str,
+        /// How many Pods of this workload are among the objects.
         pods: usize,
         images: Vec<UseJson<'a>>,
     }
-    struct UseJson<'a> { image: &'a str, answer: &'static str, used_by: Vec<ContainerJson<'a>> }
-    struct ContainerJson<'a> { role: &'static str, name: &'a str }
+    struct UseJson<'a> { image: &'a str, answer: &'static str as Answer, used_by: Vec<ContainerJson<'a>> }
+    struct ContainerJson<'a> {
+        role: &'static str as Words(&["container", "init", "ephemeral", "volume"]),
+        name: &'a str,
+    }
     struct AuditedJson<'a> {
+        /// The full name of the image, as the kubelet writes it.
         image: &'a str,
+        /// The image that runs, as the node reports it.
         running: Option<String>,
-        answer: &'static str,
-        digest: Option<String>,
+        answer: &'static str as Answer,
+        digest: Option<String> as Digest,
+        /// The reason for the answer, in one line.
         detail: &'a str,
         notes: &'a [String],
-        result: Option<Typed<VerifyResultJson<'a>>>,
+        /// The document of `verify`, if the image was judged.
+        result: Option<Typed<VerifyResultJson<'a>>> as VerifyDocument and OrNull,
     }
 
     pub(super) struct ExemptJson<'a> { exempt: Vec<UncoveredJson<'a>> }

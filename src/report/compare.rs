@@ -31,16 +31,26 @@ pub fn text(compared: &[Split]) -> String {
 }
 
 json_types! {
-    pub(super) struct CompareJson<'a> { same: bool, platforms: Vec<ComparedJson<'a>> }
+    pub(super) struct CompareJson<'a> {
+        /// Whether the images run the same files on every platform that was compared.
+        same: bool,
+        platforms: Vec<ComparedJson<'a>>,
+    }
     struct ComparedJson<'a> {
         platform: String,
         same: bool,
-        cause: Option<&'static str>,
+        /// The most severe difference. For equal images, it is about their compression.
+        cause: Option<&'static str> as Codes(crate::reason::Cause::TOPICS),
         config_digest: PairJson,
         differences: Vec<ChangeJson<'a>>,
     }
-    struct PairJson { one: String, other: String }
-    struct ChangeJson<'a> { cause: &'static str, at: &'a str, one: &'a str, other: &'a str }
+    struct PairJson { one: String as Digest, other: String as Digest }
+    struct ChangeJson<'a> {
+        cause: &'static str as Codes(crate::reason::Cause::TOPICS),
+        at: &'a str,
+        one: &'a str,
+        other: &'a str,
+    }
 }
 
 /// The JSON document of `compare`.

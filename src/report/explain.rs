@@ -63,7 +63,8 @@ impl ExplainReport {
 json_types! {
     pub(super) struct ExplainJson { codes: Vec<ExplanationJson> }
     struct ExplanationJson {
-        code: &'static str,
+        code: &'static str as Reason,
+        /// The command or the topic to which this meaning belongs. Some codes have several.
         topic: &'static str,
         meaning: &'static str,
         cause: Option<&'static str>,

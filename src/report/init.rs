@@ -25,8 +25,17 @@ pub fn text(top: &Path, files: &[NewFile]) -> String {
 }
 
 json_types! {
-    pub(super) struct InitJson<'a> { outcome: &'static str, files: Vec<FileJson<'a>> }
-    struct FileJson<'a> { file: String, text: &'a str }
+    pub(super) struct InitJson<'a> {
+        /// Whether the files were written, or only shown.
+        outcome: &'static str as Words(&["written", "planned"]),
+        files: Vec<FileJson<'a>>,
+    }
+    struct FileJson<'a> {
+        /// The path of the file, from the current folder.
+        file: String,
+        /// The content of the file.
+        text: &'a str,
+    }
 }
 
 /// The JSON document of `init`: the files with their content.

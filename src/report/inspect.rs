@@ -50,11 +50,11 @@ pub struct Node {
 
 /// An image of one platform.
 #[derive(Debug, serde::Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PlatformImage"))]
 pub struct Image {
     /// The digest of the configuration.
     #[serde(rename = "configDigest")]
-    #[cfg_attr(test, schemars(with = "String"))]
+    #[cfg_attr(test, schemars(with = "String", transform = super::json::forms::Form::Digest))]
     pub config: Digest,
     /// The platform that the configuration states.
     pub platform: String,
@@ -174,10 +174,11 @@ fn sentence(seen: &Seen) -> String {
 
 json_types! {
     pub(super) struct InspectJson<'a> { image: ImageJson, root: TreeJson<'a> }
+    #[serde(rename = "Node")]
     struct TreeJson<'a> {
         #[serde(flatten)]
         descriptor: DescriptorJson,
-        platform: Option<String>,
+        platform: Option<String> as Platform,
         problem: Option<&'a str>,
         image: Option<&'a Image>,
         evidence: Vec<SeenJson<'a>>,
@@ -188,30 +189,32 @@ json_types! {
         #[serde(flatten)]
         descriptor: DescriptorJson,
         artifact_type: Option<&'a str>,
-        predicate_type: Option<&'a String>,
-        tag: Option<&'a String>,
+        /// The predicate type of a Sigstore bundle, as its annotation states it.
+        predicate_type: Option<&'a String> as AddedLater,
+        /// The tag under which cosign stores the attachment. A referrer has none.
+        tag: Option<&'a String> as AddedLater,
     }
     struct SeenJson<'a> {
-        bundle: String,
-        standing: &'static str,
+        bundle: String as Digest,
+        standing: &'static str as Words(&["unverified", "proven", "rejected"]),
         builder: Option<&'a String>,
         time: Option<String>,
-        reason: Option<&'static str>,
+        reason: Option<&'static str> as Reason,
         detail: Option<&'a String>,
         statement: Option<StatementJson<'a>>,
     }
     struct StatementJson<'a> {
         name: String,
         predicate_type: &'static str,
-        system: &'static str,
+        system: &'static str as System,
         builder: &'a str,
-        commit: &'a str,
+        commit: &'a str as Commit,
         sequence: u64,
         source_uri: Option<&'a str>,
-        r#ref: Option<&'a str>,
+        r#ref: Option<&'a str> as AddedLater,
         target: Option<&'a str>,
-        nar_hash: String,
-        config_digest: String,
+        nar_hash: String as NarHash,
+        config_digest: String as Digest,
     }
 }
 

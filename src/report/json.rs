@@ -1,7 +1,11 @@
 //! The parts that several JSON documents share. The file of each command has the types of its own document.
 
 #[cfg(test)]
-mod tests;
+mod documents;
+#[cfg(test)]
+pub(super) mod forms;
+#[cfg(test)]
+pub(super) mod schemas;
 
 use serde::Serialize;
 use serde_json::Value;
@@ -11,43 +15,96 @@ use crate::oci::release::Refusal;
 use crate::oci::{Descriptor, Digest};
 use crate::policy::WeakSpot;
 
-/// Derives JSON with camelCase names for each type. In tests it also derives a schema, to compare with `schemas/`.
+/// Derives JSON with camelCase names for each type. In tests it also derives the schema, from which `schemas/` is
+/// generated. Doc comments become descriptions, and `digest: String as Digest` narrows a field to a `forms::Form`.
 macro_rules! json_types {
-    ($($type:item)*) => {$(
+    () => {};
+    (
+        $(#[$attribute:meta])*
+        $visibility:vis struct $name:ident $(<$parameter:tt>)? {$(
+            $(#[$field_attribute:meta])*
+            $field_visibility:vis $field:ident: $type:ty $(as $($form:ident $(($argument:expr))?)and+)?
+        ),* $(,)?}
+        $($rest:tt)*
+    ) => {
         #[derive(serde::Serialize)]
         #[cfg_attr(test, derive(schemars::JsonSchema))]
         #[serde(rename_all = "camelCase")]
-        $type
-    )*};
+        $(#[$attribute])*
+        $visibility struct $name $(<$parameter>)? {$(
+            $(#[$field_attribute])*
+            $($(#[cfg_attr(test, schemars(transform = crate::report::json::forms::Form::$form $(($argument))?))])+)?
+            $field_visibility $field: $type,
+        )*}
+        json_types! { $($rest)* }
+    };
+    (
+        $(#[$attribute:meta])*
+        $visibility:vis enum $name:ident $(<$parameter:tt>)? {$(
+            $(#[$variant_attribute:meta])*
+            $variant:ident $(($inner:ty))? $({$(
+                $(#[$field_attribute:meta])*
+                $field:ident: $type:ty $(as $($form:ident $(($argument:expr))?)and+)?
+            ),* $(,)?})?
+        ),* $(,)?}
+        $($rest:tt)*
+    ) => {
+        #[derive(serde::Serialize)]
+        #[cfg_attr(test, derive(schemars::JsonSchema))]
+        #[serde(rename_all = "camelCase")]
+        $(#[$attribute])*
+        $visibility enum $name $(<$parameter>)? {$(
+            $(#[$variant_attribute])*
+            $variant $(($inner))? $({$(
+                $(#[$field_attribute])*
+                $($(#[cfg_attr(test, schemars(transform = crate::report::json::forms::Form::$form $(($argument))?))])+)?
+                $field: $type,
+            )*})?,
+        )*}
+        json_types! { $($rest)* }
+    };
 }
 pub(super) use json_types;
 
 json_types! {
-    /// A whole document: the fields of `body`, and the media type that names their schema.
+    // A whole document: the fields of `body`, and the media type that names their schema.
+    #[cfg_attr(test, schemars(inline))]
     pub(super) struct Typed<T> {
-        media_type: String,
+        media_type: String as MediaType,
         #[serde(flatten)]
         body: T,
     }
-    /// A run without a result. `more` has the fields that the command always prints.
+    /// A run without a result.
     pub(super) struct UndecidedJson<T> {
         error: ErrorJson,
+        // The fields that the command always prints.
         #[serde(flatten)]
         more: T,
     }
     pub(super) struct NoFields {}
     pub(super) struct NoVerdict { pub verdict: () }
     pub(super) struct NoAnswer { pub answer: () }
-    pub(super) struct NoPromotion { pub verdict: (), pub outcome: &'static str, pub tags: [(); 0] }
+    pub(super) struct NoPromotion {
+        pub verdict: (),
+        pub outcome: &'static str as Word("undecided"),
+        pub tags: [(); 0],
+    }
 
+    /// What failed, its causes from the outermost, and the next step.
     pub(super) struct ErrorJson { message: String, causes: Vec<String>, hint: Option<String> }
     /// Images that `push` or `assemble` refuses.
-    pub(super) struct RefusedJson { outcome: &'static str, reason: &'static str, detail: String, hint: &'static str }
-    pub(super) struct ImageJson { repository: String, digest: String }
-    pub(super) struct DescriptorJson { media_type: String, digest: String, size: u64 }
+    pub(super) struct RefusedJson {
+        outcome: &'static str as Word("refused"),
+        reason: &'static str as Reason,
+        detail: String,
+        hint: &'static str,
+    }
+    pub(super) struct ImageJson { repository: String, digest: String as Digest }
+    pub(super) struct DescriptorJson { media_type: String, digest: String as Digest, size: u64 }
     /// A policy or a cluster file.
-    pub(super) struct DigestJson { digest: String }
-    pub(super) struct NoteJson { pub code: &'static str, pub detail: String }
+    #[serde(rename = "FileDigest")]
+    pub(super) struct DigestJson { digest: String as Digest }
+    pub(super) struct NoteJson { pub code: &'static str as Reason, pub detail: String }
 }
 
 /// A document that is part of another document.

@@ -11,7 +11,8 @@ json_types! {
     pub(super) struct KeyJson<'a> {
         private_key: Option<&'a str>,
         public_key: String,
-        fingerprint: String,
+        fingerprint: String as Digest,
+        /// With `anchor key`: the verifier key of the log, `NAME+ID+KEY` (C2SP signed-note).
         #[serde(skip_serializing_if = "Option::is_none")]
         log_key: Option<&'a str>,
     }

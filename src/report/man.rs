@@ -9,7 +9,12 @@ use super::style::Style;
 json_types! {
     pub(super) struct ManJson<'a> { pages: &'a [ManPage] }
     /// A manual page. It has its text only if it is not written to a file.
-    pub(crate) struct ManPage { pub file: String, pub text: Option<String> }
+    pub(crate) struct ManPage {
+        /// The name of the page, or the file to which it was written.
+        pub file: String,
+        /// The page, if it was not written to a file.
+        pub text: Option<String>,
+    }
 }
 
 /// The one page that is printed, or the pages that were written to files.

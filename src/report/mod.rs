@@ -42,6 +42,8 @@ pub mod webhook;
 
 use serde_json::Value;
 
+#[cfg(test)]
+pub(crate) use self::json::schemas::generate_schemas;
 use self::json::{NoAnswer, NoFields, NoPromotion, NoVerdict, UndecidedJson, document};
 pub(crate) use self::render::{Render, ServiceEnded, to_pretty_json};
 use crate::error::Error;

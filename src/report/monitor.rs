@@ -262,7 +262,7 @@ pub fn text(round: &Round, style: Style) -> String {
 
 json_types! {
     pub(super) struct MonitorJson<'a> {
-        outcome: &'static str,
+        outcome: &'static str as Words(&["clear", "unread", "found"]),
         time: String,
         policy: DigestJson,
         logs: Vec<LogJson<'a>>,
@@ -273,7 +273,7 @@ json_types! {
     }
     struct LogJson<'a> {
         log: &'a str,
-        state: &'static str,
+        state: &'static str as Words(&["read", "searched", "begun", "unread", "shrunk", "split"]),
         origin: Option<&'a str>,
         from: u64,
         to: u64,
@@ -282,7 +282,7 @@ json_types! {
         error: Option<ErrorJson>,
     }
     struct SignatureJson<'a> {
-        what: &'static str,
+        what: &'static str as Words(&["waiting", "unread", "alone", "unknown"]),
         builder: &'a str,
         operator: Option<&'a String>,
         signer: &'a str,
@@ -293,10 +293,11 @@ json_types! {
         image: Option<String>,
         detail: String,
     }
-    enum SignedJson { Message(String), Statement(String) }
+    #[serde(untagged)]
+    enum SignedJson { Message { message: String as Digest }, Statement { statement: String as Digest } }
     struct TotalsJson { found: usize, waiting: usize, accounted: usize, unread: usize, entries: u64, left_out: u64 }
 
-    pub(super) struct MonitorEndedJson { outcome: &'static str }
+    pub(super) struct MonitorEndedJson { outcome: &'static str as Word("ended") }
 }
 
 /// The JSON document.
@@ -342,8 +343,8 @@ fn signature_json<'a>(round: &'a Round, standing: Standing, open: &'a Open) -> S
         log: &open.log,
         index: open.index,
         signed: match open.signed {
-            Signed::Message(digest) => SignedJson::Message(digest.to_string()),
-            Signed::Statement(digest) => SignedJson::Statement(digest.to_string()),
+            Signed::Message(digest) => SignedJson::Message { message: digest.to_string() },
+            Signed::Statement(digest) => SignedJson::Statement { statement: digest.to_string() },
         },
         since: open.since.to_string(),
         image: optional(open.image.as_ref()),

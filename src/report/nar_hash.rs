@@ -8,7 +8,7 @@ use super::style::Style;
 use crate::nix::NarHash;
 
 json_types! {
-    pub(super) struct NarHashJson<'a> { path: &'a str, nar_hash: String, base32: String }
+    pub(super) struct NarHashJson<'a> { path: &'a str, nar_hash: String as NarHash, base32: String }
 }
 
 /// A path and its hash.

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::json::{DigestJson, NoteJson, document, json_types};
+use super::json::{DigestJson, document, json_types};
 use super::render::Render;
 use super::style::Style;
 use crate::cluster::containerd::Containerd;
@@ -14,13 +14,23 @@ use crate::policy::{Policy, WeakSpot};
 use crate::text::{in_line, shortened};
 
 json_types! {
-    pub(super) struct NodeAnswerJson<'a> { image: &'a str, answer: &'static str, allowed: bool, detail: &'a str }
+    pub(super) struct NodeAnswerJson<'a> {
+        /// The requested image, with its digest.
+        image: &'a str,
+        answer: &'static str as Answer,
+        /// Whether the image is pulled: the answer allows it, or the cluster file refuses nothing on nodes.
+        allowed: bool,
+        /// The line that containerd gets.
+        detail: &'a str,
+    }
     pub(super) struct NodeCheckJson {
         policy: DigestJson,
         cluster: Option<DigestJson>,
+        /// Whether this node refuses images that are not approved.
         refuses: bool,
-        problems: Vec<NoteJson>,
+        problems: Vec<ProblemJson>,
     }
+    struct ProblemJson { code: &'static str as Codes(crate::reason::NodeCode::TOPICS), detail: String }
 }
 
 /// Whether the node may pull the image.
@@ -139,7 +149,11 @@ impl Render for NodeCheck {
             policy: self.policy.into(),
             cluster: self.cluster.map(Into::into),
             refuses: self.refuses,
-            problems: self.problems.iter().map(Into::into).collect(),
+            problems: self
+                .problems
+                .iter()
+                .map(|one| ProblemJson { code: one.code, detail: one.detail.clone() })
+                .collect(),
         };
         document("application/vnd.quorate.node-check.v1+json", body)
     }

@@ -50,13 +50,13 @@ pub fn text(report: &Report, style: Style) -> String {
 
 json_types! {
     pub(super) struct PackJson {
-        outcome: &'static str,
-        verdict: &'static str,
+        outcome: &'static str as Words(&["packed", "refused"]),
+        verdict: &'static str as Verdict,
         image: ImageJson,
         policy: DigestJson,
         pack: Option<PackedJson>,
     }
-    struct PackedJson { digest: String, size: usize, bundles: usize, tag: Option<String> }
+    struct PackedJson { digest: String as Digest, size: usize, bundles: usize, tag: Option<String> }
 }
 
 /// The JSON document of `pack`.

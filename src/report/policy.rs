@@ -358,10 +358,15 @@ impl Render for NewBuilder {
     }
 
     fn json(&self) -> Value {
-        document(
-            "application/vnd.quorate.builder.v1+json",
-            self.0.iter().cloned().collect::<BTreeMap<_, _>>(),
-        )
+        let field = |name| self.0.iter().find(|(field, _)| field == name).map(|(_, value)| value.as_str());
+        let body = NewBuilderJson {
+            name: field("name").unwrap_or_default(),
+            operator: field("operator").unwrap_or_default(),
+            key: field("key"),
+            issuer: field("issuer"),
+            san: field("san"),
+        };
+        document("application/vnd.quorate.builder.v1+json", body)
     }
 }
 
@@ -370,63 +375,104 @@ json_types! {
         policy: DigestJson,
         images: Vec<ImageRuleJson<'a>>,
         builders: Vec<BuilderJson<'a>>,
+        /// The release logs (`[[anchor]]`).
         anchors: Vec<LogRuleJson<'a>>,
         trusts: Vec<TrustJson<'a>>,
-        /// Only with `--cluster`.
+        /// With `--cluster`: the exemptions of the cluster file.
         #[serde(skip_serializing_if = "Option::is_none")]
         cluster: Option<ClusterJson<'a>>,
     }
     struct ImageRuleJson<'a> {
         repository: String,
-        sources: Vec<String>,
-        targets: Vec<String>,
-        platforms: Vec<String>,
-        optional: Vec<String>,
+        /// The source repositories that a build may have. If the list is empty, all are allowed.
+        sources: Vec<String> as AddedLater,
+        /// The flake attributes that a build may have. If the list is empty, all are allowed.
+        targets: Vec<String> as AddedLater,
+        platforms: Vec<String> as Platform,
+        optional: Vec<String> as Platform,
+        /// The optional platforms that are required from this sequence on.
         since: BTreeMap<String, u64>,
+        /// Whether an image without an index is accepted.
         single: bool,
+        /// The optional fields that a vote must have.
         required_fields: Vec<&'static str>,
+        /// Predicate types that count in addition to quorate's own. They bind no content.
         types: Vec<PredicateTypeJson>,
+        /// The tag rules, in their order. The first matching rule applies.
         tags: Vec<TagRuleJson>,
-        git_tags: String,
-        withdrawn: Vec<WithdrawnJson<'a>>,
+        /// How the git tags of the releases are written.
+        git_tags: String as AddedLater,
+        withdrawn: Vec<WithdrawnJson<'a>> as AddedLater,
         quorum: NonZeroU32,
         voices: usize,
-        distinct_by: Vec<&'static str>,
+        /// The properties in which agreeing builders must differ: the operator, and `distinct_by`.
+        distinct_by: Vec<&'static str>
+            as Words(&["operator", "organisation", "jurisdiction", "infrastructure", "issuer"]) and NonEmptySet,
         environments: &'a BTreeMap<String, NonZeroU32>,
         weak: Vec<NoteJson>,
     }
-    struct PredicateTypeJson { r#type: &'static str, unbound: bool }
+    struct PredicateTypeJson { r#type: &'static str, unbound: bool as True }
     struct TagRuleJson {
+        /// A pattern, or `versions`: a digit first, or `v` and a digit.
         tags: String,
-        rule: &'static str,
+        rule: &'static str as Words(&["immutable", "forward", "newest"]),
         quorum: NonZeroU32,
-        targets: Vec<String>,
+        targets: Vec<String> as AddedLater,
         refs: Vec<String>,
         versions: Option<String>,
     }
-    struct WithdrawnJson<'a> { configs: Vec<String>, commit: Option<String>, reason: &'a str }
+    struct WithdrawnJson<'a> { configs: Vec<String> as Digest, commit: Option<String>, reason: &'a str }
     struct BuilderJson<'a> {
         name: &'a str,
         operator: &'a str,
         trust: &'a str,
-        keys: Vec<String>,
+        keys: Vec<String> as Digest,
         certificates: Vec<IdentityJson<'a>>,
     }
     struct IdentityJson<'a> { issuer: &'a str, san: &'a str }
-    struct LogRuleJson<'a> { log: &'a str, place: String, images: Vec<String>, max_age: i64, witnesses: Vec<String> }
+    struct LogRuleJson<'a> {
+        log: &'a str,
+        place: String,
+        images: Vec<String>,
+        /// In seconds.
+        max_age: i64 as Minimum(1),
+        witnesses: Vec<String>,
+    }
     struct TrustJson<'a> {
         name: &'a str,
+        /// The origin of the trusted root, in words.
         root: String,
-        transparency: &'static str,
-        logs: usize,
-        operators: usize,
+        transparency: &'static str as Words(&["rekor", "rekor-v2", "timestamp", "none"]),
+        logs: usize as Maximum(8),
+        /// The required number of log operators, or 0.
+        operators: usize as Maximum(8) and AddedLater,
         witnesses: WitnessesJson,
     }
-    struct WitnessesJson { need: usize, known: Vec<String> }
-    struct ClusterJson<'a> { digest: String, exempt: Vec<ExemptionJson<'a>>, weak: Vec<NoteJson> }
-    struct ExemptionJson<'a> { repository: String, reason: &'a str, until: Option<String>, digest: Option<String> }
+    struct WitnessesJson {
+        need: usize as Maximum(32),
+        /// The names of the witnesses.
+        known: Vec<String>,
+    }
+    struct ClusterJson<'a> { digest: String as Digest, exempt: Vec<ExemptionJson<'a>>, weak: Vec<NoteJson> }
+    struct ExemptionJson<'a> {
+        repository: String,
+        reason: &'a str,
+        until: Option<String>,
+        digest: Option<String> as Digest,
+    }
 
-    pub(super) struct WithdrawJson<'a> { image: ImageJson, configs: Vec<String>, reason: &'a str }
+    pub(super) struct NewBuilderJson<'a> {
+        name: &'a str,
+        operator: &'a str,
+        /// A public key (PEM).
+        #[serde(skip_serializing_if = "Option::is_none")]
+        key: Option<&'a str>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        issuer: Option<&'a str>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        san: Option<&'a str>,
+    }
+    pub(super) struct WithdrawJson<'a> { image: ImageJson, configs: Vec<String> as Digest, reason: &'a str }
 }
 
 /// The JSON document.

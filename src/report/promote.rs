@@ -600,33 +600,52 @@ json_types! {
     pub(super) struct PromoteJson<'a> {
         #[serde(flatten)]
         verdict: VerdictJson<'a>,
-        outcome: &'static str,
+        outcome: &'static str as Words(&["moved", "unchanged", "refused", "undecided"]),
         dry_run: bool,
         tags: Vec<TagJson<'a>>,
         untagged: Vec<UntaggedJson<'a>>,
+        /// With `--record`: the signed record of the promotion.
         record: Option<RecordJson<'a>>,
+        /// The position of the release in each release log of the policy (`[[anchor]]`).
         anchored: Vec<AnchoredJson>,
+        /// With `--to`: the content that was copied from another repository.
         copied: Option<CopiedJson>,
         #[serde(skip_serializing_if = "Option::is_none")]
         error: Option<ErrorJson>,
     }
     struct TagJson<'a> {
         tag: &'a str,
-        before: Option<String>,
-        after: Option<String>,
-        action: &'static str,
+        before: Option<String> as Digest,
+        after: Option<String> as Digest,
+        action: &'static str
+            as Words(&["created", "moved", "unchanged", "refused", "skipped", "restored", "elsewhere", "unknown"]),
         allowed: Option<&'static str>,
-        reason: Option<&'static str>,
+        reason: Option<&'static str> as Reason,
         detail: Option<&'a String>,
     }
-    struct UntaggedJson<'a> { tag: &'a str, action: &'static str, detail: Option<&'a str> }
+    struct UntaggedJson<'a> {
+        tag: &'a str,
+        action: &'static str as Words(&["removed", "planned", "absent", "kept"]),
+        detail: Option<&'a str>,
+    }
     #[serde(tag = "action", rename_all_fields = "camelCase")]
     enum RecordJson<'a> {
         Planned,
-        Already { bundle: String, time: Option<String> },
-        Attached { bundle: String, time: Option<String>, log_index: Option<u64>, manifest: String, place: &'a str },
+        Already { bundle: String as Digest, time: Option<String> as DateTime },
+        Attached {
+            bundle: String as Digest,
+            time: Option<String> as DateTime,
+            log_index: Option<u64>,
+            manifest: String as Digest,
+            place: &'a str,
+        },
     }
-    struct CopiedJson { from: String, images: usize, attestations: usize, attachments: Vec<AttachmentJson> }
+    struct CopiedJson {
+        from: String,
+        images: usize,
+        attestations: usize,
+        attachments: Vec<AttachmentJson> as Attachments and AddedLater,
+    }
 }
 
 /// The JSON document of `promote`.

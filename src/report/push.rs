@@ -115,15 +115,15 @@ pub fn text(report: &Report) -> String {
 
 json_types! {
     pub(super) struct PushJson {
-        outcome: &'static str,
+        outcome: &'static str as Words(&["dry-run", "pushed", "failed"]),
         image: FirstTargetJson,
         descriptor: PushedJson,
-        system: Option<&'static str>,
-        config_digest: String,
+        system: Option<&'static str> as System,
+        config_digest: String as Digest,
         layers: Vec<DescriptorJson>,
         targets: Vec<TargetJson>,
     }
-    struct FirstTargetJson { repository: Option<String>, digest: String }
+    struct FirstTargetJson { repository: Option<String>, digest: String as Digest }
     struct TargetJson { repository: String, tags: Vec<String>, error: Option<TargetErrorJson> }
     struct TargetErrorJson { message: String, causes: Vec<String> }
     struct PushedJson {

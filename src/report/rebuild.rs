@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use super::json::value;
+use super::json::{json_types, value};
 use super::markdown::escape;
 use super::render::{Render, StepOutputs};
 use super::style::{Style, count, shortened, wrap};
@@ -81,22 +81,38 @@ impl Serialize for Progress {
     }
 }
 
-/// One ref and platform. An error that affects all refs or platforms has a row without them.
-#[derive(Debug, Clone, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub(crate) struct Row {
-    repository: String,
-    #[serde(rename = "ref")]
-    git_ref: Option<String>,
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
-    commit: Option<Commit>,
-    platform: Option<String>,
-    #[cfg_attr(test, schemars(with = "String"))]
-    pub(crate) status: Progress,
-    pub(crate) detail: String,
-    hint: Option<String>,
-    /// The two images of a difference, or the log of a failed build.
-    files: Vec<String>,
+json_types! {
+    /// One ref and platform. An error that affects all refs or platforms has a row without them.
+    #[derive(Debug, Clone)]
+    #[serde(rename = "Build")]
+    pub(crate) struct Row {
+        repository: String,
+        #[serde(rename = "ref")]
+        git_ref: Option<String>,
+        #[cfg_attr(test, schemars(with = "Option<String>"))]
+        commit: Option<Commit>,
+        platform: Option<String>,
+        #[cfg_attr(test, schemars(with = "String"))]
+        pub(crate) status: Progress as Words(&Progress::CODES.map(|(_, code)| code)),
+        pub(crate) detail: String,
+        hint: Option<String>,
+        /// The two images of a difference, or the log of a failed build.
+        files: Vec<String>,
+    }
+
+    #[derive(Debug)]
+    #[cfg_attr(test, schemars(inline))]
+    pub(crate) struct Rebuilt {
+        media_type: &'static str as MediaType,
+        /// The most severe status of all builds.
+        #[cfg_attr(test, schemars(with = "String"))]
+        pub(crate) outcome: Progress as Words(&Progress::CODES.map(|(_, code)| code)),
+        #[cfg_attr(test, schemars(with = "String"))]
+        time: Timestamp,
+        /// The number of identical images that this machine has voted for, in all runs.
+        identical: u64,
+        builds: Vec<Row>,
+    }
 }
 
 impl Row {
@@ -147,21 +163,6 @@ pub(crate) fn short_ref(git_ref: &str) -> &str {
 }
 
 /// One run.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub(crate) struct Rebuilt {
-    media_type: &'static str,
-    /// The most severe state of all rows.
-    #[cfg_attr(test, schemars(with = "String"))]
-    pub(crate) outcome: Progress,
-    #[cfg_attr(test, schemars(with = "String"))]
-    time: Timestamp,
-    /// The number of identical images that this machine has voted for, in all runs.
-    identical: u64,
-    builds: Vec<Row>,
-}
-
 impl Rebuilt {
     pub(crate) fn new(builds: Vec<Row>, identical: u64, time: Timestamp) -> Self {
         let outcome = builds.iter().map(|row| row.status).max().unwrap_or(Progress::Waiting);

@@ -64,15 +64,15 @@ pub(super) fn differences(all: &[Difference], [one, other]: [&str; 2]) -> String
 
 json_types! {
     pub(super) struct SplitJson<'a> {
-        platform: String,
+        platform: String as Platform,
         builders: &'a [String],
-        cause: &'static str,
+        cause: &'static str as Reason,
         detail: &'static str,
         config_digest: SidesJson,
         differences: Vec<DifferenceJson<'a>>,
     }
-    struct SidesJson { ours: String, theirs: String }
-    struct DifferenceJson<'a> { cause: &'static str, at: &'a str, ours: &'a str, theirs: &'a str }
+    struct SidesJson { ours: String as Digest, theirs: String as Digest }
+    struct DifferenceJson<'a> { cause: &'static str as Reason, at: &'a str, ours: &'a str, theirs: &'a str }
 }
 
 pub(super) fn split_json(split: &Split) -> SplitJson<'_> {

@@ -9,11 +9,17 @@ use super::style::Style;
 json_types! {
     pub(super) struct TransactionJson<'a> {
         calls: &'a [CallJson],
+        /// The address of the contract that the transactions create.
         #[serde(skip_serializing_if = "Option::is_none")]
-        address: Option<&'a str>,
+        address: Option<&'a str> as Pattern("^0x[0-9a-f]{40}$"),
     }
     /// A transaction, in hexadecimal. Without `chain`, it is valid on every chain.
-    pub(crate) struct CallJson { pub to: String, pub chain: Option<u64>, pub data: String }
+    pub(crate) struct CallJson {
+        /// The contract, or the contract that creates it.
+        pub to: String,
+        pub chain: Option<u64>,
+        pub data: String as Pattern("^0x[0-9a-f]*$"),
+    }
 }
 
 /// Transactions for a contract. The text has one line for each.

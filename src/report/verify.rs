@@ -17,23 +17,38 @@ use crate::policy::{Cell, PlatformRow, Verdict};
 use crate::reason::Reason;
 
 json_types! {
-    pub(super) struct VerifyListJson<'a> { verdict: Option<&'static str>, images: Vec<AskedJson<'a>> }
-    struct AskedJson<'a> { reference: String, result: Typed<VerifyResultJson<'a>> }
+    pub(super) struct VerifyListJson<'a> {
+        verdict: Option<&'static str> as Verdict,
+        images: Vec<AskedJson<'a>>,
+    }
+    struct AskedJson<'a> { reference: String, result: Typed<VerifyResultJson<'a>> as VerifyDocument }
     #[serde(untagged)]
     pub(super) enum VerifyResultJson<'a> { Decided(VerifyJson<'a>), Undecided(UndecidedJson<NoVerdict>) }
     pub(super) struct VerifyJson<'a> {
         #[serde(flatten)]
         verdict: VerdictJson<'a>,
+        /// The tag by which the user named the image.
         tag: Option<&'a str>,
+        /// Limits of the check that the verdict does not show.
         notes: Vec<NoteJson>,
+        /// With `--explain-split`: the differences between the images of builders that disagree.
         split: Option<Vec<SplitJson<'a>>>,
+        /// The position of the release in each release log of the policy (`[[anchor]]`).
         anchors: Vec<HeldJson<'a>>,
     }
-    struct HeldJson<'a> { log: &'a str, index: u64, size: u64, seen: String }
+    struct HeldJson<'a> {
+        /// The name of the log.
+        log: &'a str,
+        /// The position of the release in the log, from 0.
+        index: u64,
+        size: u64 as Minimum(1),
+        /// When the last of the required witnesses signed the log with this release.
+        seen: String,
+    }
 
     /// The fields that `verify` and `promote` share.
     pub(super) struct VerdictJson<'a> {
-        verdict: &'static str,
+        verdict: &'static str as Verdict,
         image: ImageJson,
         policy: DigestJson,
         environment: Option<&'a str>,
@@ -43,20 +58,30 @@ json_types! {
         waived: Vec<WaivedJson<'a>>,
         ignored: Vec<IgnoredJson<'a>>,
     }
-    struct RefusalJson<'a> { reason: &'static str, detail: &'a str }
+    struct RefusalJson<'a> { reason: &'static str as Reason, detail: &'a str }
     struct GroupJson<'a> {
         name: String,
-        commit: &'a str,
+        commit: &'a str as Commit,
         sequence: u64,
         source: Option<&'a str>,
         target: Option<&'a str>,
     }
-    struct WaivedJson<'a> { statement: String, builder: &'a str, manifest: String, detail: &'a str }
-    struct IgnoredJson<'a> { bundle: String, manifest: Option<String>, reason: &'static str, detail: &'a str }
+    struct WaivedJson<'a> {
+        statement: String as Digest,
+        builder: &'a str,
+        manifest: String as Digest,
+        detail: &'a str,
+    }
+    struct IgnoredJson<'a> {
+        bundle: String as Digest,
+        manifest: Option<String> as Digest,
+        reason: &'static str as Reason,
+        detail: &'a str,
+    }
     struct RowJson<'a> {
-        platform: String,
-        system: Option<&'static str>,
-        digest: Option<String>,
+        platform: String as Platform,
+        system: Option<&'static str> as System,
+        digest: Option<String> as Digest,
         have: usize,
         need: usize,
         cells: Vec<CellJson<'a>>,
@@ -64,15 +89,19 @@ json_types! {
     struct CellJson<'a> {
         builder: &'a str,
         operator: &'a str,
-        status: &'static str,
-        reason: Option<&'static str>,
+        status: &'static str as Words(&["counted", "missing", "rejected", "waived", "dissent", "equivocation"]),
+        reason: Option<&'static str> as Reason,
         detail: Option<&'a str>,
-        statements: Vec<String>,
+        statements: Vec<String> as Digest,
         said: Vec<ContentJson>,
-        nar_hash: Option<String>,
-        config_digest: Option<String>,
+        nar_hash: Option<String> as NarHash,
+        config_digest: Option<String> as Digest,
     }
-    struct ContentJson { statement: String, nar_hash: String, config_digest: String }
+    struct ContentJson {
+        statement: String as Digest,
+        nar_hash: String as NarHash,
+        config_digest: String as Digest,
+    }
 }
 
 /// The JSON document of `verify`.

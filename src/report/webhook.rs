@@ -12,8 +12,13 @@ use crate::error::Error;
 use crate::text::in_line;
 
 json_types! {
-    pub(super) struct CertificateJson { server: String, until: String, new_authority: bool }
-    pub(super) struct WebhookEndedJson { ended: bool }
+    pub(super) struct CertificateJson {
+        /// The name by which the API server finds the webhook.
+        server: String,
+        until: String,
+        new_authority: bool,
+    }
+    pub(super) struct WebhookEndedJson { ended: bool as True }
     struct ObjectsJson<'a> { api_version: &'static str, kind: &'static str, items: &'a [Value] }
 }
 

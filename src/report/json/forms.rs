@@ -1,0 +1,162 @@
+//! The forms of fields that their Rust types do not show, for the generated schemas.
+
+use schemars::Schema;
+use schemars::transform::Transform;
+use serde_json::{Value, json};
+
+use crate::reason::Topic;
+
+/// The schema with the definitions that several documents use.
+pub(super) const COMMON: &str = "common.v1.json";
+/// Stands for the media type of the document, until the document is known.
+pub(super) const OWN_MEDIA_TYPE: &str = "OWN_MEDIA_TYPE";
+/// Marks a field that is not required, until its object is known.
+pub(super) const ADDED_LATER: &str = "x-added-later";
+
+/// The form of a field. For a list or a map, it is the form of the values. An `Option` can still be null.
+pub(crate) enum Form<'a> {
+    Digest,
+    NarHash,
+    Commit,
+    Platform,
+    System,
+    /// Any reason code.
+    Reason,
+    /// One of these reason codes.
+    Codes(&'a [Topic]),
+    Verdict,
+    /// The answer about an image in a cluster.
+    Answer,
+    Word(&'a str),
+    Words(&'a [&'a str]),
+    Pattern(&'a str),
+    DateTime,
+    True,
+    Minimum(u64),
+    Maximum(u64),
+    /// The media type of the document.
+    MediaType,
+    /// Only the variants of an enum that do not have this field.
+    WithoutField(&'a str),
+
+    // These forms are about the whole field.
+    Annotations,
+    Attachments,
+    VerifyDocument,
+    OrNull,
+    NonEmptySet,
+    /// Documents of earlier releases lack the field, so the schema does not require it.
+    AddedLater,
+}
+
+impl Transform for Form<'_> {
+    fn transform(&mut self, schema: &mut Schema) {
+        let description = schema.remove("description");
+        let mut field = std::mem::take(schema).to_value();
+        self.apply(&mut field);
+        if let Some(description) = description {
+            field["description"] = description;
+        }
+        *schema = field.try_into().unwrap();
+    }
+}
+
+impl Form<'_> {
+    fn apply(&self, field: &mut Value) {
+        match *self {
+            Self::Digest => replace_values(field, refer_to_common("digest")),
+            Self::NarHash => replace_values(field, refer_to_common("narHash")),
+            Self::Commit => replace_values(field, refer_to_common("commit")),
+            Self::Platform => replace_values(field, refer_to_common("platform")),
+            Self::System => replace_values(field, refer_to_common("system")),
+            Self::Reason => replace_values(field, refer_to_common("reason")),
+            Self::Codes(topics) => {
+                let codes: Vec<&str> =
+                    topics.iter().flat_map(|topic| topic.codes).map(|one| one.code).collect();
+                Form::Words(&codes).apply(field);
+            }
+            Self::Verdict => {
+                Self::Words(&["refused", "equivocation", "dissent", "short", "met"]).apply(field)
+            }
+            Self::Answer => Self::Words(&["met", "exempt", "undecided", "uncovered", "refused"]).apply(field),
+            Self::Word(word) => replace_values(field, json!({ "const": word })),
+            Self::Words(words) => replace_values(field, json!({ "enum": words })),
+            Self::Pattern(pattern) => find_values(field)["pattern"] = pattern.into(),
+            Self::DateTime => find_values(field)["format"] = "date-time".into(),
+            Self::True => replace_values(field, json!({ "const": true })),
+            Self::Minimum(least) => find_values(field)["minimum"] = least.into(),
+            Self::Maximum(most) => find_values(field)["maximum"] = most.into(),
+            Self::MediaType => Self::Word(OWN_MEDIA_TYPE).apply(field),
+            Self::WithoutField(name) => {
+                let variants = find_values(field)["anyOf"].as_array_mut().unwrap();
+                variants.retain(|variant| variant["properties"].get(name).is_none());
+            }
+            Self::Annotations => *field = refer_to_common("annotations"),
+            Self::Attachments => *field = refer_to_common("attachments"),
+            Self::VerifyDocument => *field = json!({ "$ref": "verify.v1.json" }),
+            Self::OrNull => *field = allow_null(field.take()),
+            Self::NonEmptySet => {
+                field["minItems"] = 1.into();
+                field["uniqueItems"] = true.into();
+            }
+            Self::AddedLater => field[ADDED_LATER] = true.into(),
+        }
+    }
+}
+
+/// The definitions in [`COMMON`] that no Rust type gives.
+pub(super) fn define_common_forms() -> Value {
+    json!({
+        "digest": { "type": "string", "pattern": "^sha256:[0-9a-f]{64}$" },
+        "narHash": {
+            "description": "Subresource integrity, as Nix writes it.",
+            "type": "string",
+            "pattern": "^sha256-[A-Za-z0-9+/]{43}=$",
+        },
+        "commit": { "type": "string", "pattern": "^([0-9a-f]{40}|[0-9a-f]{64})$" },
+        "platform": {
+            "description": "os/architecture, or os/architecture/variant.",
+            "type": "string",
+            "pattern": "^[^/]+/[^/]+(/[^/]+)?$",
+        },
+        "system": { "description": "A Nix system.", "type": "string", "pattern": "^[a-z0-9_]+-[a-z0-9]+$" },
+        "reason": {
+            "description": "A stable reason code, which `quorate explain CODE` explains. New codes may come without a \
+                            new version.",
+            "type": "string",
+            "pattern": "^[a-z0-9]+(-[a-z0-9]+)*$",
+        },
+        "annotations": { "type": "object", "additionalProperties": { "type": "string" } },
+        "attachments": {
+            "description": "SBOMs, signatures and other artifacts. They are copied, and not verified.",
+            "type": "array",
+            "items": refer_to_common("attachment"),
+        },
+    })
+}
+
+fn refer_to_common(name: &str) -> Value {
+    json!({ "$ref": format!("{COMMON}#/$defs/{name}") })
+}
+
+/// The schema of the values in a list or a map, or else of the field itself.
+fn find_values(field: &mut Value) -> &mut Value {
+    match ["items", "additionalProperties"].into_iter().find(|key| field[key].is_object()) {
+        Some(key) => find_values(&mut field[key]),
+        None => field,
+    }
+}
+
+fn replace_values(field: &mut Value, form: Value) {
+    let values = find_values(field);
+    let may_be_null = values["type"].as_array().is_some_and(|types| types.contains(&json!("null")));
+    *values = if may_be_null { allow_null(form) } else { form };
+}
+
+fn allow_null(mut form: Value) -> Value {
+    if let Some(Value::Array(words)) = form.get_mut("enum") {
+        words.push(Value::Null);
+        return form;
+    }
+    json!({ "anyOf": [form, { "type": "null" }] })
+}

@@ -1,0 +1,217 @@
+//! Generates the schemas of all printed documents from their Rust types.
+
+use std::collections::BTreeMap;
+
+use schemars::SchemaGenerator;
+use schemars::generate::SchemaSettings;
+use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
+
+use super::documents::{COMMON_TYPES, DOCUMENTS, Document};
+use super::forms::{ADDED_LATER, COMMON, OWN_MEDIA_TYPE, define_common_forms};
+
+/// The keywords that come first in a file, in their order.
+const KEYWORDS: [&str; 11] = [
+    "$schema",
+    "$id",
+    "title",
+    "description",
+    "$ref",
+    "type",
+    "oneOf",
+    "items",
+    "properties",
+    "required",
+    "additionalProperties",
+];
+
+/// The file name and the content of each schema.
+pub(crate) fn generate_schemas() -> Vec<(String, String)> {
+    DOCUMENTS.iter().map(generate_document_schema).chain([generate_common_schema()]).collect()
+}
+
+fn generate_common_schema() -> (String, String) {
+    let mut file = SchemaFile::new("");
+    let mut definitions = define_common_forms();
+    for (name, schema) in file.generator.definitions().clone() {
+        definitions[definition_name(&name)] = file.finish(schema);
+    }
+    // Other schemas may add fields to a verdict.
+    definitions["verdict"].as_object_mut().unwrap().remove("additionalProperties");
+    let description = "The definitions that the other schemas refer to.";
+    let (name, text) =
+        format_file(COMMON, "Parts of quorate's documents", description, json!({ "$defs": definitions }));
+    (name, text.replace(&format!("{COMMON}#"), "#"))
+}
+
+fn generate_document_schema(document: &Document) -> (String, String) {
+    let mut file = SchemaFile::new(&format!("application/vnd.quorate.{}.v1+json", document.name));
+    let variants: Vec<Value> =
+        document.variants.iter().map(|generate| generate(&mut file.generator).to_value()).collect();
+    let mut schema = file.finish(json!({ "type": "object", "anyOf": variants }));
+    if !file.definitions.is_empty() {
+        schema["$defs"] = json!(file.definitions);
+    }
+    format_file(&format!("{}.v1.json", document.name), document.title, document.description, schema)
+}
+
+/// A schema file that is being generated.
+struct SchemaFile {
+    media_type: String,
+    generator: SchemaGenerator,
+    /// The names of the Rust types that the common schema defines.
+    common_types: Vec<String>,
+    /// The definitions that this file refers to.
+    definitions: BTreeMap<String, Value>,
+}
+
+impl SchemaFile {
+    fn new(media_type: &str) -> Self {
+        let mut generator = SchemaSettings::draft2020_12().for_serialize().into_generator();
+        for generate in COMMON_TYPES {
+            generate(&mut generator);
+        }
+        let common_types = generator.definitions().keys().cloned().collect();
+        Self { media_type: media_type.to_owned(), generator, common_types, definitions: BTreeMap::new() }
+    }
+
+    /// Turns a derived schema into a published one.
+    fn finish(&mut self, mut schema: Value) -> Value {
+        if schema["type"] == "object" && schema.get("anyOf").is_some() {
+            schema = match <[Value; 1]>::try_from(list_variants(schema)) {
+                Ok([only]) => only,
+                Err(variants) => json!({ "oneOf": variants }),
+            };
+        }
+        if schema.get("properties").is_some() {
+            close_object(&mut schema);
+        }
+        let is_integer = schema["format"].as_str().is_some_and(|format| format.contains("int"));
+        let keywords = schema.as_object_mut().unwrap();
+        if is_integer {
+            // The size of a Rust type is not part of the format.
+            keywords.remove("format");
+        }
+        for (keyword, value) in keywords {
+            match (keyword.as_str(), &mut *value) {
+                ("$ref", Value::String(target)) => *target = self.resolve(target),
+                ("const", Value::String(word)) if word == OWN_MEDIA_TYPE => word.clone_from(&self.media_type),
+                ("description", Value::String(text)) => *text = text.replace('\n', " "),
+                ("properties", Value::Object(parts)) => {
+                    parts.values_mut().for_each(|part| *part = self.finish(part.take()))
+                }
+                ("anyOf" | "oneOf", Value::Array(parts)) => {
+                    parts.iter_mut().for_each(|part| *part = self.finish(part.take()))
+                }
+                ("items" | "additionalProperties", Value::Object(_)) => *value = self.finish(value.take()),
+                _ => {}
+            }
+        }
+        schema
+    }
+
+    /// The published target of a reference. A type that is not common gets a definition in this file.
+    fn resolve(&mut self, target: &str) -> String {
+        let Some(type_name) = target.strip_prefix("#/$defs/") else { return target.to_owned() };
+        let name = definition_name(type_name);
+        if self.common_types.iter().any(|common| common == type_name) {
+            return format!("{COMMON}#/$defs/{name}");
+        }
+        if !self.definitions.contains_key(&name) {
+            // The entry ends the recursion of a type that contains itself.
+            self.definitions.insert(name.clone(), Value::Null);
+            let definition = self.finish(self.generator.definitions()[type_name].clone());
+            self.definitions.insert(name.clone(), definition);
+        }
+        format!("#/$defs/{name}")
+    }
+}
+
+/// `TagRuleJson` is defined as `tagRule`.
+fn definition_name(type_name: &str) -> String {
+    let name = type_name.replace("Json", "");
+    name[..1].to_lowercase() + &name[1..]
+}
+
+/// The variants of an object with a flattened enum, each with the fields of the object.
+fn list_variants(mut object: Value) -> Vec<Value> {
+    let Some(Value::Array(variants)) = object.as_object_mut().unwrap().remove("anyOf") else {
+        return vec![object];
+    };
+    let mut variants: Vec<Value> = variants.into_iter().flat_map(list_variants).collect();
+    for variant in &mut variants {
+        for (name, field) in object["properties"].as_object().into_iter().flatten() {
+            variant["properties"][name] = field.clone();
+        }
+        variant["required"] = json!([required_fields(&object), required_fields(variant)].concat());
+    }
+    variants
+}
+
+fn required_fields(object: &Value) -> Vec<String> {
+    let names = object["required"].as_array().into_iter().flatten();
+    names.map(|name| name.as_str().unwrap().to_owned()).collect()
+}
+
+/// Forbids unknown fields, and corrects which fields are required or can be null.
+fn close_object(object: &mut Value) {
+    let mut required = required_fields(object);
+    for (name, field) in object["properties"].as_object_mut().unwrap() {
+        if field.as_object_mut().unwrap().remove(ADDED_LATER).is_some() {
+            required.retain(|other| other != name);
+        } else if !required.contains(name) {
+            // An `Option` that is left out is never null.
+            forbid_null(field);
+        }
+    }
+    object["required"] = json!(required);
+    object["additionalProperties"] = false.into();
+}
+
+fn forbid_null(field: &mut Value) {
+    if let Some(Value::Array(types)) = field.get("type") {
+        field["type"] = types[0].clone();
+    }
+    let keywords = field.as_object_mut().unwrap();
+    if let Some(variants) = keywords.remove("anyOf") {
+        keywords.extend(variants[0].as_object().unwrap().clone());
+    }
+}
+
+fn format_file(name: &str, title: &str, description: &str, mut schema: Value) -> (String, String) {
+    schema["$schema"] = "https://json-schema.org/draft/2020-12/schema".into();
+    schema["$id"] = format!("https://quorate.dev/schemas/{name}").into();
+    schema["title"] = title.into();
+    schema["description"] = description.into();
+    let schema = InOrder { value: &schema, first_keys: KEYWORDS.map(str::to_owned).into() };
+    (name.to_owned(), serde_json::to_string_pretty(&schema).unwrap() + "\n")
+}
+
+/// JSON in an order for readers: the keywords of a schema as in [`KEYWORDS`], and fields as in their Rust type.
+struct InOrder<'a> {
+    value: &'a Value,
+    first_keys: Vec<String>,
+}
+
+impl Serialize for InOrder<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let in_order = |key: &str, value| {
+            let first_keys = match key {
+                "properties" => required_fields(self.value),
+                "$defs" => Vec::new(),
+                _ => KEYWORDS.map(str::to_owned).into(),
+            };
+            InOrder { value, first_keys }
+        };
+        match self.value {
+            Value::Object(object) => {
+                let mut entries: Vec<_> = object.iter().collect();
+                let position = |key: &String| self.first_keys.iter().position(|first| first == key);
+                entries.sort_by_key(|(key, _)| (position(key).unwrap_or(usize::MAX), *key));
+                serializer.collect_map(entries.into_iter().map(|(key, value)| (key, in_order(key, value))))
+            }
+            Value::Array(values) => serializer.collect_seq(values.iter().map(|value| in_order("", value))),
+            other => other.serialize(serializer),
+        }
+    }
+}
