@@ -25,33 +25,37 @@ spec:
               image: registry.example/rebuilder:1
               workingDir: /
               command: [sh, -c]
-              # After a failed build (exit code 3) or a finding (1), the other builds still get their votes.
+              # After a failed build (exit code 3) or a finding (1), the other builds still get their votes. The
+              # container `sign` then fails the Job.
               args:
-                - quorate rebuild --policy policy/quorate.toml --builder home --ref 'refs/tags/*' --build-only builds --build 'sh ./build' || test $? != 2
+                - quorate rebuild --policy policy/quorate.toml --builder home --ref 'refs/tags/*' --build-only builds --build 'sh ./build' || { test $? != 2 && touch outcome/failed; }
               securityContext: &restricted
                 allowPrivilegeEscalation: false
                 capabilities: { drop: [ALL] }
               volumeMounts:
                 - { name: policy, mountPath: /policy, readOnly: true }
                 - { name: builds, mountPath: /builds }
+                - { name: outcome, mountPath: /outcome }
           containers:
             - name: sign
               image: registry.example/rebuilder:1
               workingDir: /
               command: [sh, -c]
               args:
-                - quorate rebuild --policy policy/quorate.toml --builder home --ref 'refs/tags/*' --sign-only builds --key secrets/home.key
+                - quorate rebuild --policy policy/quorate.toml --builder home --ref 'refs/tags/*' --sign-only builds --key secrets/home.key && test ! -e outcome/failed
               env:
                 - { name: REGISTRY_AUTH_FILE, value: /secrets/auth.json }
               securityContext: *restricted
               volumeMounts:
                 - { name: policy, mountPath: /policy, readOnly: true }
                 - { name: builds, mountPath: /builds, readOnly: true }
+                - { name: outcome, mountPath: /outcome, readOnly: true }
                 - { name: secrets, mountPath: /secrets, readOnly: true }
                 - { name: state, mountPath: /state }
           volumes:
             - { name: policy, configMap: { name: rebuild-policy } }
             - { name: builds, emptyDir: {} }
+            - { name: outcome, emptyDir: {} }
             - { name: secrets, secret: { secretName: rebuild } }
             - { name: state, persistentVolumeClaim: { claimName: quorate-rebuild } }
 ---

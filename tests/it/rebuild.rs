@@ -12,7 +12,7 @@ use quorate::oci::Digest;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fault, Fulcio, Issuer, client, keyless_root};
 use quorate_support::upstream::{Upstream, detail, statuses};
-use quorate_support::{COMMIT, GITHUB, MAIN, NAR_HASH, Run, SOURCE, build, cell};
+use quorate_support::{COMMIT, GITHUB, MAIN, NAR_HASH, Run, SOURCE, TestEnv, build, cell};
 use serde_json::{Value, json};
 
 use crate::promote_to::attach_statement;
@@ -677,6 +677,21 @@ fn the_script_of_earlier_releases_works_without_a_policy() {
     }
     assert!(project.is_approved(&commit));
     assert_eq!(project.read("builds.log"), ".#packages.x86_64-linux.app-image\n");
+}
+
+#[test]
+fn the_cron_job_of_the_example_fails_after_signing_if_a_build_has_failed() {
+    let env = TestEnv::open();
+    let example = include_str!("../../examples/rebuilder/cronjob.yaml");
+    let lines: Vec<&str> =
+        example.lines().filter_map(|line| line.get(line.find("quorate rebuild --")?..)).collect();
+    let succeeds = |line: &str, code: u8| {
+        let script = format!("mkdir -p outcome; quorate() {{ return {code}; }}; {line}");
+        Run::of(&mut env.script("sh".as_ref(), &["-c", &script])).code == 0
+    };
+    assert!(succeeds(lines[0], 0) && succeeds(lines[1], 0));
+    assert!(!succeeds(lines[0], 2));
+    assert!(succeeds(lines[0], 3) && !succeeds(lines[1], 0));
 }
 
 #[test]
