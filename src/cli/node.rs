@@ -16,7 +16,7 @@ use super::session::Session;
 use super::timeouts;
 use super::trust::TrustArguments;
 use crate::admission::admit::{self, Guard, ImageAnswer};
-use crate::admission::containerd;
+use crate::admission::containerd::{self, HostSettings};
 use crate::admission::syslog;
 use crate::admission::vote_store::Folder;
 use crate::clock;
@@ -124,7 +124,7 @@ impl Command for Arguments {
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
         match &self.action {
             Action::Verify(arguments) => Ok(arguments.run(session).await),
-            Action::Check(arguments) => arguments.run(session),
+            Action::Check(arguments) => arguments.run(session).await,
         }
     }
 }
@@ -163,10 +163,10 @@ impl Settings {
 }
 
 impl Check {
-    fn run(&self, session: &Session) -> Result<Finished, Error> {
+    async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let policy = self.settings.policy()?;
         let cluster = self.settings.cluster().map(|path| files::cluster(&path, &policy)).transpose()?;
-        self.settings.registry(session)?;
+        let registry = self.settings.registry(session)?;
         let dump = if self.config == Path::new("-") {
             files::stdin().map_err(|error| Error::request("cannot read stdin").because(error))?
         } else {
@@ -184,11 +184,15 @@ impl Check {
             let standing = |one: &Repository| standing(&policy, cluster.as_ref(), one, None, clock::now());
             containerd.refuse_sandbox(|one| !matches!(standing(one), Standing::Uncovered));
         }
+        let time = session.timeout_or(timeouts::NODE).saturating_sub(DEADLINE_MARGIN);
+        let hosts = containerd::probe_hosts(&containerd, &policy, &registry.with_deadline(time)).await;
+        containerd.problems.extend(hosts.iter().filter_map(HostSettings::problem));
         let error = (!containerd.problems.is_empty()).then(|| {
             Error::no("containerd does not check all images with quorate")
                 .hint("`quorate explain CODE` has the fix of each problem")
         });
-        Ok(Finished::new(NodeCheck::new(&containerd, &policy, cluster.as_ref()), error))
+        let report = NodeCheck::new(&containerd, &policy, cluster.as_ref());
+        Ok(Finished::new(report, error).with_notes(hosts.iter().filter_map(HostSettings::note)))
     }
 }
 

@@ -218,3 +218,24 @@ fn a_node_behind_a_cache_reads_new_dissents() {
     // If the dissent is waived later, `stale` still counts from that time.
     assert_eq!(node.answered(), last_complete_read);
 }
+
+#[test]
+fn the_check_finds_a_registry_that_only_a_mirror_can_reach() {
+    let Node { env, .. } = &Node::new();
+    env.write(
+        "dump.toml",
+        "disabled_plugins = []\n[plugins.'io.containerd.cri.v1.images']\nuse_local_image_pull = false\n\
+         max_concurrent_downloads = 3\ndisable_snapshot_annotations = true\ndiscard_unpacked_layers = false\n\
+         image_pull_with_sync_fs = false\nregistry.config_path = 'certs.d'\n",
+    );
+    let check = || env.quorate(&["node", "check", "dump.toml", "--settings", "etc", "--output", "json"]);
+    env.bed.registry.clear_log();
+    assert_eq!(check().exits(0).stderr, "");
+    assert!(env.bed.registry.log().is_empty());
+
+    fs::create_dir_all(env.path("certs.d/_default")).unwrap();
+    env.write("certs.d/_default/hosts.toml", "[host.'https://mirror.example']\n");
+    check().exits(0).mentions("not from a mirror in `certs.d/_default/hosts.toml`");
+    env.bed.registry.fault(Fault::new(FaultAction::Reset));
+    assert_eq!(check().exits(1).json()["problems"][0]["code"], "host-unreachable");
+}

@@ -12,6 +12,8 @@ use crate::reason::NodeCode;
 
 /// containerd's default for `max_concurrent_downloads`.
 const DEFAULT_CONCURRENT_DOWNLOADS: i64 = 3;
+/// containerd's default for `config_path`.
+const DEFAULT_CONFIG_PATH: &str = "/etc/containerd/certs.d:/etc/docker/certs.d";
 
 /// The relevant parts of the output of `containerd config dump`, which includes default values.
 #[derive(Deserialize)]
@@ -53,6 +55,7 @@ struct Pinned {
 #[derive(Deserialize, Default)]
 #[serde(default)]
 struct Registry {
+    config_path: String,
     mirrors: Table,
     configs: Table,
     auths: Table,
@@ -76,6 +79,8 @@ pub struct Containerd {
     most: Option<usize>,
     /// The sandbox (pause) image, which every Pod needs.
     pub sandbox: Option<String>,
+    /// The folders with the mirrors and certificates of registries, separated by `:`.
+    config_path: String,
     /// Problems that bypass verification or prevent pulls.
     pub problems: Vec<WeakSpot>,
 }
@@ -110,13 +115,25 @@ impl Containerd {
         problems.extend(plugins.images.bypasses());
         let verifiers = plugins.verifiers.as_ref();
         let patience = verifiers.and_then(|one| one.per_verifier_timeout.parse().ok());
+        let config_path = Some(plugins.images.registry.config_path).filter(|path| !path.is_empty());
         Ok(Self {
+            config_path: config_path.unwrap_or_else(|| DEFAULT_CONFIG_PATH.to_owned()),
             folder: verifiers.map(|one| one.bin_dir.clone()).unwrap_or_default(),
             patience: patience.unwrap_or_default(),
             most: verifiers.and_then(|one| usize::try_from(one.max_verifiers).ok()),
             sandbox: plugins.images.pinned_images.sandbox,
             problems,
         })
+    }
+
+    /// The folders in which containerd looks for the mirrors and certificates of a registry. The first
+    /// folder that exists applies.
+    #[doc(hidden)]
+    pub fn folders_of_host(&self, host: &str) -> Vec<String> {
+        let escaped = host.rsplit_once(':').map(|(name, port)| format!("{name}_{port}_"));
+        let names: Vec<&str> = escaped.as_deref().into_iter().chain([host, "_default"]).collect();
+        let roots = self.config_path.split(':').filter(|root| !root.is_empty());
+        roots.flat_map(|root| names.iter().map(move |name| format!("{root}/{name}"))).collect()
     }
 
     /// Adds a problem if no rule or exemption matches the sandbox image. A node that enforces the policy
@@ -166,6 +183,15 @@ impl Containerd {
             Some(_) => {}
         }
     }
+}
+
+/// The problem that `quorate` cannot reach a registry for which containerd has settings in `folder`.
+#[doc(hidden)]
+pub fn describe_unreachable_host(host: &str, folder: &str, cause: &str) -> WeakSpot {
+    let detail = format!(
+        "`quorate` does not use the mirrors and certificates in `{folder}`, and cannot reach {host}: {cause}"
+    );
+    problem(NodeCode::HostUnreachable, detail)
 }
 
 impl CriOptions {
@@ -248,6 +274,21 @@ mod tests {
         for part in ["", "version = 3", &DUMP.replace("use_local_image_pull = false", "")] {
             assert!(Containerd::parse(part).is_err(), "{part}");
         }
+    }
+
+    /// The order is that of `hostPaths` in containerd 2.4.2.
+    #[test]
+    fn a_registry_has_its_settings_in_one_of_several_folders() {
+        let folders = |config_path: &str, host| {
+            let dump = DUMP.replace("config_path = ''", &format!("config_path = '{config_path}'"));
+            Containerd::parse(&dump).unwrap().folders_of_host(host)
+        };
+        assert_eq!(folders("/a", "one.test:5000"), ["/a/one.test_5000_", "/a/one.test:5000", "/a/_default"]);
+        assert_eq!(
+            folders("/a:/b", "one.test"),
+            ["/a/one.test", "/a/_default", "/b/one.test", "/b/_default"]
+        );
+        assert_eq!(folders("", "one.test")[0], "/etc/containerd/certs.d/one.test");
     }
 
     #[test]

@@ -746,6 +746,9 @@ codes! {
             SandboxRefused = "sandbox-refused",
                 meaning: "The pause image, with which every Pod starts, is refused.",
                 fix: "exempt this image";
+            HostUnreachable = "host-unreachable",
+                meaning: "containerd has a mirror or a certificate for a registry, and `quorate` cannot reach that registry.",
+                fix: "copy the certificate to `/etc/quorate/ca.crt`. For a mirror, write its name in your Pods, and give it a rule with `names`";
         }
     }
 
