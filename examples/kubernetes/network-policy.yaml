@@ -2,6 +2,7 @@
 #
 # Replace 10.244.0.0/16 by the addresses of Pods in your cluster; with IPv6, also 0.0.0.0/0 by ::/0. Apply it while the
 # webhook only warns, and create a Pod that gets a warning. Without the warning, the API server cannot reach the webhook.
+# Replace `monitoring` by the namespace of Prometheus.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -28,4 +29,10 @@ spec:
               app.kubernetes.io/name: quorate
       ports:
         - port: 8443 # or that of `quorate webhook manifests --port`
+        - port: 8080
+    - from:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
+      ports:
         - port: 8080

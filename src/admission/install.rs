@@ -3,13 +3,18 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use url::Url;
+
 use super::certificate::end_of;
 use super::read_file;
-use crate::cluster::Cluster;
-use crate::cluster::install::Install;
+use crate::clock;
+use crate::cluster::install::{Installation, list_unchecked_namespaces};
+use crate::cluster::{Cluster, Mode, Standing, standing};
 use crate::error::Error;
 use crate::files;
-use crate::oci::{Reference, Target};
+use crate::kubernetes::check_namespace;
+use crate::oci::{Reference, Repository, Target};
+use crate::policy::Policy;
 use crate::registry::{Options, Registry};
 
 /// The default port of the webhook's Pods.
@@ -23,6 +28,10 @@ pub(crate) struct InstallRequest<'a> {
     pub(crate) policy: &'a Path,
     pub(crate) cluster: Option<&'a Path>,
     pub(crate) trusted_root: Option<&'a Path>,
+    /// The URL of a TUF repository, and its first root.
+    pub(crate) tuf: Option<(&'a Url, &'a Path)>,
+    /// Further repositories with votes.
+    pub(crate) evidence_from: &'a [Repository],
     /// The certificate of the webhook's own authority.
     pub(crate) authority: Option<&'a Path>,
     pub(crate) namespace: &'a str,
@@ -30,6 +39,8 @@ pub(crate) struct InstallRequest<'a> {
     pub(crate) left_out: Vec<String>,
     pub(crate) port: u16,
     pub(crate) has_monitor: bool,
+    pub(crate) has_audit: bool,
+    pub(crate) refuses_only_pods: bool,
     /// Further certificate authorities of registries.
     pub(crate) ca_file: Option<&'a Path>,
     pub(crate) plain_http: &'a [String],
@@ -37,46 +48,70 @@ pub(crate) struct InstallRequest<'a> {
     pub(crate) token_realm: &'a [String],
 }
 
+/// An installation, and a reason why it may fail later.
+pub(crate) struct InstallPlan {
+    pub(crate) installation: Installation,
+    pub(crate) warning: Option<String>,
+}
+
 /// Reads the files of a request, and returns the settings of the installation.
-pub(crate) fn plan_install(request: InstallRequest<'_>) -> Result<Install, Error> {
+pub(crate) fn plan_install(request: InstallRequest<'_>) -> Result<InstallPlan, Error> {
     request.check_names()?;
     let mut config_map = ConfigMapFiles::default();
     let policy = files::policy_and(request.policy, |path, bytes| {
         config_map.0.insert(path.to_owned(), bytes.to_vec());
     })?;
     let cluster = request.cluster.map(|path| files::cluster(path, &policy)).transpose()?;
-    let policy_option = config_map.add_option("--policy", "quorate.toml", Some(request.policy))?;
+    let common =
+        [request.vote_options(&mut config_map)?, request.registry_options(&mut config_map)?].concat();
     let cluster_option = config_map.add_option("--cluster", "cluster.toml", request.cluster)?;
-    let mut shared = config_map.add_option("--trusted-root", "trusted_root.json", request.trusted_root)?;
-    shared.extend(request.registry_options(&mut config_map)?);
     config_map.check_size()?;
 
-    let serve = vec!["webhook".to_owned(), "serve".to_owned()];
-    let arguments = [serve, policy_option.clone(), cluster_option, shared.clone(), request.server_options()?];
-    let state = vec!["--state".to_owned(), format!("{}/state.json", Install::STATE)];
-    let monitor = [vec!["monitor".to_owned()], policy_option, shared, state];
-    Ok(Install {
+    let webhook =
+        [to_strings(["webhook", "serve"]), common.clone(), cluster_option.clone(), request.server_options()?];
+    let state = format!("{}/state.json", Installation::MONITOR_FOLDER);
+    let monitor = [to_strings(["monitor"]), common.clone(), to_strings(["--state", &state])];
+    let unchecked = list_unchecked_namespaces(request.namespace, &request.left_out).join(",");
+    let audit =
+        [to_strings(["audit"]), common, cluster_option, to_strings(["--events", "--leave-out", &unchecked])];
+    let installation = Installation {
         image: request.image.clone(),
         namespace: request.namespace.to_owned(),
         files: config_map.0,
-        arguments: arguments.concat(),
         authority: request.authority.map(read_authority).transpose()?,
         left_out: request.left_out,
         fails_closed: cluster.as_ref().is_some_and(Cluster::refuses),
-        monitor: request.has_monitor.then(|| monitor.concat()),
         port: request.port,
+        webhook_arguments: webhook.concat(),
+        monitor_arguments: request.has_monitor.then(|| monitor.concat()),
+        audit_arguments: request.has_audit.then(|| audit.concat()),
+    };
+    let warning = cluster.and_then(|cluster| warn_if_nodes_refuse(request.image, &policy, &cluster));
+    Ok(InstallPlan { installation, warning })
+}
+
+/// The warning that new nodes would not pull the image of the webhook.
+fn warn_if_nodes_refuse(image: &Reference, policy: &Policy, cluster: &Cluster) -> Option<String> {
+    let Reference { repository, target: Target::Digest(digest) } = image else { return None };
+    let standing = standing(policy, Some(cluster), repository, Some(*digest), clock::now());
+    (cluster.on_nodes() == Mode::Enforce && matches!(standing, Standing::Uncovered)).then(|| {
+        format!(
+            "nodes refuse the image of the webhook, because it has no rule and no exemption. A new node cannot run the \
+             webhook. Add `[[exempt]]` with `repository = \"{repository}\"` to the cluster file"
+        )
     })
+}
+
+fn to_strings<const N: usize>(words: [&str; N]) -> Vec<String> {
+    words.map(str::to_owned).into()
 }
 
 impl InstallRequest<'_> {
     /// Checks the names of the namespaces and of the image.
     fn check_names(&self) -> Result<(), Error> {
-        let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-        let mut namespaces = self.left_out.iter().map(String::as_str).chain([self.namespace]);
-        if let Some(name) = namespaces.find(|name| !name.bytes().all(is_plain)) {
-            return Err(Error::request(format!("`{name}` is not the name of a namespace"))
-                .hint("write each name in full, with lower-case letters, digits and `-`"));
-        }
+        // An empty name comes from a variable that was not set.
+        let left_out = self.left_out.iter().map(String::as_str).filter(|name| !name.is_empty());
+        left_out.chain([self.namespace]).try_for_each(check_namespace)?;
         if !matches!(self.image.target, Target::Digest(_)) {
             return Err(Error::request(format!(
                 "`--image` needs a digest, because tags can move: `{}`",
@@ -85,6 +120,20 @@ impl InstallRequest<'_> {
             .hint("`quorate resolve IMAGE` prints the digest"));
         }
         Ok(())
+    }
+
+    /// The options for finding and judging votes.
+    fn vote_options(&self, config_map: &mut ConfigMapFiles) -> Result<Vec<String>, Error> {
+        let mut options = config_map.add_option("--policy", "quorate.toml", Some(self.policy))?;
+        options.extend(config_map.add_option("--trusted-root", "trusted_root.json", self.trusted_root)?);
+        if let Some((url, root)) = self.tuf {
+            options.extend(to_strings(["--tuf-url", url.as_str()]));
+            options.extend(config_map.add_option("--tuf-root", "tuf_root.json", Some(root))?);
+        }
+        for repository in self.evidence_from {
+            options.extend(to_strings(["--evidence-from", &repository.to_string()]));
+        }
+        Ok(options)
     }
 
     /// The options for connections to registries.
@@ -98,7 +147,7 @@ impl InstallRequest<'_> {
                     .because(error)
             })?;
         }
-        let mut options = config_map.add_option("--ca-file", Install::CA_FILE, self.ca_file)?;
+        let mut options = config_map.add_option("--ca-file", Installation::CA_FILE, self.ca_file)?;
         for (option, hosts) in
             [("--plain-http", self.plain_http), ("--tls", self.tls), ("--token-realm", self.token_realm)]
         {
@@ -109,20 +158,22 @@ impl InstallRequest<'_> {
 
     /// The options that only `webhook serve` has.
     fn server_options(&self) -> Result<Vec<String>, Error> {
-        if self.port == Install::STATUS_PORT {
+        if self.port == Installation::STATUS_PORT {
             return Err(Error::request(format!("the webhook needs the port {} for its status", self.port))
                 .hint("give `--port` another one, such as 10250"));
         }
         let mut options = vec![
-            ("--certificate", "/etc/quorate-certificate/tls.crt".to_owned()),
-            ("--certificate-key", "/etc/quorate-certificate/tls.key".to_owned()),
-            ("--keep", Install::HEARD.to_owned()),
-            ("--twins", format!("{}.{}.svc:{}", Install::TWINS, self.namespace, self.port)),
+            ("--certificate", format!("{}/tls.crt", Installation::CERTIFICATE_FOLDER)),
+            ("--certificate-key", format!("{}/tls.key", Installation::CERTIFICATE_FOLDER)),
+            ("--keep", Installation::VOTES_FOLDER.to_owned()),
+            ("--vote-store", self.namespace.to_owned()),
+            ("--twins", format!("{}.{}.svc:{}", Installation::REPLICAS_SERVICE, self.namespace, self.port)),
         ];
         if self.port != DEFAULT_PORT {
             options.push(("--listen", format!("[::]:{}", self.port)));
         }
-        Ok(options.into_iter().flat_map(|(option, value)| [option.to_owned(), value]).collect())
+        let options = options.into_iter().flat_map(|(option, value)| [option.to_owned(), value]);
+        Ok(options.chain(self.refuses_only_pods.then(|| "--refuse-only-pods".to_owned())).collect())
     }
 }
 
@@ -141,7 +192,7 @@ impl ConfigMapFiles {
             return Err(Error::request(message).hint("rename the file that the policy names"));
         }
         self.0.insert(name.to_owned(), bytes);
-        Ok(vec![option.to_owned(), format!("{}/{name}", Install::FOLDER)])
+        Ok(vec![option.to_owned(), format!("{}/{name}", Installation::SETTINGS_FOLDER)])
     }
 
     fn check_size(&self) -> Result<(), Error> {

@@ -41,6 +41,7 @@ struct Labels {
 pub struct Metrics {
     registry: Registry,
     reviews: Family<Labels, Counter>,
+    denials: Counter,
     duration: Histogram,
     certificate: Gauge<i64, AtomicI64>,
     current: Gauge<i64, AtomicI64>,
@@ -76,13 +77,15 @@ impl Default for Metrics {
         current.set(1);
         let duration = Histogram::new(BUCKETS);
         registry.register("admission_reviews", "Reviews, by their most severe answer", reviews.clone());
+        let denials = Counter::default();
+        registry.register("admission_denials", "Objects that were refused", denials.clone());
         registry.register("admission_duration_seconds", "How long an answer took", duration.clone());
         let about = "When the certificate of the server expires";
         registry.register("certificate_expiry_timestamp_seconds", about, certificate.clone());
         let about = "1 if the current settings are loaded; 0 if changed files cannot be loaded";
         registry.register("rules_current", about, current.clone());
         let kept = KeptVotesMetrics::register(&mut registry);
-        Self { registry, kept, reviews, duration, certificate, current }
+        Self { registry, reviews, denials, duration, certificate, current, kept }
     }
 }
 
@@ -96,6 +99,11 @@ impl Metrics {
         };
         self.reviews.get_or_create(&labels).inc();
         self.duration.observe(took.as_secs_f64());
+    }
+
+    /// Counts an object that was refused.
+    pub(super) fn count_denial(&self) {
+        self.denials.inc();
     }
 
     /// Records when the certificate expires, as Unix time.

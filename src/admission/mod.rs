@@ -9,6 +9,7 @@ mod log_cache;
 pub(crate) mod metrics;
 pub(crate) mod reload;
 pub(crate) mod replicas;
+mod reviews;
 pub(crate) mod rules_loader;
 pub(crate) mod serve;
 pub(crate) mod server;
@@ -28,15 +29,15 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use hyper::{Method, StatusCode};
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::clock;
-use crate::cluster::review::{Answered, Response, Review, Subject};
-use crate::cluster::{Cluster, Mode, Workload, provider};
+use crate::cluster::provider;
+use crate::cluster::review::Answered;
 use crate::error::Error;
 use crate::files;
 use admit::Guard;
 use metrics::Metrics;
+use reviews::{Phase, TimedOutTags};
 use server::{Asked, Reply};
 
 /// The path of the kept votes, for other replicas: `?page=N`, until a page is empty.
@@ -64,14 +65,29 @@ pub struct Webhook {
     log: Log,
     /// Identifies this process to other replicas.
     run: u64,
+    /// Whether the mode `enforce` only warns about objects that create Pods.
+    refuses_only_pods: bool,
+    timed_out_tags: TimedOutTags,
 }
 
 impl Webhook {
     /// Creates a webhook that decides with `guard` and reports to `log`.
     pub fn new(guard: Arc<Guard>, log: Log) -> Arc<Self> {
-        let (metrics, ready) = (Metrics::default(), AtomicBool::new(true));
-        let run = RandomState::new().hash_one(std::process::id());
-        Arc::new(Self { guard, metrics, ready, problem: RwLock::default(), log, run })
+        Self::with_scope(guard, log, false)
+    }
+
+    /// Like [`Webhook::new`]. With `refuses_only_pods`, objects that create Pods only get warnings.
+    fn with_scope(guard: Arc<Guard>, log: Log, refuses_only_pods: bool) -> Arc<Self> {
+        Arc::new(Self {
+            guard,
+            metrics: Metrics::default(),
+            ready: AtomicBool::new(true),
+            problem: RwLock::default(),
+            log,
+            run: RandomState::new().hash_one(std::process::id()),
+            refuses_only_pods,
+            timed_out_tags: TimedOutTags::default(),
+        })
     }
 
     /// Makes the readiness probe fail before a shutdown.
@@ -88,9 +104,9 @@ impl Webhook {
 
     /// Handles a request of the API server, Gatekeeper or another replica.
     pub async fn admission(self: Arc<Self>, request: Asked) -> Reply {
-        let mutates = match (request.method, request.path.as_str()) {
-            (Method::POST, "/validate") => false,
-            (Method::POST, "/mutate") => true,
+        let phase = match (request.method, request.path.as_str()) {
+            (Method::POST, "/validate") => Phase::Validate,
+            (Method::POST, "/mutate") => Phase::Mutate,
             (Method::POST, GATEKEEPER_PATH) => return self.gatekeeper(&request.body, &request.query).await,
             (Method::GET, HEARD) if request.by_twin => {
                 let page =
@@ -115,46 +131,7 @@ impl Webhook {
                 );
             }
         };
-        let (begun, path) = (Instant::now(), if mutates { "mutate" } else { "validate" });
-        let review = match Review::parse(&request.body) {
-            Ok(review) => review,
-            Err(error) => {
-                self.metrics.count(path, "", "malformed", begun.elapsed());
-                return Reply::text(StatusCode::BAD_REQUEST, error.to_string());
-            }
-        };
-        drop(request.body);
-        let response = match &review.subject {
-            Subject::Nothing(why) => {
-                self.metrics.count(path, "", "passed", begun.elapsed());
-                Response::pass(why)
-            }
-            Subject::Images(workload) => {
-                let namespace = &review.namespace;
-                let (rules, answers) = self
-                    .guard
-                    .answers(workload, namespace, time_limit(&request.query, API_SERVER_TIMEOUT_SECONDS))
-                    .await;
-                self.count_review(path, &workload.kind, &answers, begun.elapsed());
-                let mode =
-                    rules.cluster.as_ref().map_or_else(Mode::default, |cluster| cluster.mode(namespace));
-                if mutates {
-                    // The mode `audit` never changes objects.
-                    let writes = workload.kind == "Pod" && mode != Mode::Audit;
-                    if writes { Response::mutate(&answers) } else { Response::default() }
-                } else {
-                    let policy = rules.policy.digest();
-                    let mut response = Response::validate(mode, &workload.kind, policy, &answers);
-                    if let Some(problem) = &*self.problem.read().unwrap_or_else(PoisonError::into_inner) {
-                        response.warnings.push(problem.clone());
-                    }
-                    let cluster = rules.cluster.as_ref();
-                    self.log_review(&review, workload, &answers, &response, cluster, begun.elapsed());
-                    response
-                }
-            }
-        };
-        Reply::json(&response.json(&review.uid))
+        self.answer_review(phase, request.body, time_limit(&request.query, API_SERVER_TIMEOUT_SECONDS)).await
     }
 
     /// Handles a request of Gatekeeper, whose constraints decide whether to refuse an object.
@@ -176,32 +153,6 @@ impl Webhook {
     fn count_review(&self, path: &'static str, kind: &str, answers: &[Answered<'_>], took: Duration) {
         self.metrics.count(path, kind, most_severe(answers), took);
         self.metrics.kept.used.inc_by(answers.iter().map(|one| u64::from(one.late)).sum());
-    }
-
-    fn log_review(
-        &self,
-        review: &Review,
-        workload: &Workload,
-        answers: &[Answered<'_>],
-        response: &Response,
-        cluster: Option<&Cluster>,
-        took: Duration,
-    ) {
-        (self.log)(&json!({
-            "time": clock::now().to_string(),
-            "uid": review.uid,
-            "namespace": review.namespace,
-            "kind": workload.kind,
-            "name": workload.name,
-            "allowed": response.refused.is_none(),
-            "images": answers.iter().map(|one| json!({
-                "image": one.one.written,
-                "answer": one.answer.as_str(),
-                "detail": one.why,
-            })).collect::<Vec<_>>(),
-            "cluster": cluster.map(Cluster::digest),
-            "milliseconds": u64::try_from(took.as_millis()).unwrap_or(u64::MAX),
-        }));
     }
 
     /// Handles probes and requests for metrics.

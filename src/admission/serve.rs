@@ -10,7 +10,6 @@ use futures_util::future::join;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use super::Webhook;
 use super::admit::Guard;
 use super::api_store::{ApiStore, StoreSync};
 use super::reload::{CertificateFiles, Reloader};
@@ -18,6 +17,7 @@ use super::rules_loader::{RulesLoader, RulesSource};
 use super::server::{Answers, Identity, Server};
 use super::twins::Twins;
 use super::vote_store::Folder;
+use super::{Log, Webhook};
 use crate::error::Error;
 use crate::files;
 use crate::interrupt::Interrupt;
@@ -45,6 +45,8 @@ pub(crate) struct ServeRequest<'a> {
     pub(crate) twins: Option<&'a str>,
     /// The namespace in which the Kubernetes API keeps votes.
     pub(crate) vote_store: Option<&'a str>,
+    /// Whether the mode `enforce` only warns about objects that create Pods.
+    pub(crate) refuses_only_pods: bool,
 }
 
 /// Runs the webhook until a signal arrives.
@@ -58,7 +60,10 @@ pub(crate) async fn serve_webhook(
     let (keep, certificate_files) = (request.keep_folder()?, request.certificate_files);
     let certificate = certificate_files.read()?;
     let identity = Arc::new(Identity::new(&certificate.chain, &certificate.key)?);
-    let store = request.vote_store.map(|namespace| ApiStore::new(namespace, identity.clone())).transpose()?;
+    let store = match request.vote_store {
+        Some(namespace) => Some(ApiStore::new(namespace, identity.clone()).await?),
+        None => None,
+    };
 
     let tuf_cache = files::cache("tuf").unwrap_or_else(|| keep.join("tuf"));
     if let Some(store) = &store
@@ -69,7 +74,8 @@ pub(crate) async fn serve_webhook(
     let mut rules = RulesLoader::new(source, request.registry.clone(), tuf_cache, printer);
     let guard = Guard::new(rules.load_rules(settings).await?, request.registry.clone(), Folder::open(&keep)?);
     // The webhook keeps running if stdout is closed.
-    let webhook = Webhook::new(guard, Box::new(move |line| drop(printer.data(&line.to_string()))));
+    let log: Log = Box::new(move |line| drop(printer.data(&line.to_string())));
+    let webhook = Webhook::with_scope(guard, log, request.refuses_only_pods);
     webhook.metrics.certificate_ends(certificate.expiry());
 
     let store_task = match store {

@@ -12,6 +12,7 @@ use super::option_files::shown;
 use super::rules::Judgement;
 use super::session::Session;
 use super::timeouts;
+use super::typed::{List, members};
 use crate::clock;
 use crate::cluster::object::{complete, may_have_kind, read};
 use crate::cluster::pin::Pins;
@@ -20,8 +21,10 @@ use crate::error::{Error, Kind};
 use crate::files;
 use crate::files::manifests;
 use crate::files::manifests::Manifest;
+use crate::kubernetes::{ApiClient, ApiLogin, check_namespace};
 use crate::oci::{Reference, Repository};
 use crate::ops::audit::{Rules, run};
+use crate::ops::cluster_pods::{ClusterPods, NamespaceFilter};
 use crate::ops::verify::{Request, Source};
 use crate::policy::{Policy, Purpose};
 use crate::registry::Access;
@@ -30,18 +33,19 @@ use crate::text::unmarked;
 
 /// Check the images of a cluster or of manifests
 ///
-/// Reads running Pods or manifests, as `kubectl` prints or applies them, and checks each image once. Only registries of
-/// repositories in the policy are contacted. For a running Pod, the image on the node counts, not the current tag.
+/// Reads the Pods of a cluster, or manifests, and checks each image once. It logs in like `kubectl`, with a kubeconfig or a
+/// service account. Only registries of repositories in the policy are contacted. For a running Pod, the image on the node
+/// counts, not the current tag.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
-  kubectl get pods -A -o json | quorate audit - --policy quorate.toml --cluster cluster.toml
+  quorate audit --policy quorate.toml --cluster cluster.toml
   quorate audit deploy/ --policy quorate.toml --cluster cluster.toml
-  kubectl get pods -A -o json | quorate audit - --policy quorate.toml --exempt > cluster.toml
+  quorate audit --policy quorate.toml --exempt > cluster.toml
   quorate audit deploy/web.yaml --policy quorate.toml --pin")]
 pub(super) struct Arguments {
-    /// Manifests (YAML or JSON), or folders; `-` reads standard input
-    #[arg(value_name = "FILE|FOLDER", required = true)]
+    /// Manifests (YAML or JSON), or folders; `-` reads standard input [default: the Pods of the cluster]
+    #[arg(value_name = "FILE|FOLDER")]
     files: Vec<PathBuf>,
     /// Cluster file (TOML) with exemptions
     #[arg(long, value_name = "FILE", env = "QUORATE_CLUSTER")]
@@ -54,11 +58,50 @@ pub(super) struct Arguments {
     /// Add the digest to each approved image in the manifests
     ///
     /// Files are changed in place. Standard input is printed with digests if every image is approved.
-    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_PIN")]
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_PIN", requires = "files")]
     pin: bool,
     /// Write a report as one HTML file
     #[arg(long, value_name = "FILE", env = "QUORATE_REPORT")]
     report: Option<PathBuf>,
+    #[command(flatten)]
+    pods: PodOptions,
+}
+
+/// Options for reading the Pods of a cluster.
+#[derive(Args)]
+#[command(next_help_heading = "Options for a cluster")]
+#[group(conflicts_with = "files")]
+struct PodOptions {
+    /// Kubeconfig file [default: as for `kubectl`]
+    #[arg(long, value_name = "FILE", env = "QUORATE_KUBECONFIG")]
+    kubeconfig: Option<PathBuf>,
+    /// Context of the kubeconfig [default: the current context]
+    #[arg(long, value_name = "NAME", env = "QUORATE_CONTEXT")]
+    context: Option<String>,
+    /// Check only this namespace. May be repeated [default: all]
+    #[arg(short, long, value_name = "NAME", env = "QUORATE_AUDIT_NAMESPACE")]
+    namespace: Vec<List<String>>,
+    /// Do not check this namespace. May be repeated
+    #[arg(long, value_name = "NAMESPACE", env = "QUORATE_AUDIT_LEAVE_OUT")]
+    leave_out: Vec<List<String>>,
+    /// Write an Event for each Pod with an image that is refused or has no rule
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_EVENTS", conflicts_with = "exempt")]
+    events: bool,
+}
+
+impl PodOptions {
+    async fn list_pods(&self) -> Result<ClusterPods, Error> {
+        let [selected, left_out] =
+            [&self.namespace, &self.leave_out].map(|names| BTreeSet::from_iter(members(names)));
+        selected.iter().chain(&left_out).try_for_each(|name| check_namespace(name))?;
+        let login =
+            ApiLogin::select(self.kubeconfig.as_deref(), self.context.as_deref()).await.map_err(|error| {
+                let hint = error.next().unwrap_or("check the kubeconfig");
+                let hint = format!("{hint}. To check manifests, name their files");
+                error.hint(hint)
+            })?;
+        ClusterPods::list(ApiClient::new(login)?, &NamespaceFilter { selected, left_out }).await
+    }
 }
 
 /// From so many repositories of one owner on, `--exempt` prints one exemption for the owner.
@@ -72,8 +115,9 @@ struct InputFile {
 }
 
 impl Command for Arguments {
-    const HELP: &[HelpPage] = &[HelpPage::new("audit", &["files", "policy", "cluster", "exempt", "pin"])
-        .with_policy_help(POLICY_REQUIRED)];
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("audit", &["files", "policy", "cluster", "exempt", "pin", "namespace"])
+            .with_policy_help(POLICY_REQUIRED)];
 
     fn settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
@@ -86,17 +130,13 @@ impl Command for Arguments {
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let policy = self.judgement.rules.policy()?;
         let cluster = self.cluster.as_deref().map(|path| files::cluster(path, &policy)).transpose()?;
-        let read = manifests::read(&self.files)?;
-        let found: Vec<InputFile> = read
-            .into_iter()
-            .filter_map(|one| self.found(one, session).transpose())
-            .collect::<Result<_, _>>()?;
-        if found.iter().all(|one| one.objects.count == 0) {
-            return Err(Error::request("the input has no objects")
-                .hint("with a pipe, check the command before `quorate`"));
-        }
-        let workloads: Vec<Workload> =
-            found.iter().flat_map(|one| one.objects.workloads.iter().cloned()).collect();
+        let (found, pods) = if self.files.is_empty() {
+            (Vec::new(), Some(self.pods.list_pods().await?))
+        } else {
+            (self.read_files(session)?, None)
+        };
+        let of_files = || found.iter().flat_map(|one| one.objects.workloads.iter().cloned()).collect();
+        let workloads: Vec<Workload> = pods.as_ref().map_or_else(of_files, ClusterPods::workloads);
         let mut unchecked = BTreeMap::new();
         for (kind, count) in found.iter().flat_map(|one| &one.objects.unchecked) {
             *unchecked.entry(kind.clone()).or_default() += count;
@@ -113,6 +153,9 @@ impl Command for Arguments {
             let what = if audit.unchecked.is_empty() { "uses an image" } else { "was checked" };
             notes.push(format!("no object {what}"));
         }
+        if let Some(pods) = pods.filter(|_| self.pods.events) {
+            notes.extend(pods.write_events(&audit).await);
+        }
         let pinned_input = if self.pin { pin(&found, &audit, &mut notes)? } else { None };
         // The next command in a pipe may ignore the exit code.
         let pinned_input =
@@ -122,6 +165,18 @@ impl Command for Arguments {
 }
 
 impl Arguments {
+    fn read_files(&self, session: &Session) -> Result<Vec<InputFile>, Error> {
+        let found: Vec<InputFile> = manifests::read(&self.files)?
+            .into_iter()
+            .filter_map(|one| self.found(one, session).transpose())
+            .collect::<Result<_, _>>()?;
+        if found.iter().all(|one| one.objects.count == 0) {
+            return Err(Error::request("the input has no objects")
+                .hint("with a pipe, check the command before `quorate`"));
+        }
+        Ok(found)
+    }
+
     /// The objects of a manifest, or `None` for a file in a folder that contains none.
     fn found(
         &self,

@@ -113,16 +113,22 @@ impl Rules {
 
     /// The further repositories with votes.
     pub(super) fn evidence_from(&self, registry: &Registry) -> Result<Vec<Repository>, Error> {
-        if self.evidence_from.len() > MAX_EVIDENCE_REPOSITORIES {
-            return Err(Error::request(format!(
-                "`--evidence-from` names more than {MAX_EVIDENCE_REPOSITORIES} repositories"
-            )));
-        }
+        check_evidence_from(&self.evidence_from)?;
         for place in &self.evidence_from {
             registry.announce(place, Access::Pull)?;
         }
         Ok(self.evidence_from.clone())
     }
+}
+
+/// Fails if `--evidence-from` names too many repositories.
+pub(super) fn check_evidence_from(repositories: &[Repository]) -> Result<(), Error> {
+    if repositories.len() > MAX_EVIDENCE_REPOSITORIES {
+        return Err(Error::request(format!(
+            "`--evidence-from` names more than {MAX_EVIDENCE_REPOSITORIES} repositories"
+        )));
+    }
+    Ok(())
 }
 
 impl Judgement {

@@ -1,19 +1,21 @@
 //! `quorate webhook`.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand, value_parser};
+use url::Url;
 
 use super::command::{Command, Finished, RunSettings};
 use super::help::{HelpPage, NETWORK, POLICY_REQUIRED};
 use super::option_files::shown;
-use super::rules::Rules;
+use super::rules::{Rules, check_evidence_from};
 use super::session::{DAY, Session};
+use super::signing::{address, secure};
 use super::typed::{List, members, named};
 use crate::admission::certificate;
-use crate::admission::install::{DEFAULT_PORT, InstallRequest, plan_install};
+use crate::admission::install::{DEFAULT_PORT, InstallPlan, InstallRequest, plan_install};
 use crate::admission::reload::CertificateFiles;
 use crate::admission::rules_loader::{RulesSource, Settings};
 use crate::admission::serve::{ServeRequest, serve_webhook};
@@ -21,7 +23,7 @@ use crate::clock;
 use crate::cluster::install::NAME;
 use crate::error::Error;
 use crate::files;
-use crate::oci::Reference;
+use crate::oci::{Reference, Repository};
 use crate::report::ServiceEnded;
 use crate::report::webhook::{self as report, CertificateReport, ManifestsReport};
 
@@ -75,6 +77,9 @@ struct Serve {
     /// Share cached votes and trusted roots through the Kubernetes API, in this namespace
     #[arg(long, value_name = "NAMESPACE", env = "QUORATE_VOTE_STORE")]
     vote_store: Option<String>,
+    /// In the mode `enforce`, only warn about Deployments and other objects that create Pods
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_REFUSE_ONLY_PODS")]
+    refuse_only_pods: bool,
 }
 
 /// Print the Kubernetes objects of the webhook as YAML
@@ -102,6 +107,15 @@ struct Manifests {
     /// Sigstore trusted root, if the cluster does not use a Sigstore instance
     #[arg(long, value_name = "FILE", env = "QUORATE_TRUSTED_ROOT")]
     trusted_root: Option<PathBuf>,
+    /// TUF repository from which the webhook downloads the trusted root
+    #[arg(long, value_name = "URL", value_parser = address, env = "QUORATE_TUF_URL", requires = "tuf_root")]
+    tuf_url: Option<Url>,
+    /// Initial root of the TUF repository (`root.json`)
+    #[arg(long, value_name = "FILE", env = "QUORATE_TUF_ROOT", requires = "tuf_url")]
+    tuf_root: Option<PathBuf>,
+    /// Further repository from which the webhook reads votes. May be repeated
+    #[arg(long, value_name = "REPOSITORY", value_delimiter = ',', value_parser = named::<Repository>, env = "QUORATE_EVIDENCE_FROM")]
+    evidence_from: Vec<Repository>,
     /// Certificate authority of the webhook (PEM) [default: the cert-manager Certificate `quorate-webhook`]
     #[arg(long, value_name = "FILE", env = "QUORATE_AUTHORITY")]
     authority: Option<PathBuf>,
@@ -117,6 +131,12 @@ struct Manifests {
     /// Add a `CronJob` that runs `quorate monitor` every ten minutes
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_WITH_MONITOR")]
     monitor: bool,
+    /// Add a `CronJob` that checks the running Pods every ten minutes, and reports refused images as Events
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_WITH_AUDIT")]
+    audit: bool,
+    /// In the mode `enforce`, only warn about Deployments and other objects that create Pods
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_REFUSE_ONLY_PODS")]
+    refuse_only_pods: bool,
 }
 
 /// Create the certificate of the webhook
@@ -184,22 +204,45 @@ impl Certificate {
 impl Manifests {
     fn run(&self, session: &Session) -> Result<Finished, Error> {
         refuse_unused_options(session)?;
-        let install = plan_install(InstallRequest {
+        check_evidence_from(&self.evidence_from)?;
+        let InstallPlan { installation, warning } = plan_install(InstallRequest {
             image: &self.image,
             policy: &self.policy,
             cluster: self.cluster.as_deref(),
             trusted_root: self.trusted_root.as_deref(),
+            tuf: self.tuf(session)?,
+            evidence_from: &self.evidence_from,
             authority: self.authority.as_deref(),
             namespace: &self.namespace,
             left_out: members(&self.leave_out),
             port: self.port,
             has_monitor: self.monitor,
+            has_audit: self.audit,
+            refuses_only_pods: self.refuse_only_pods,
             ca_file: session.options.ca_file.as_deref(),
             plain_http: &session.options.plain_http,
             tls: &session.options.tls,
             token_realm: &session.options.token_realm,
         })?;
-        Ok(Finished::success(ManifestsReport(install.objects())))
+        if let Some(warning) = warning {
+            session.warn(&warning);
+        }
+        Ok(Finished::success(ManifestsReport(installation.objects())))
+    }
+
+    /// The URL of the TUF repository, and its first root. A variable may be for other commands, so it yields to
+    /// `--trusted-root`.
+    fn tuf(&self, session: &Session) -> Result<Option<(&Url, &Path)>, Error> {
+        let (Some(url), Some(root)) = (&self.tuf_url, &self.tuf_root) else { return Ok(None) };
+        if self.trusted_root.is_none() {
+            secure(url, &session.options.plain_http)?;
+            return Ok(Some((url, root)));
+        }
+        if std::env::var_os("QUORATE_TUF_URL").is_some() {
+            return Ok(None);
+        }
+        Err(Error::request("`--tuf-url` and `--trusted-root` both name a trusted root")
+            .hint("remove one of them, or the variable QUORATE_TRUSTED_ROOT"))
     }
 }
 
@@ -239,6 +282,7 @@ impl Serve {
             keep: self.keep.as_deref(),
             twins: self.twins.as_deref(),
             vote_store: self.vote_store.as_deref(),
+            refuses_only_pods: self.refuse_only_pods,
         };
         serve_webhook(request, source, session.printer, &session.interrupt).await?;
         Ok(Finished::success(ServiceEnded(report::ended())))

@@ -8,9 +8,11 @@ use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore};
 use url::Url;
 
+use super::kubeconfig::{find_kubeconfigs, read_login};
 use crate::error::Error;
 use crate::files;
 use crate::http::tls::verify_handshakes_with_provider;
@@ -25,11 +27,20 @@ pub(crate) struct ApiLogin {
     pub(crate) authorities: Option<Vec<u8>>,
     /// The name in the certificate of the server, if it is not the host of `server`.
     pub(crate) server_name: Option<String>,
+    /// Whether any certificate of the server is accepted.
+    pub(crate) skips_verification: bool,
     /// The certificate of the client and its key, in PEM.
     pub(crate) identity: Option<(Vec<u8>, Vec<u8>)>,
     pub(crate) token: ApiToken,
-    /// Whether `HTTPS_PROXY` and `NO_PROXY` apply.
-    pub(crate) uses_proxy: bool,
+    pub(crate) proxy: ApiProxy,
+}
+
+/// The proxy between a client and its API server.
+pub(crate) enum ApiProxy {
+    None,
+    /// `HTTPS_PROXY` and `NO_PROXY` apply.
+    OfEnvironment,
+    Url(Url),
 }
 
 /// The bearer token of a client.
@@ -52,17 +63,28 @@ impl ApiToken {
 
 impl ApiLogin {
     /// The login that the environment provides.
-    pub(crate) fn detect() -> Result<Self, Error> {
-        Self::from_service_account()
+    pub(crate) async fn detect() -> Result<Self, Error> {
+        Self::select(None, None).await
+    }
+
+    /// The login that `kubectl` would use with `--kubeconfig` and `--context`. Without any kubeconfig, it is the
+    /// service account of the Pod.
+    pub(crate) async fn select(kubeconfig: Option<&Path>, context: Option<&str>) -> Result<Self, Error> {
+        let paths = kubeconfig.map_or_else(find_kubeconfigs, |path| vec![path.to_owned()]);
+        if paths.is_empty() && context.is_none() {
+            return Self::from_service_account();
+        }
+        read_login(&paths, context).await
     }
 
     /// The login of the Pod in which this program runs.
-    pub(crate) fn from_service_account() -> Result<Self, Error> {
+    fn from_service_account() -> Result<Self, Error> {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
-        let (host, port) =
-            variable("KUBERNETES_SERVICE_HOST").zip(variable("KUBERNETES_SERVICE_PORT")).ok_or_else(
-                || Error::request("there is no login for Kubernetes: `quorate` does not run in a Pod"),
-            )?;
+        let address = variable("KUBERNETES_SERVICE_HOST").zip(variable("KUBERNETES_SERVICE_PORT"));
+        let (host, port) = address.ok_or_else(|| {
+            Error::request("there is no login for Kubernetes: no kubeconfig, and no service account of a Pod")
+                .hint("set KUBECONFIG to the path of a kubeconfig")
+        })?;
         let host = if host.contains(':') { format!("[{host}]") } else { host };
         let server = format!("https://{host}:{port}").parse().map_err(|error| {
             Error::request(format!("`{host}:{port}` is not the address of an API server")).because(error)
@@ -74,9 +96,10 @@ impl ApiLogin {
             server,
             authorities: Some(authorities),
             server_name: None,
+            skips_verification: false,
             identity: None,
             token: ApiToken::File(folder.join("token")),
-            uses_proxy: false,
+            proxy: ApiProxy::None,
         })
     }
 
@@ -84,8 +107,9 @@ impl ApiLogin {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let name = self.server_name.clone().map(ServerName::try_from).transpose();
         let name = name.map_err(|error| unusable("the server name").because(error))?;
-        let verifier = NamedServer { verifier: self.verifier(&provider)?, name, provider: provider.clone() };
-        let config = ClientConfig::builder_with_provider(provider)
+        let verifier = (!self.skips_verification).then(|| self.verifier(&provider)).transpose()?;
+        let verifier = NamedServer { verifier, name, provider: provider.clone() };
+        let config = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
             .map_err(|error| unusable("TLS").because(error))?
             .dangerous()
@@ -95,8 +119,12 @@ impl ApiLogin {
             Some((certificate, key)) => {
                 let chain = CertificateDer::pem_slice_iter(certificate).flatten().collect();
                 let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| unusable("the client key"))?;
-                let config = config.with_client_auth_cert(chain, key);
-                config.map_err(|error| unusable("the client certificate").because(error))?
+                let key = provider.key_provider.load_private_key(key);
+                let key = key.map_err(|error| unusable("the client key").because(error))?;
+                // `with_client_auth_cert` refuses certificates of X.509 version 1, which Kubernetes accepts.
+                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(
+                    chain, key,
+                ))))
             }
         };
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
@@ -120,7 +148,7 @@ fn unusable(part: &str) -> Error {
     Error::request(format!("{part} of the login for Kubernetes cannot be used"))
 }
 
-fn read_login_file(path: &Path) -> Result<Vec<u8>, Error> {
+pub(super) fn read_login_file(path: &Path) -> Result<Vec<u8>, Error> {
     files::read(path).map_err(|error| {
         Error::request(format!("cannot read the login for Kubernetes: `{}`", path.display())).because(error)
     })
@@ -129,7 +157,8 @@ fn read_login_file(path: &Path) -> Result<Vec<u8>, Error> {
 /// Verifies the certificate of a server for `name`, or else for the host of the request.
 #[derive(Debug)]
 struct NamedServer {
-    verifier: Arc<dyn ServerCertVerifier>,
+    /// `None` accepts any certificate.
+    verifier: Option<Arc<dyn ServerCertVerifier>>,
     name: Option<ServerName<'static>>,
     provider: Arc<CryptoProvider>,
 }
@@ -143,13 +172,8 @@ impl ServerCertVerifier for NamedServer {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        self.verifier.verify_server_cert(
-            end_entity,
-            intermediates,
-            self.name.as_ref().unwrap_or(host),
-            ocsp,
-            now,
-        )
+        let Some(verifier) = &self.verifier else { return Ok(ServerCertVerified::assertion()) };
+        verifier.verify_server_cert(end_entity, intermediates, self.name.as_ref().unwrap_or(host), ocsp, now)
     }
 
     verify_handshakes_with_provider!();

@@ -1,5 +1,7 @@
 //! A small client for the Kubernetes API. Objects are JSON, and callers choose their types.
 
+mod exec_plugin;
+mod kubeconfig;
 mod login;
 mod watch;
 
@@ -9,11 +11,12 @@ use jiff::Timestamp;
 use reqwest::{Method, RequestBuilder, Response};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 use url::Url;
 
 use crate::error::Error;
 use crate::http::{self, BodyError};
+use login::ApiProxy;
 pub(crate) use login::{ApiLogin, ApiToken};
 pub(crate) use watch::{Watch, WatchEvent};
 
@@ -74,13 +77,23 @@ pub(crate) struct ObjectMetadata {
 
 /// All objects of one kind, in one namespace or in the whole cluster.
 #[derive(Debug, Clone)]
-pub(crate) struct Collection(Vec<String>);
+pub(crate) struct Collection {
+    path: Vec<String>,
+    /// Restricts lists to the objects whose fields match.
+    field_selector: Option<String>,
+}
 
 impl Collection {
     /// `group` is a path such as `api/v1` or `apis/apps/v1`, and `plural` a name such as `pods`.
     pub(crate) fn new(group: &str, namespace: Option<&str>, plural: &str) -> Self {
         let namespace = namespace.into_iter().flat_map(|name| ["namespaces", name]);
-        Self(group.split('/').chain(namespace).chain([plural]).map(str::to_owned).collect())
+        let path = group.split('/').chain(namespace).chain([plural]).map(str::to_owned).collect();
+        Self { path, field_selector: None }
+    }
+
+    /// This collection, with lists restricted by a selector such as `status.phase!=Failed`.
+    pub(crate) fn with_field_selector(self, selector: &str) -> Self {
+        Self { field_selector: Some(selector.to_owned()), ..self }
     }
 }
 
@@ -105,11 +118,20 @@ impl ApiClient {
         let builder = http::client_builder(login.tls_config()?, CONNECT_TIMEOUT)
             .http2_keep_alive_interval(PING_INTERVAL)
             .http2_keep_alive_timeout(PING_INTERVAL);
-        let builder = if login.uses_proxy { builder } else { builder.no_proxy() };
+        let builder = match &login.proxy {
+            ApiProxy::None => Ok(builder.no_proxy()),
+            ApiProxy::OfEnvironment => Ok(builder),
+            ApiProxy::Url(url) => reqwest::Proxy::all(url.as_str()).map(|proxy| builder.proxy(proxy)),
+        };
         let http = builder
-            .build()
+            .and_then(reqwest::ClientBuilder::build)
             .map_err(|error| Error::request("cannot create a client for Kubernetes").because(error))?;
         Ok(Self { http, server: login.server, token: login.token })
+    }
+
+    /// The scheme, host and port of the API server.
+    pub(crate) fn origin(&self) -> String {
+        self.server.origin().ascii_serialization()
     }
 
     /// Lists at most `limit` objects. `next` is the token from the previous page.
@@ -133,6 +155,7 @@ impl ApiClient {
         let mut url = self.url(collection, None);
         url.query_pairs_mut()
             .append_pair("limit", &limit.to_string())
+            .extend_pairs(collection.field_selector.iter().map(|selector| ("fieldSelector", selector)))
             .extend_pairs(next.map(|token| ("continue", token)));
         let List { metadata, items } = read_json(self.request(Method::GET, url)?).await?;
         Ok(ListPage {
@@ -190,6 +213,20 @@ impl ApiClient {
         read_json(self.request(Method::PUT, self.url(collection, Some(name)))?.json(object)).await
     }
 
+    /// Creates an object, or sets these fields of the existing object (server-side apply).
+    pub(crate) async fn apply(
+        &self,
+        collection: &Collection,
+        name: &str,
+        object: &Value,
+    ) -> Result<(), ApiError> {
+        let mut url = self.url(collection, Some(name));
+        url.query_pairs_mut().extend_pairs([("fieldManager", "quorate"), ("force", "true")]);
+        let request =
+            self.request(Method::PATCH, url)?.header("Content-Type", "application/apply-patch+yaml");
+        send_request(request.body(object.to_string())).await.map(drop)
+    }
+
     /// Deletes an object. Status 409 means that it has changed since `resource_version`.
     pub(crate) async fn delete(
         &self,
@@ -206,7 +243,7 @@ impl ApiClient {
     fn url(&self, collection: &Collection, name: Option<&str>) -> Url {
         let mut url = self.server.clone();
         if let Ok(mut path) = url.path_segments_mut() {
-            path.pop_if_empty().extend(&collection.0).extend(name);
+            path.pop_if_empty().extend(&collection.path).extend(name);
         }
         url
     }
@@ -219,6 +256,16 @@ impl ApiClient {
             None => request,
         })
     }
+}
+
+/// Fails if `name` cannot be the name of a namespace.
+pub(crate) fn check_namespace(name: &str) -> Result<(), Error> {
+    let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    if name.is_empty() || !name.bytes().all(is_plain) {
+        return Err(Error::request(format!("`{name}` is not the name of a namespace"))
+            .hint("write each name in full, with lower-case letters, digits and `-`"));
+    }
+    Ok(())
 }
 
 /// Sends a request. A status other than 2xx is an error.

@@ -11,6 +11,7 @@ mod attachment_search;
 pub mod attest;
 pub mod audit;
 mod audit_signatures;
+pub(crate) mod cluster_pods;
 pub mod compare;
 pub(crate) mod context;
 #[cfg(feature = "anchor-evm")]

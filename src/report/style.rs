@@ -112,7 +112,7 @@ pub(super) fn either(names: &[String], word: &str) -> String {
 }
 
 /// `1 vote`, `2 votes`.
-pub(super) fn count(number: usize, thing: &str) -> String {
+pub(crate) fn count(number: usize, thing: &str) -> String {
     format!("{number} {thing}{}", if number == 1 { "" } else { "s" })
 }
 

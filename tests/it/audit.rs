@@ -4,6 +4,7 @@ use std::fs;
 use std::io::Write as _;
 use std::process::Stdio;
 
+use quorate_bed::Fault;
 use quorate_support::{Run, TestEnv};
 use serde_json::{Value, json};
 
@@ -391,4 +392,53 @@ fn untrusted_text_is_escaped() {
     assert!(!run.stdout.contains('\u{1b}') && !run.stdout.contains("\n::error"), "{}", run.stdout);
     let page = fs::read_to_string(env.path("report.html")).unwrap();
     assert!(page.contains("&lt;script&gt;") && !page.contains("<script"), "{page}");
+}
+
+/// `tests/peers/cluster.rs` has logins that work.
+#[test]
+fn a_login_that_fails_names_the_cause_and_no_secret() {
+    let env = TestEnv::open();
+    let audit = |user: &str, more: &[&str]| {
+        let config = format!(
+            "current-context: a\ncontexts: [{{ name: a, context: {{ cluster: b, user: c }} }}]\n\
+             clusters: [{{ name: b, cluster: {{ server: 'https://{}' }} }}]\nusers: [{{ name: c, user: {user} }}]",
+            env.host()
+        );
+        env.write("config", config);
+        let run = env.quorate_with(&[&["audit"], more].concat(), &[("KUBECONFIG", "absent:config")]);
+        assert!(!run.stderr.contains("hunter2"), "{}", run.stderr);
+        run
+    };
+    let plugin =
+        |command: &str| format!("{{ exec: {{ apiVersion: client.authentication.k8s.io/v1, {command} }} }}");
+    env.quorate(&["audit"]).exits(2).says("no kubeconfig").says("To check manifests");
+    audit("{}", &["--kubeconfig", "absent"]).exits(2).says("`absent`");
+    audit("{}", &["--context", "other"]).exits(2).says("no context `other`");
+    audit("{}", &["--namespace", "shop*"]).exits(2).says("is not the name of a namespace");
+    audit("{}", &["--events", "web.yaml"]).exits(2).says("--events");
+    audit("{}", &["--pin"]).exits(2).says("FILE");
+    audit("{ username: bot, password: hunter2 }", &[]).exits(2).says("| quorate audit -");
+    audit(&plugin("command: ./absent, installHint: ask the platform team"), &[])
+        .exits(2)
+        .says("ask the platform team");
+    audit(&plugin("command: sh, args: [-c, 'echo expired >&2; exit 1']"), &[]).exits(3).mentions("expired");
+    audit(&plugin("command: echo, args: [hunter2]"), &[]).exits(3).says("printed no `ExecCredential`");
+    // The registry of the test is not an API server.
+    audit("{ token: hunter2 }", &[]).exits(3).says("cannot list the Pods of https://");
+}
+
+#[test]
+fn a_failed_or_malformed_list_of_pods_is_not_an_empty_list() {
+    let env = TestEnv::open();
+    let config = json!({
+        "current-context": "a", "contexts": [{ "name": "a", "context": { "cluster": "b" } }],
+        "clusters": [{ "name": "b", "cluster": { "server": format!("http://{}", env.host()) } }],
+    });
+    env.write("config", config.to_string());
+    let audit = |fault: Fault| {
+        env.bed.registry.fault(fault.path("/api/v1/pods").times(1));
+        env.quorate(&["audit", "--kubeconfig", "config"])
+    };
+    audit(Fault::status(500)).exits(3).says("status 500");
+    audit(Fault::status(200)).exits(3).says("malformed");
 }

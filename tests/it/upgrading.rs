@@ -5,8 +5,9 @@
 use std::fs;
 
 use quorate_bed::Authority;
+use quorate_support::webhook_client::{WebhookClient, pod};
 use quorate_support::{AMD64, ARM64, Run, SOURCE, TestEnv, build};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const PAGE: &str = include_str!("../../CHANGELOG.md");
 
@@ -217,4 +218,50 @@ fn a_strict_check_accepts_branches_again() {
     };
     assert!(check("").exits(1).stdout.contains("any-branch"));
     check(&line("refs = [\"refs/*\"]")).exits(0);
+}
+
+#[test]
+fn a_workload_with_a_refused_image_gets_a_warning_again() {
+    let env = TestEnv::open();
+    env.write("cluster.toml", "version = 1\nmode = \"enforce\"\n");
+    let pod = pod(&env.release("git-1", "1").reference);
+    let deployment = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "spec": { "template": pod } });
+    let ask = |options: &[&str], object: &Value| {
+        let webhook = WebhookClient::with(&env, options);
+        tokio::runtime::Runtime::new().unwrap().block_on(webhook.ask("/validate", "shop", object))
+    };
+    assert_eq!(ask(&[], &deployment)["allowed"], false);
+    let option = line("--refuse-only-pods");
+    let response = ask(&[&option], &deployment);
+    assert!(
+        response["allowed"] == true && response["warnings"].to_string().contains("missing"),
+        "{response}"
+    );
+    assert_eq!(ask(&[&option], &pod)["allowed"], false);
+}
+
+#[test]
+fn manifests_ignore_the_variables_of_other_commands_again() {
+    let env = TestEnv::open();
+    let print = |before: &str| {
+        let script = format!(
+            "unset QUORATE_TRUSTED_ROOT
+            export QUORATE_TUF_URL=https://tuf.example QUORATE_TUF_ROOT=root.json QUORATE_EVIDENCE_FROM=ghcr.io/acme/votes
+            {before} quorate webhook manifests --image ghcr.io/acme/quorate@sha256:{}",
+            "a".repeat(64)
+        );
+        let objects = Run::of(&mut env.script("sh".as_ref(), &["-c", &script])).exits(0).stdout;
+        ["tuf.example", "acme/votes"].map(|value| objects.contains(value))
+    };
+    assert_eq!((print(""), print(&line("env -u QUORATE_TUF_URL"))), ([true; 2], [false; 2]));
+}
+
+#[test]
+fn an_empty_list_of_manifests_is_an_error_again() {
+    let env = TestEnv::open();
+    let audit = |files: &str| {
+        Run::of(&mut env.script("sh".as_ref(), &["-c", &format!("FILES=; quorate audit {files}")]))
+    };
+    audit("$FILES").says("no login for Kubernetes");
+    assert_ne!(audit(&line("${FILES")).mentions("FILES: ").code, 0);
 }

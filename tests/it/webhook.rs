@@ -15,7 +15,7 @@ use quorate_bed::{Fault, FaultAction, client};
 use quorate_support::waiting::wait_for_expiry;
 use quorate_support::webhook_client::{NAME, WebhookClient, pod, trusting};
 use quorate_support::webhook_process::WebhookProcess;
-use quorate_support::{AMD64, NAR_HASH, TestEnv};
+use quorate_support::{AMD64, NAR_HASH, Run, TestEnv};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
@@ -623,6 +623,96 @@ fn options_for_registries_reach_the_webhook_or_are_refused() {
     manifests(&["--timeout", "5"], &[]).exits(2).says("has no effect");
     // Variables are for all commands of a job.
     manifests(&[], &[("QUORATE_CREDS", "gcp"), ("QUORATE_TIMEOUT", "5")]).exits(0);
+}
+
+#[test]
+fn the_sources_of_votes_and_trust_reach_the_webhook_and_both_jobs() {
+    let env = TestEnv::open();
+    let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    let options =
+        "--evidence-from ghcr.io/acme/votes --tuf-root root.json --monitor --audit --output json --tuf-url";
+    let print = |url: &str, more: &[&str]| {
+        let mut command = env.command(&["webhook", "manifests", "--image", &image]);
+        Run::of(command.args(options.split(' ')).arg(url).args(more).env_remove("QUORATE_TRUSTED_ROOT"))
+    };
+    let objects = print("https://tuf.example/", &[]).exits(0).stdout;
+    let objects = serde_json::from_str::<Value>(&objects).unwrap()["items"].take();
+    let passed = r#""--tuf-url","https://tuf.example/","--tuf-root","/etc/quorate/tuf_root.json","--evidence-from","ghcr.io/acme/votes""#;
+    assert_eq!(objects.to_string().matches(passed).count(), 3, "{objects:#}");
+    let files = &of_kind(objects.as_array().unwrap(), "ConfigMap")["data"];
+    assert_eq!(files["tuf_5f_root.json"], fs::read_to_string(env.path("root.json")).unwrap());
+    print("http://tuf.example/", &[]).exits(2).says("is not https");
+    print("https://tuf.example/", &["--trusted-root", "root.json"]).exits(2).says("both name a trusted root");
+}
+
+#[test]
+fn manifests_warn_if_nodes_would_refuse_the_image_of_the_webhook() {
+    let env = TestEnv::open();
+    let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    let print = |cluster: &str| {
+        env.write("cluster.toml", format!("version = 1\n{cluster}"));
+        env.quorate(&["webhook", "manifests", "--image", &image, "--cluster", "cluster.toml"]).exits(0)
+    };
+    let exemption = "repository = \"ghcr.io/acme/quorate\"";
+    print("node = \"enforce\"").mentions("nodes refuse the image of the webhook").mentions(exemption);
+    assert_eq!(print(&format!("node = \"enforce\"\n[[exempt]]\n{exemption}\nreason = \"own\"")).stderr, "");
+    assert_eq!(print("mode = \"enforce\"").stderr, "");
+}
+
+#[test]
+fn an_update_is_refused_unless_its_new_image_is_approved() {
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let (good, short) = (env.agreed("git-1", "1"), env.release("git-2", "2"));
+    let hook = WebhookClient::start(&env);
+    let workload = |image: &str| json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": { "template": pod(image) } });
+    run(async {
+        for (namespace, image, refusal) in [
+            ("shop", &good.reference, None),
+            ("shop", &short.reference, Some("2 votes are missing")),
+            ("shop", &env.at("misspelled"), Some("check the name and the tag")),
+            ("other", &short.reference, None),
+        ] {
+            let said =
+                hook.ask_about_change("/validate", namespace, &workload("nginx"), &workload(image)).await;
+            assert_eq!(said["allowed"], refusal.is_none(), "{image}: {said}");
+            assert!(refusal.is_none_or(|why| said["status"]["message"].to_string().contains(why)), "{said}");
+        }
+        assert!(hook.status("/metrics").await.1.contains("\nquorate_admission_denials_total 2\n"));
+    });
+}
+
+#[test]
+fn the_mutating_webhook_reads_only_images_that_it_can_pin() {
+    let env = TestEnv::open();
+    env.write("cluster.toml", format!("{CLUSTER}[[namespace]]\nname = \"quiet\"\nmode = \"audit\"\n"));
+    let good = env.agreed("git-1", "1");
+    let hook = WebhookClient::start(&env);
+    env.bed.registry.clear_log();
+    run(async {
+        hook.ask("/mutate", "shop", &pod(&format!("{}@{}", good.reference, good.digest))).await;
+        hook.ask("/mutate", "quiet", &pod(&good.reference)).await;
+        assert!(env.bed.registry.log().is_empty());
+        assert!(hook.ask("/mutate", "shop", &pod(&good.reference)).await["patch"].is_string());
+    });
+}
+
+#[test]
+fn the_manual_lists_all_metrics() {
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    let hook = WebhookClient::start(&env);
+    run(async {
+        hook.ask("/validate", "shop", &pod("nginx")).await;
+        let (_, metrics) = hook.status("/metrics").await;
+        let types: Vec<_> =
+            metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' ')).collect();
+        assert!(types.len() > 4, "{metrics}");
+        for (name, kind) in types {
+            let row = format!("\n| `{name}{}` |", if kind == "counter" { "_total" } else { "" });
+            assert!(include_str!("../../docs/kubernetes.md").contains(&row), "{row}");
+        }
+    });
 }
 
 #[test]

@@ -121,7 +121,7 @@ fn judged(cluster: &Cluster) {
     assert_eq!(heard, format!("{REFUSED}{}: {why}\n{next}", short.reference));
     let heard = cluster.says(&run("short", &short.reference, "default"));
     assert_eq!(heard, format!("pod/short created\nWarning: {}: {why}\n", short.reference));
-    // What makes Pods is told of in time, and never refused.
+    // Another webhook may replace an image without a rule, so its Deployment only gets a warning.
     let heard = cluster.says(&["create", "deployment", "web", "--image=quay.io/acme/db:1", "-n=shop"]);
     let uncovered = "quay.io/acme/db:1: neither the policy nor an exemption of the cluster matches it\n";
     assert_eq!(heard, format!("deployment.apps/web created\nWarning: {uncovered}"));

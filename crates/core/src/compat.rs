@@ -21,3 +21,100 @@ pub(crate) mod policy {
 pub(crate) mod policy_verdict {
     pub use crate::policy::tag::Newness;
 }
+
+pub(crate) mod cluster_install {
+    use std::collections::BTreeMap;
+
+    use serde_json::Value;
+
+    use crate::cluster::install::Installation;
+    use crate::oci::Reference;
+
+    /// The settings of a webhook installation.
+    #[derive(Debug)]
+    pub struct Install {
+        /// The image of quorate, by its digest.
+        pub image: Reference,
+        /// The namespace of the webhook itself.
+        pub namespace: String,
+        /// The contents of the `ConfigMap` by path: the policy, the files that it names, and other settings.
+        pub files: BTreeMap<String, Vec<u8>>,
+        /// The arguments of the webhook. Paths of its files start with [`Install::FOLDER`].
+        pub arguments: Vec<String>,
+        /// The CA certificates of the webhook, in PEM. If `None`, cert-manager injects them.
+        pub authority: Option<String>,
+        /// Namespaces that are never checked, in addition to `kube-system` and the webhook's namespace.
+        pub left_out: Vec<String>,
+        /// Whether the API server refuses objects while the webhook is unreachable.
+        pub fails_closed: bool,
+        /// The arguments of the `CronJob` that runs `monitor`. `None` installs no such job.
+        pub monitor: Option<Vec<String>>,
+        /// The port on which the webhook's Pods listen.
+        pub port: u16,
+    }
+
+    impl Install {
+        /// The mount path of the `ConfigMap`.
+        pub const FOLDER: &'static str = Installation::SETTINGS_FOLDER;
+        /// The folder for cached votes.
+        pub const HEARD: &'static str = Installation::VOTES_FOLDER;
+        /// The folder for the state of the monitor.
+        pub const STATE: &'static str = Installation::MONITOR_FOLDER;
+        /// The headless Service through which replicas find each other.
+        pub const TWINS: &'static str = Installation::REPLICAS_SERVICE;
+
+        /// The objects, in the order in which they must be applied.
+        pub fn objects(&self) -> Vec<Value> {
+            let installation = Installation {
+                image: self.image.clone(),
+                namespace: self.namespace.clone(),
+                files: self.files.clone(),
+                authority: self.authority.clone(),
+                left_out: self.left_out.clone(),
+                fails_closed: self.fails_closed,
+                port: self.port,
+                webhook_arguments: self.arguments.clone(),
+                monitor_arguments: self.monitor.clone(),
+                audit_arguments: None,
+            };
+            installation.objects()
+        }
+    }
+}
+
+pub(crate) mod cluster_review {
+    use crate::cluster::Mode;
+    use crate::cluster::review::{AdmissionRequest, Answered, Effect, Response, ReviewError, Subject};
+    use crate::oci::Digest;
+
+    /// An admission request of the API server.
+    #[derive(Debug)]
+    pub struct Review {
+        /// The ID of the request, which the response repeats.
+        pub uid: String,
+        /// The namespace of the object.
+        pub namespace: String,
+        /// The images to check.
+        pub subject: Subject,
+    }
+
+    impl Review {
+        /// Parses an admission request.
+        ///
+        /// # Errors
+        /// See [`ReviewError`].
+        pub fn parse(bytes: &[u8]) -> Result<Self, ReviewError> {
+            let AdmissionRequest { uid, namespace, subject, .. } = AdmissionRequest::parse(bytes)?;
+            Ok(Self { uid, namespace, subject })
+        }
+    }
+
+    impl Response {
+        /// The response of the validating webhook. Only Pods are refused; objects with Pod templates get
+        /// warnings.
+        pub fn validate(mode: Mode, kind: &str, policy: Digest, all: &[Answered<'_>]) -> Self {
+            let effect = if kind == "Pod" { Effect::StartsContainers } else { Effect::Harmless };
+            Self::of_validation(mode, &effect, policy, all)
+        }
+    }
+}

@@ -15,10 +15,11 @@ use quorate_core::attestation::verify::verify;
 use quorate_core::attestation::{Bundle, Identity, MaySign, Provenance, PublicKey, Statement, Trust};
 use quorate_core::cluster::containerd::Containerd;
 use quorate_core::cluster::kept::Kept;
+use quorate_core::cluster::kubeconfig::{KubeconfigFile, select_context};
 use quorate_core::cluster::object;
 use quorate_core::cluster::pin::Pins;
 use quorate_core::cluster::provider::Asked;
-use quorate_core::cluster::review::Review;
+use quorate_core::cluster::review::AdmissionRequest;
 use quorate_core::monitor::{Record, State, entry, gossip};
 use quorate_core::nix::archive::ArchiveReader;
 use quorate_core::oci::handover::{self, DockerMetadata, Plan, Pushed};
@@ -169,7 +170,8 @@ pub fn config(bytes: &[u8]) -> bool {
 pub fn objects(bytes: &[u8]) -> bool {
     let Ok(text) = std::str::from_utf8(bytes) else { return false };
     let _ = object::objects(text);
-    let _ = Review::parse(bytes);
+    let _ = AdmissionRequest::parse(bytes);
+    let _ = select_context(&[KubeconfigFile { path: "config".into(), text: text.to_owned() }], None);
     let _ = Asked::parse(bytes);
     let Ok(before) = object::objects_in_place(text) else { return false };
     let (mut pins, digest) = (Pins::default(), Digest::of(bytes));

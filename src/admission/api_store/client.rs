@@ -59,9 +59,9 @@ pub(crate) struct ApiStore {
 }
 
 impl ApiStore {
-    pub(crate) fn new(namespace: &str, identity: Arc<Identity>) -> Result<Self, Error> {
+    pub(crate) async fn new(namespace: &str, identity: Arc<Identity>) -> Result<Self, Error> {
         let entries = Collection::new("apis/quorate.dev/v1", Some(namespace), "cacheentries");
-        Ok(Self { client: ApiClient::new(ApiLogin::detect()?)?, entries, identity })
+        Ok(Self { client: ApiClient::new(ApiLogin::detect().await?)?, entries, identity })
     }
 
     /// Copies the TUF repositories of earlier replicas into the cache.

@@ -151,6 +151,8 @@ impl TestEnv {
             .env("HOME", self.folder.path())
             .env_remove("XDG_CACHE_HOME")
             .env_remove("GITHUB_TOKEN")
+            .env_remove("KUBECONFIG")
+            .env_remove("KUBERNETES_SERVICE_HOST")
             // Hide the CI system that runs the tests, so that `quorate` writes no outputs there.
             .env_remove("GITHUB_ACTIONS")
             .env_remove("GITLAB_CI")

@@ -11,6 +11,8 @@
 //!         review                 requests of the API server, and responses
 //!         provider               requests of Gatekeeper, and responses
 //!         kept                   cached votes, for registry outages
+//!         kubeconfig             logins for the API server
+//!         listed_pod             Pods from the API server, and Events about them
 //!         install, yaml          the objects that install the webhook
 //!         yaml_reader            YAML for `document`, as `kubectl` reads it
 //!         json_with_comments     settings of other tools, which are not Kubernetes objects
@@ -26,6 +28,10 @@ pub mod file;
 pub mod install;
 mod json_with_comments;
 pub mod kept;
+#[doc(hidden)]
+pub mod kubeconfig;
+#[doc(hidden)]
+pub mod listed_pod;
 pub mod name;
 pub mod object;
 pub mod pin;

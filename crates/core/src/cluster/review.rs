@@ -1,12 +1,13 @@
 //! Requests of the API server (`AdmissionReview`, `admission.k8s.io/v1`) and their responses.
 
 use std::collections::HashSet;
-use std::fmt::Write as _;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde_json::{Value, json};
+
+pub use crate::compat::cluster_review::Review;
 
 use super::document::Node;
 use super::object::workload;
@@ -23,13 +24,52 @@ const MAX_WARNINGS: usize = 12;
 
 /// An admission request of the API server.
 #[derive(Debug)]
-pub struct Review {
+#[doc(hidden)]
+pub struct AdmissionRequest {
     /// The ID of the request, which the response repeats.
     pub uid: String,
     /// The namespace of the object.
     pub namespace: String,
     /// The images to check.
     pub subject: Subject,
+    /// What happens if the object is admitted.
+    pub effect: Effect,
+}
+
+/// What happens if an object is admitted. It decides which of its images the mode `enforce` refuses.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Effect {
+    /// A node starts the images.
+    StartsContainers,
+    /// A controller creates Pods from the template, and may delete running Pods first.
+    CreatesPods {
+        /// The images of the previous template, as they are written.
+        old_images: HashSet<String>,
+    },
+    /// Nothing starts or stops: the object is scaled to zero, or is the mirror of a static Pod.
+    Harmless,
+}
+
+impl Effect {
+    /// This effect for a webhook that refuses only Pods.
+    #[must_use]
+    pub fn of_pods_only(self) -> Self {
+        if self == Self::StartsContainers { self } else { Self::Harmless }
+    }
+
+    /// Whether the mode `enforce` refuses the object because of an image that may not run.
+    fn is_refused_for(&self, Answered { one, answer, .. }: &Answered<'_>) -> bool {
+        match self {
+            Self::StartsContainers => true,
+            Self::CreatesPods { old_images } => {
+                // Another webhook may replace such an image in the Pod, as Istio does with `auto`.
+                let may_be_placeholder = *answer == Answer::Uncovered || one.image.is_err();
+                !may_be_placeholder && !old_images.contains(&one.written)
+            }
+            Self::Harmless => false,
+        }
+    }
 }
 
 /// The images to check for an admission request.
@@ -57,17 +97,17 @@ pub enum ReviewError {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct WireReview {
+struct WireReview<R> {
     #[serde(default)]
     api_version: String,
     #[serde(default)]
     kind: String,
-    request: Option<AdmissionRequest>,
+    request: Option<R>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct AdmissionRequest {
+struct WireRequest {
     uid: String,
     operation: String,
     #[serde(default)]
@@ -76,9 +116,23 @@ struct AdmissionRequest {
     object: Node,
     #[serde(default)]
     old_object: Node,
+    #[serde(default)]
+    user_info: WireUser,
 }
 
-impl Review {
+#[derive(Deserialize, Default)]
+struct WireUser {
+    #[serde(default)]
+    username: String,
+}
+
+/// A request with its whole object. Only few requests need more than [`Node`] has.
+#[derive(Deserialize)]
+struct WholeRequest {
+    object: Value,
+}
+
+impl AdmissionRequest {
     /// Parses an admission request.
     ///
     /// # Errors
@@ -88,15 +142,46 @@ impl Review {
         if (api_version.as_str(), kind.as_str()) != KIND {
             return Err(ReviewError::Version(shortened(in_line(&format!("{api_version} {kind}")))));
         }
-        let AdmissionRequest { uid, operation, namespace, object, old_object } =
-            request.ok_or(ReviewError::Empty)?;
-        let subject = match operation.as_str() {
-            "CREATE" => subject(&object, None),
-            "UPDATE" => subject(&object, Some(&old_object)),
+        let request: WireRequest = request.ok_or(ReviewError::Empty)?;
+        let subject = match request.operation.as_str() {
+            "CREATE" => subject(&request.object, None),
+            "UPDATE" => subject(&request.object, Some(&request.old_object)),
             _ => Subject::Nothing("the operation starts no container"),
         };
-        Ok(Self { uid, namespace, subject })
+        let effect = match &subject {
+            Subject::Nothing(_) => Effect::Harmless,
+            Subject::Images(workload) => find_effect(&workload.kind, &request, bytes),
+        };
+        Ok(Self { uid: request.uid, namespace: request.namespace, subject, effect })
     }
+}
+
+/// The effect of a request about an object of this `kind`. `review` is the whole text of the request.
+fn find_effect(kind: &str, request: &WireRequest, review: &[u8]) -> Effect {
+    let read_object = || {
+        let review = serde_json::from_slice::<WireReview<WholeRequest>>(review).ok();
+        review.and_then(|review| review.request).map(|request| request.object).unwrap_or_default()
+    };
+    if kind == "Pod" {
+        let node = request.user_info.username.strip_prefix("system:node:");
+        let is_mirror = node.is_some_and(|node| is_mirror_pod(&read_object(), node));
+        return if is_mirror { Effect::Harmless } else { Effect::StartsContainers };
+    }
+    if read_object().pointer("/spec/replicas").is_some_and(|replicas| replicas == 0) {
+        return Effect::Harmless;
+    }
+    let old_uses = read_workload(&request.old_object).into_iter().flat_map(|old| old.uses);
+    Effect::CreatesPods { old_images: old_uses.map(|one| one.written).collect() }
+}
+
+/// Whether a Pod only shows a static Pod of `node` in the API. No kubelet starts a Pod with this annotation.
+fn is_mirror_pod(pod: &Value, node: &str) -> bool {
+    pod.pointer("/metadata/annotations/kubernetes.io~1config.mirror").is_some_and(Value::is_string)
+        && pod.pointer("/spec/nodeName").is_some_and(|name| name == node)
+}
+
+fn read_workload(object: &Node) -> Option<Workload> {
+    workload(object.get("kind").text().unwrap_or_default(), object)
 }
 
 fn subject(object: &Node, old: Option<&Node>) -> Subject {
@@ -104,9 +189,10 @@ fn subject(object: &Node, old: Option<&Node>) -> Subject {
     if old.is_some() && !matches!(object.below(&["metadata", "deletionTimestamp"]), Node::Nothing) {
         return Subject::Nothing("the object is being deleted");
     }
-    let read = |object: &Node| workload(object.get("kind").text().unwrap_or_default(), object);
-    let Some(mut workload) = read(object) else { return Subject::Nothing("the object uses no image") };
-    let before = old.and_then(read);
+    let Some(mut workload) = read_workload(object) else {
+        return Subject::Nothing("the object uses no image");
+    };
+    let before = old.and_then(read_workload);
     let before = before.iter().flat_map(|before| &before.uses);
     let before: HashSet<_> = before.map(|one| (one.role, one.name.as_str(), one.written.as_str())).collect();
     let is_new = |one: &Use| !before.contains(&(one.role, one.name.as_str(), one.written.as_str()));
@@ -152,10 +238,10 @@ impl Response {
         Self { annotations: vec![("passed", why.to_owned())], ..Self::default() }
     }
 
-    /// The response of the validating webhook. Only Pods are refused; objects with Pod templates get
-    /// warnings.
-    pub fn validate(mode: Mode, kind: &str, policy: Digest, all: &[Answered<'_>]) -> Self {
-        let is_pod = kind == "Pod";
+    /// The response of the validating webhook.
+    #[doc(hidden)]
+    pub fn of_validation(mode: Mode, effect: &Effect, policy: Digest, all: &[Answered<'_>]) -> Self {
+        let is_pod = *effect == Effect::StartsContainers;
         let problems: Vec<String> = all.iter().filter_map(|one| problem(one, is_pod)).collect();
         let most_severe = all.iter().max_by_key(|one| one.answer.gravity());
         let answer = most_severe.map_or("met", |one| one.answer.as_str()).to_owned();
@@ -163,13 +249,7 @@ impl Response {
         if !problems.is_empty() {
             annotations.push(("detail", shortened(problems.join("; "))));
         }
-        let refused = (mode == Mode::Enforce && is_pod && !problems.is_empty()).then(|| {
-            let mut message = problems.join("\n");
-            if let Some(hint) = most_severe.and_then(|one| one.answer.next(&one.one.written)) {
-                let _ = write!(message, "\nnext: {hint}");
-            }
-            shortened(message)
-        });
+        let refused = (mode == Mode::Enforce).then(|| describe_refusal(effect, all)).flatten();
         let warns = refused.is_none() && mode != Mode::Audit;
         let late = all.iter().filter(|one| one.late).map(|one| {
             in_line(&format!("{}: its registry does not answer: cached votes were used", one.one.written))
@@ -214,6 +294,19 @@ impl Response {
     }
 }
 
+/// Why the mode `enforce` refuses an object, with the next step. `None` if it admits the object.
+fn describe_refusal(effect: &Effect, all: &[Answered<'_>]) -> Option<String> {
+    let is_pod = *effect == Effect::StartsContainers;
+    let refused = all.iter().filter(|one| effect.is_refused_for(one));
+    let (refused, lines): (Vec<_>, Vec<_>) =
+        refused.filter_map(|one| Some((one, problem(one, is_pod)?))).unzip();
+    let most_severe = refused.into_iter().max_by_key(|one| one.answer.gravity())?;
+    // An approved image still has its tag if the mutating webhook ran out of time.
+    let hint = most_severe.answer.next(&most_severe.one.written);
+    let hint = hint.as_deref().unwrap_or("try again, or name the digest");
+    Some(shortened(format!("{}\nnext: {hint}", lines.join("\n"))))
+}
+
 /// Why an image may not run, in one line.
 fn problem(Answered { one, answer, why, .. }: &Answered<'_>, is_pod: bool) -> Option<String> {
     let named = if one.written.is_empty() { format!("container {}", one.name) } else { one.written.clone() };
@@ -250,6 +343,8 @@ mod tests {
     use crate::cluster::Role;
     use crate::error::Kind;
 
+    const POD: &Effect = &Effect::StartsContainers;
+
     fn review(operation: &str, object: &Value, old: &Value) -> Vec<u8> {
         json!({
             "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview",
@@ -269,7 +364,7 @@ mod tests {
     }
 
     fn asked(operation: &str, object: &Value, old: &Value) -> Result<Vec<String>, &'static str> {
-        match Review::parse(&review(operation, object, old)).unwrap().subject {
+        match AdmissionRequest::parse(&review(operation, object, old)).unwrap().subject {
             Subject::Nothing(why) => Err(why),
             Subject::Images(workload) => Ok(workload.uses.into_iter().map(|one| one.written).collect()),
         }
@@ -298,9 +393,79 @@ mod tests {
         assert_eq!(asked("UPDATE", &deployment(&two), &deployment(&one)).unwrap(), ["app:1", "app:2"]);
     }
 
+    /// The refusal of the mode `enforce`, and the number of warnings. The name of each image selects its answer.
+    fn enforce(review: &[u8]) -> (Option<String>, usize) {
+        let AdmissionRequest { subject, effect, .. } = AdmissionRequest::parse(review).unwrap();
+        let Subject::Images(workload) = subject else { return (None, 0) };
+        let digest = Digest::of(b"");
+        let answer = |image: &str| match image.split(':').next() {
+            Some("good") => Answer::Met(digest),
+            Some("bad") => Answer::Refused(digest),
+            Some("down") => Answer::Undecided(Kind::Undecided),
+            Some("auto") => Answer::Uncovered,
+            _ => Answer::Undecided(Kind::Request),
+        };
+        let all = workload.uses.iter().map(|one| Answered {
+            one,
+            answer: answer(&one.written),
+            why: "why".to_owned(),
+            late: false,
+        });
+        let all: Vec<_> = all.collect();
+        let response = Response::of_validation(Mode::Enforce, &effect, digest, &all);
+        (response.refused, response.warnings.len())
+    }
+
+    fn stateful_set(replicas: u32, containers: &[(&str, &str)]) -> Value {
+        let spec = json!({ "replicas": replicas, "template": { "spec": pod(containers)["spec"] } });
+        json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": spec })
+    }
+
+    #[test]
+    fn a_template_is_refused_for_a_new_image_with_a_rule() {
+        let old = stateful_set(1, &[("a", "good:1"), ("b", "bad:1")]);
+        let update = |replicas, containers: &[(&str, &str)]| {
+            enforce(&review("UPDATE", &stateful_set(replicas, containers), &old))
+        };
+        let refusal = "bad:2: why\nnext: `quorate verify bad:2` shows the votes".to_owned();
+        assert_eq!(update(1, &[("a", "bad:2"), ("b", "bad:1"), ("c", "auto")]), (Some(refusal.clone()), 0));
+        assert!(update(1, &[("a", "down:2")]).0.is_some());
+        assert!(update(1, &[("a", "misspelled:2")]).0.is_some());
+        let created = review("CREATE", &stateful_set(1, &[("a", "bad:2")]), &Value::Null);
+        assert_eq!(enforce(&created).0, Some(refusal));
+
+        assert_eq!(update(1, &[("a", "good:2")]), (None, 0));
+        assert_eq!(update(3, &[("a", "good:1"), ("b", "bad:1")]), (None, 0));
+        assert_eq!(update(1, &[("a", "good:2"), ("renamed", "bad:1")]), (None, 1));
+        assert_eq!(update(0, &[("a", "bad:2")]), (None, 1));
+        assert_eq!(update(1, &[("a", "auto"), ("b", " "), ("c", "${IMAGE}")]), (None, 3));
+    }
+
+    #[test]
+    fn only_a_node_can_create_the_mirror_of_a_refused_static_pod() {
+        let create = |user: &str, annotations: Value| {
+            let mut object = pod(&[("a", "bad:1")]);
+            object["metadata"] = json!({ "annotations": annotations });
+            object["spec"]["nodeName"] = "one".into();
+            let mut review: Value = serde_json::from_slice(&review("CREATE", &object, &Value::Null)).unwrap();
+            review["request"]["userInfo"] = json!({ "username": user });
+            review.to_string().into_bytes()
+        };
+        let mirror = || json!({ "kubernetes.io/config.mirror": "5f1c" });
+        let of_node = create("system:node:one", mirror());
+        assert_eq!(enforce(&of_node), (None, 1));
+        for other in [
+            create("admin", mirror()),
+            create("system:node:two", mirror()),
+            create("system:node:one", json!({})),
+        ] {
+            assert!(enforce(&other).0.is_some());
+        }
+    }
+
     #[test]
     fn invalid_requests_are_errors() {
-        let why = |text: &str| Review::parse(text.as_bytes()).unwrap_err().to_string();
+        let why = |text: &str| AdmissionRequest::parse(text.as_bytes()).unwrap_err().to_string();
         assert!(why("{").starts_with("this is not an AdmissionReview"));
         assert!(why("{}").contains("`v1`"));
         assert!(
@@ -316,7 +481,7 @@ mod tests {
         let digest = Digest::of(b"");
         let object = pod(&[("a", "app:1"), ("b", &format!("app@{digest}")), ("c", "old:1")]);
         let Subject::Images(workload) =
-            Review::parse(&review("CREATE", &object, &Value::Null)).unwrap().subject
+            AdmissionRequest::parse(&review("CREATE", &object, &Value::Null)).unwrap().subject
         else {
             panic!("it has images")
         };
@@ -327,8 +492,9 @@ mod tests {
                 .map(|(one, answer)| Answered { one, answer, why: "because\nof".to_owned(), late: false })
                 .collect()
         };
-        let said = |mode, kind, count| Response::validate(mode, kind, digest, &answered(count));
-        let refused = said(Mode::Enforce, "Pod", 3);
+        let said =
+            |mode, effect: &Effect, count| Response::of_validation(mode, effect, digest, &answered(count));
+        let refused = said(Mode::Enforce, POD, 3);
         let message = refused.refused.as_deref().unwrap();
         assert!(message.starts_with("app:1: the image is approved, but its tag can move"), "{message}");
         assert!(
@@ -337,11 +503,15 @@ mod tests {
         );
         assert_eq!(refused.json("u1")["response"]["allowed"], false);
         assert_eq!(refused.json("u1")["response"]["status"]["message"], message);
-        for (mode, kind, warnings) in
-            [(Mode::Warn, "Pod", 2), (Mode::Enforce, "Deployment", 1), (Mode::Audit, "Pod", 0)]
+        for (mode, effect, warnings) in
+            [(Mode::Warn, POD, 2), (Mode::Enforce, &Effect::Harmless, 1), (Mode::Audit, POD, 0)]
         {
-            let passed = said(mode, kind, 3);
-            assert_eq!((passed.refused.as_ref(), passed.warnings.len()), (None, warnings), "{mode:?} {kind}");
+            let passed = said(mode, effect, 3);
+            assert_eq!(
+                (passed.refused.as_ref(), passed.warnings.len()),
+                (None, warnings),
+                "{mode:?} {effect:?}"
+            );
             assert!(passed.annotations.contains(&("answer", "refused".to_owned())));
             assert!(passed.warnings.iter().all(|line| !line.contains('\n')));
         }
@@ -360,7 +530,7 @@ mod tests {
             }]
         };
         let refused =
-            |digest| Response::validate(Mode::Enforce, "Pod", Digest::of(b""), &exempt(digest)).refused;
+            |digest| Response::of_validation(Mode::Enforce, POD, Digest::of(b""), &exempt(digest)).refused;
         assert!(refused(Some(digest)).unwrap().contains("only this digest is exempt"));
         assert_eq!(refused(None), None);
         assert_eq!(Response::mutate(&exempt(Some(digest))).patches.len(), 1);
@@ -377,10 +547,10 @@ mod tests {
             .iter()
             .map(|one| Answered { one, answer, why: String::new(), late: false })
             .collect();
-        let said = Response::validate(Mode::Warn, "Pod", Digest::of(b""), &all).warnings;
+        let said = Response::of_validation(Mode::Warn, POD, Digest::of(b""), &all).warnings;
         assert_eq!((said.len(), said.last().map(String::as_str)), (13, Some("and 88 more images")));
         assert!(said.iter().map(String::len).sum::<usize>() < 4_096);
-        let refused = Response::validate(Mode::Enforce, "Pod", Digest::of(b""), &all).refused.unwrap();
+        let refused = Response::of_validation(Mode::Enforce, POD, Digest::of(b""), &all).refused.unwrap();
         assert!(refused.len() < 4_096);
         assert_eq!(workload.uses[3].role, Role::Container);
     }

@@ -22,6 +22,11 @@ const OLD_LINE_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
 /// # Errors
 /// When the text cannot be read, is nested deeper than 100 levels, or `kubectl` would read other objects.
 pub(super) fn documents(text: &str) -> Result<Vec<Rc<Node>>, DocumentError> {
+    read_keys(text, is_kept)
+}
+
+/// Like [`documents`], with the values of the keys that `is_kept` selects.
+pub(super) fn read_keys(text: &str, is_kept: fn(&str) -> bool) -> Result<Vec<Rc<Node>>, DocumentError> {
     let start = text.trim_start_matches('\u{feff}');
     let object = start.trim_start();
     if object.starts_with('{') && !start.trim_end_matches(object).is_ascii() {
@@ -30,6 +35,7 @@ pub(super) fn documents(text: &str) -> Result<Vec<Rc<Node>>, DocumentError> {
     }
     let mut reader = Reader {
         text,
+        is_kept,
         old_line_breaks: text.match_indices(OLD_LINE_BREAKS).peekable(),
         line: 0,
         open: Vec::new(),
@@ -78,6 +84,7 @@ enum Next {
 
 struct Reader<'a> {
     text: &'a str,
+    is_kept: fn(&str) -> bool,
     old_line_breaks: Peekable<MatchIndices<'a, [char; 3]>>,
     line: usize,
     open: Vec<Open>,
@@ -264,7 +271,7 @@ impl Reader<'_> {
                     return Err(self.error("an object or a list cannot be a key: delete the `:` behind it"));
                 }
                 Next::Key => {
-                    let key = node.text().filter(|key| open.is_needed && is_kept(key));
+                    let key = node.text().filter(|key| open.is_needed && (self.is_kept)(key));
                     *next = key.map_or(Next::Other, |key| Next::Value(key.to_owned()));
                     key.filter(|key| has(entries, key))
                         .map(|key| format!("the key `{key}` appears twice in one object: delete one"))

@@ -125,7 +125,7 @@ impl Cluster {
             let is_taken = |line: &str| {
                 line.ends_with(outcome) || line.starts_with("namespace/") || line.contains("budget")
             };
-            assert!(applied.lines().count() == 11 && applied.lines().all(is_taken), "{outcome}: {applied}");
+            assert!(applied.lines().count() == 15 && applied.lines().all(is_taken), "{outcome}: {applied}");
         }
         let serving = WebhookProcess::start(env);
         self.lead_service_to(&serving);

@@ -1,0 +1,82 @@
+//! The service accounts of an installation, and the objects that they may use.
+
+use serde_json::{Value, json};
+
+use super::{AUDIT, Installation, NAME, labels};
+
+const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
+const RBAC_VERSION: &str = "rbac.authorization.k8s.io/v1";
+
+impl Installation {
+    /// The resource for kept votes, and the webhook's account, which can use no other resource.
+    pub(super) fn vote_store(&self) -> [Value; 4] {
+        let rules = json!([{
+            "apiGroups": ["quorate.dev"],
+            "resources": ["cacheentries"],
+            "verbs": ["get", "list", "watch", "create", "update", "delete"],
+        }]);
+        let [role, binding] = self.role_with_binding("Role", &self.metadata(NAME), &rules);
+        [cache_entry_definition(), self.service_account(NAME), role, binding]
+    }
+
+    /// The account of the `audit` job, which lists Pods and writes Events in all namespaces.
+    pub(super) fn audit_account(&self) -> [Value; 3] {
+        let rules = json!([
+            { "apiGroups": [""], "resources": ["pods"], "verbs": ["list"] },
+            { "apiGroups": [""], "resources": ["events"], "verbs": ["create", "patch"] },
+        ]);
+        let metadata = json!({ "name": AUDIT, "labels": labels(AUDIT) });
+        let [role, binding] = self.role_with_binding("ClusterRole", &metadata, &rules);
+        [self.service_account(AUDIT), role, binding]
+    }
+
+    fn service_account(&self, name: &str) -> Value {
+        json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": self.metadata(name) })
+    }
+
+    /// A `Role` or `ClusterRole`, and its binding to the service account of the same name.
+    fn role_with_binding(&self, kind: &str, metadata: &Value, rules: &Value) -> [Value; 2] {
+        let name = &metadata["name"];
+        [
+            json!({ "apiVersion": RBAC_VERSION, "kind": kind, "metadata": metadata, "rules": rules }),
+            json!({
+                "apiVersion": RBAC_VERSION,
+                "kind": format!("{kind}Binding"),
+                "metadata": metadata,
+                "roleRef": { "apiGroup": RBAC_GROUP, "kind": kind, "name": name },
+                "subjects": [{ "kind": "ServiceAccount", "name": name, "namespace": self.namespace }],
+            }),
+        ]
+    }
+}
+
+/// The custom resource in which the replicas keep votes.
+fn cache_entry_definition() -> Value {
+    let text = json!({ "type": "string" });
+    let fields = json!({
+        "subject": text, "dissent": { "type": "boolean" }, "data": text, "certificate": text, "signature": text,
+    });
+    let schema =
+        json!({ "type": "object", "properties": { "spec": { "type": "object", "properties": fields } } });
+    json!({
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": { "name": "cacheentries.quorate.dev", "labels": labels(NAME) },
+        "spec": {
+            "group": "quorate.dev",
+            "scope": "Namespaced",
+            "names": { "kind": "CacheEntry", "plural": "cacheentries", "singular": "cacheentry" },
+            "versions": [{
+                "name": "v1",
+                "served": true,
+                "storage": true,
+                "schema": { "openAPIV3Schema": schema },
+                "additionalPrinterColumns": [
+                    { "name": "Subject", "type": "string", "jsonPath": ".spec.subject" },
+                    { "name": "Dissent", "type": "boolean", "jsonPath": ".spec.dissent" },
+                    { "name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp" },
+                ],
+            }],
+        },
+    })
+}

@@ -1,0 +1,111 @@
+//! Pods as the API server lists them, and the Events that `audit` writes about them.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Deserializer};
+use serde_json::{Value, json};
+
+use super::document::Node;
+use super::object::workload;
+use super::{Answer, Use, Workload};
+use crate::oci::Digest;
+use crate::text::in_line;
+
+/// The maximum length of the message of an Event, in bytes.
+const MAX_MESSAGE_BYTES: usize = 1_024;
+
+/// An item of a `PodList`.
+#[derive(Debug)]
+pub struct ListedPod {
+    /// The ID of the Pod. `kubectl describe` finds the Events of a Pod by this ID.
+    pub uid: String,
+    /// The name and the images of the Pod.
+    pub workload: Workload,
+}
+
+impl<'de> Deserialize<'de> for ListedPod {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let pod = Node::deserialize(deserializer)?;
+        let uid = pod.below(&["metadata", "uid"]).text().map(str::to_owned);
+        let found = uid.zip(workload("Pod", &pod)).map(|(uid, workload)| Self { uid, workload });
+        found.ok_or_else(|| serde::de::Error::custom("an item is not a Pod with a `uid`"))
+    }
+}
+
+/// The warning that a Pod uses an image that may not run.
+#[derive(Debug)]
+pub struct PodEvent {
+    /// The namespace of the Pod.
+    pub namespace: String,
+    /// The name of the Event. It is the same in each run, so a run renews the Event of the previous run.
+    pub name: String,
+    /// The Event, for the API server.
+    pub object: Value,
+}
+
+impl ListedPod {
+    /// The Event about one image of this Pod. `None` if the image may run, or if the answer is not known.
+    pub fn event_about(&self, image: &Use, answer: Answer, why: &str, now: Timestamp) -> Option<PodEvent> {
+        let reason = match answer {
+            Answer::Refused(_) => "ImageRefused",
+            Answer::Uncovered => "ImageWithoutRule",
+            Answer::Met(_) | Answer::Exempt(_) | Answer::Undecided(_) => return None,
+        };
+        let namespace = self.workload.namespace.clone()?;
+        let identity = Digest::of(format!("{} {reason} {}", self.uid, image.written).as_bytes());
+        let name = format!("quorate.{}", data_encoding::HEXLOWER.encode(identity.as_bytes().get(..16)?));
+        let mut message = in_line(&format!("{}: {why}", image.written));
+        while message.len() > MAX_MESSAGE_BYTES {
+            message.pop();
+        }
+        let now = now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
+        let object = json!({
+            "apiVersion": "v1",
+            "kind": "Event",
+            "metadata": { "name": name, "namespace": namespace },
+            "involvedObject": {
+                "apiVersion": "v1", "kind": "Pod", "namespace": namespace, "name": self.workload.name, "uid": self.uid,
+            },
+            "type": "Warning",
+            "reason": reason,
+            "message": message,
+            "source": { "component": "quorate-audit" },
+            "count": 1,
+            "firstTimestamp": now,
+            "lastTimestamp": now,
+        });
+        Some(PodEvent { namespace, name, object })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::error::Kind;
+
+    fn list(uid: &str) -> ListedPod {
+        let metadata = json!({ "name": "web", "namespace": "shop", "uid": uid, "resourceVersion": "1" });
+        let spec = json!({ "containers": [{ "name": "app", "image": "app:1" }] });
+        serde_json::from_value(json!({ "metadata": metadata, "spec": spec })).unwrap()
+    }
+
+    #[test]
+    fn each_pod_has_one_event_for_an_image_that_may_not_run() {
+        let event = |uid, answer, why: &str| {
+            let pod = list(uid);
+            pod.event_about(&pod.workload.uses[0], answer, why, Timestamp::UNIX_EPOCH)
+        };
+        let digest = Digest::of(b"");
+        let refused = event("1", Answer::Refused(digest), "a\ndissent").unwrap();
+        assert_eq!(refused.object["message"], "app:1: a dissent");
+        assert_eq!(refused.object["lastTimestamp"], "1970-01-01T00:00:00Z");
+        let later = event("1", Answer::Refused(digest), &"ä".repeat(2_000)).unwrap();
+        assert_eq!(later.name, refused.name);
+        assert!(later.object["message"].as_str().unwrap().len() <= MAX_MESSAGE_BYTES);
+        assert_ne!(event("2", Answer::Refused(digest), "").unwrap().name, refused.name);
+        assert_eq!(event("1", Answer::Uncovered, "").unwrap().object["reason"], "ImageWithoutRule");
+        for answer in [Answer::Met(digest), Answer::Exempt(None), Answer::Undecided(Kind::Undecided)] {
+            assert!(event("1", answer, "").is_none());
+        }
+        assert!(serde_json::from_value::<ListedPod>(json!({ "spec": {} })).is_err());
+    }
+}

@@ -1,0 +1,88 @@
+//! Runs the credential plugin of a kubeconfig, such as `aws eks get-token`.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::cluster::kubeconfig::{ExecPlugin, KubeCluster, KubeUser, PemSource};
+use crate::error::Error;
+use crate::process::{ProgramError, ProgramRun, new_command};
+use crate::text::in_line;
+
+/// The time limit of a plugin. It may wait for a login in a browser.
+const PLUGIN_TIMEOUT: Duration = Duration::from_secs(300);
+/// The size limit of the output of a plugin.
+const MAX_CREDENTIAL_BYTES: usize = 1 << 20;
+
+#[derive(Deserialize)]
+struct ExecCredential {
+    status: CredentialStatus,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct CredentialStatus {
+    token: Option<String>,
+    client_certificate_data: Option<String>,
+    client_key_data: Option<String>,
+}
+
+/// Returns the credentials that a plugin prints. `authorities` are those of the cluster, in PEM.
+pub(super) async fn run_plugin(
+    plugin: &ExecPlugin,
+    cluster: &KubeCluster,
+    authorities: Option<&[u8]>,
+) -> Result<KubeUser, Error> {
+    let name = in_line(&plugin.program.to_string_lossy());
+    let failed = |what: &str| {
+        Error::undecided(format!("the credential plugin `{name}` of the kubeconfig {what}"))
+            .hint("log in to the cluster, until `kubectl get pods` works without a question")
+    };
+    let mut command = new_command(&plugin.program);
+    command.args(&plugin.arguments).envs(plugin.variables.iter().cloned());
+    command.env("KUBERNETES_EXEC_INFO", build_request(plugin, cluster, authorities).to_string());
+    let output =
+        match ProgramRun::new(&mut command, PLUGIN_TIMEOUT).capture_output(MAX_CREDENTIAL_BYTES).await {
+            Ok(output) => output,
+            Err(ProgramError::NotStarted(error)) => {
+                let hint =
+                    plugin.install_hint.as_deref().map_or_else(|| format!("install `{name}`"), in_line);
+                let message = format!("cannot start the credential plugin `{name}` of the kubeconfig");
+                return Err(Error::request(message).because(error).hint(hint));
+            }
+            Err(error) => return Err(failed(&error.to_string())),
+        };
+    if !output.status.success() {
+        return Err(failed(&format!("failed with {}", output.status)));
+    }
+    // The error has no cause, because the output may contain a secret.
+    parse_credential(&output.stdout)
+        .ok_or_else(|| failed("printed no `ExecCredential` with a token or a certificate"))
+}
+
+/// The `ExecCredential` that a plugin gets as its input.
+fn build_request(plugin: &ExecPlugin, cluster: &KubeCluster, authorities: Option<&[u8]>) -> Value {
+    let mut spec = json!({ "interactive": false });
+    if plugin.needs_cluster {
+        spec["cluster"] = json!({
+            "server": cluster.server,
+            "tls-server-name": cluster.server_name,
+            "insecure-skip-tls-verify": cluster.skips_verification,
+            "certificate-authority-data": authorities.map(|pem| STANDARD.encode(pem)),
+            "proxy-url": cluster.proxy,
+        });
+    }
+    json!({ "apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec })
+}
+
+fn parse_credential(output: &[u8]) -> Option<KubeUser> {
+    let ExecCredential { status } = serde_json::from_slice(output).ok()?;
+    let to_pem =
+        |text: Option<String>| text.filter(|text| !text.is_empty()).map(|text| PemSource::Data(text.into()));
+    let identity = to_pem(status.client_certificate_data).zip(to_pem(status.client_key_data));
+    let token = status.token.filter(|token| !token.is_empty());
+    (token.is_some() || identity.is_some()).then(|| KubeUser { identity, token, ..KubeUser::default() })
+}
