@@ -161,7 +161,7 @@ compile_go() {
 install_conda_programs() {
     made conda .ci/conda.txt -- make_conda_programs
     provide_programs "$made/env/bin" gitea crane kyverno node coredns \
-        kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl
+        kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl helm prometheus
     provide_peer buildx "$made/env/bin/docker-buildx"
 }
 

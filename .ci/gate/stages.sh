@@ -9,9 +9,9 @@ readonly UNOPTIMISED=(--config profile.dev.package.quorate-core.opt-level=0)
 readonly PEERS='docker-registry skopeo nix bash mandoc openssl node node-sigstore python-sigstore python3 merkle-vectors
     unit-tests just act zizmor check-jsonschema workflow-parser buildah bwrap olareg distribution gitea gitea-runner
     forge-modules crane regctl oras manifest-tool buildx image-spec log-entries cosign kyverno fulcio ct-log rekor-server
-    timestamp-server aics-witness aics-tlog nix2container go'
+    timestamp-server aics-witness aics-tlog nix2container go helm kubectl prometheus'
 readonly CLUSTER_PEERS='etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl containerd
-    containerd-shim-runc-v2 coredns docker-registry'
+    containerd-shim-runc-v2 coredns docker-registry helm'
 readonly KUBERNETES_PEERS='etcd kube-apiserver kubectl containerd crictl gatekeeper'
 
 check_toolchain() {

@@ -1,86 +1,29 @@
-//! A complete Kubernetes cluster, with kubelet, controllers, DNS and containerd. The commands of the manual install the
-//! webhook, which runs as Pods.
-//!
-//! Each test starts this program again inside the namespaces of its cluster: see the scripts in the folder `cluster`.
+//! The commands of the manual install the webhook in a complete cluster, where it runs as Pods.
 
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::{env, iter};
+use std::time::{Duration, Instant};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
-use quorate_bed::image::Image;
-use quorate_support::peers::process::path_with;
-use quorate_support::peers::project::{said, succeed};
-use quorate_support::peers::{Peer, Peers};
+use quorate_support::Run;
+use quorate_support::peers::Peers;
 use quorate_support::waiting::poll_until;
-use quorate_support::{Run, TestEnv};
 use serde_json::{Value, json};
 
-use crate::reproducible::architecture;
+use crate::complete_cluster::{Cluster, MISSING_VOTE, ROOT, Release, cluster_trial, pod_spec, read_blocks};
 
-const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-const PEERS: [Peer; 11] = [
-    Peer::Etcd,
-    Peer::KubeApiserver,
-    Peer::KubeControllerManager,
-    Peer::KubeScheduler,
-    Peer::KubeProxy,
-    Peer::Kubelet,
-    Peer::Kubectl,
-    Peer::Containerd,
-    Peer::ContainerdShim,
-    Peer::Coredns,
-    Peer::DockerRegistry,
-];
-/// The registry that takes the place of ghcr.io in the manual. It needs the login `bot:secret`.
-const REGISTRY: &str = "registry.test";
-const REPOSITORY: &str = "registry.test/acme/app";
-const MISSING_VOTE: &str = "1 vote is missing";
-/// The lines of the log of each server that a failed test prints.
-const LOG_LINES: usize = 15;
-
-type Scenario = fn(&Cluster);
+const BOTH: [&str; 2] = ["github", "garnix"];
+const DISSENT: &str = "a builder disagrees: basement";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let scenarios: [(&str, Scenario); 2] = [
-        ("cluster::only_approved_images_run", run_only_approved_images),
-        ("outages::the_webhook_survives_a_dead_node_and_a_power_cut", survive_outages),
-    ];
-    let trial = |(name, scenario): (&'static str, Scenario)| {
-        peers.trial(name, PEERS, move |programs| match env::var_os("CLUSTER_FOLDER") {
-            Some(folder) => scenario(&Cluster::prepare(folder.as_ref())),
-            None => run_in_new_cluster(name, &programs),
-        })
-    };
-    scenarios.map(trial).into()
-}
-
-/// Starts a control plane, and runs the test with this name inside its namespaces.
-fn run_in_new_cluster(name: &str, programs: &[&Path]) {
-    let folder = tempfile::tempdir().unwrap();
-    let mut command = Command::new(format!("{ROOT}/tests/peers/cluster/cluster"));
-    command.arg("run").arg(folder.path()).arg(env::current_exe().unwrap()).args(["--exact", name]);
-    // Without the proxies and logins of this machine.
-    command.env_clear().env("PATH", path_with(&folder.path().join("bin"), programs));
-    let run = Run::of(command.envs(env::var_os("QUORATE_BED").map(|file| ("QUORATE_BED", file))));
-    let has_passed = run.code == 0 && run.stdout.contains("test result: ok. 1 passed");
-    assert!(has_passed, "{}\n{}", read_ends_of_logs(&folder.path().join("log")), run.stderr);
-}
-
-fn read_ends_of_logs(folder: &Path) -> String {
-    let read_end = |file: PathBuf| {
-        let log = String::from_utf8_lossy(&fs::read(&file).unwrap()).into_owned();
-        let end: Vec<&str> = log.lines().skip(log.lines().count().saturating_sub(LOG_LINES)).collect();
-        format!("== {}\n{}\n", file.display(), end.join("\n"))
-    };
-    fs::read_dir(folder).into_iter().flatten().map(|entry| read_end(entry.unwrap().path())).collect()
+    vec![
+        cluster_trial(peers, "cluster::only_approved_images_run", run_only_approved_images),
+        cluster_trial(peers, "cluster::helm_installs_upgrades_and_removes_the_webhook", manage_with_helm),
+        cluster_trial(peers, "outages::the_webhook_survives_dead_nodes_and_a_power_cut", survive_outages),
+    ]
 }
 
 fn run_only_approved_images(cluster: &Cluster) {
-    let approved = cluster.release("1", &["github", "garnix"]);
+    let approved = cluster.release("1", &BOTH);
     let unapproved = cluster.release("2", &["github"]);
     cluster.run_script("cluster-node up 1");
     cluster.install_webhook();
@@ -96,6 +39,9 @@ fn run_only_approved_images(cluster: &Cluster) {
     cluster.refuse_images();
     cluster.assert_runs("approved", &approved);
     cluster.assert_is_refused("unapproved", &unapproved);
+    assert_refused_update_stops_no_pod(cluster, &approved, &unapproved);
+    assert_static_pod_is_visible(cluster, &unapproved);
+    assert_audit_logs_in_like_kubectl(cluster);
 
     // The webhook does not see the Pods of `kube-system`, but containerd asks before each pull.
     cluster.check_images_on_node();
@@ -104,23 +50,240 @@ fn run_only_approved_images(cluster: &Cluster) {
         let events = cluster.kubectl("get events --namespace=kube-system --field-selector=reason=Failed");
         events.contains("image verifier") && events.contains(MISSING_VOTE)
     });
-    cluster.deploy("kube-system", "approved", &cluster.release("4", &["github", "garnix"]));
+    cluster.deploy("kube-system", "approved", &cluster.release("4", &BOTH));
     cluster.wait_for_rollout("kube-system", "approved");
+
+    // Without its own copy of the authority, only containerd can reach the registry.
+    let check = "cluster-node run 1 env -i PATH=\"/usr/local/bin:$PATH\" \
+                 sh -c 'rm /etc/quorate/ca.crt; containerd config dump | quorate node check'";
+    let report = Run::of(&mut cluster.script(check)).exits(1).stdout;
+    assert!(report.contains("host-unreachable") && report.contains("certs.d/registry.test"), "{report}");
+}
+
+/// A `StatefulSet` deletes its Pod before it creates the next one.
+fn assert_refused_update_stops_no_pod(cluster: &Cluster, approved: &Release, unapproved: &Release) {
+    let apply = |release| cluster.apply_workload("StatefulSet", "shop", "database", release);
+    let wait_for_pod = || {
+        cluster.kubectl("rollout status statefulset/database --namespace=shop --timeout=5m");
+        cluster.list("pods --namespace=shop --selector=app=database")[0]["metadata"]["uid"].clone()
+    };
+    apply(approved).exits(0);
+    let first = wait_for_pod();
+    apply(unapproved).exits(1).mentions(MISSING_VOTE);
+    assert_eq!(wait_for_pod(), first);
+    apply(&cluster.release("5", &BOTH)).exits(0);
+    assert_ne!(wait_for_pod(), first);
+}
+
+/// A node runs a static Pod without asking the API server. Its mirror Pod shows it to `audit`.
+fn assert_static_pod_is_visible(cluster: &Cluster, unapproved: &Release) {
+    let spec = json!({ "containers": pod_spec(unapproved)["containers"] });
+    let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "static", "namespace": "shop" }, "spec": spec });
+    cluster.env.write("static.json", pod.to_string());
+    cluster.run_script("cluster-node run 1 cp static.json /etc/static-pods");
+    cluster.kubectl("wait --for=create pod/static-node1 --namespace=shop --timeout=5m");
+    let report = Run::of(&mut cluster.script("quorate audit --namespace shop")).exits(1).stdout;
+    assert!(report.contains("Node node1") && report.contains(MISSING_VOTE), "{report}");
+}
+
+/// The namespace `default` has a Pod that lacks a vote. The user `viewer` can list the Pods of only this namespace.
+fn assert_audit_logs_in_like_kubectl(cluster: &Cluster) {
+    cluster.run_script(
+        r#"kubectl create serviceaccount viewer
+        kubectl create role viewer --verb=list --resource=pods
+        kubectl create rolebinding viewer --role=viewer --user=viewer --serviceaccount=default:viewer
+        mkdir login; cd login
+        kubectl create token viewer >token
+        cp "$CLUSTER_FOLDER/ca.crt" .
+        # Without extensions, the certificate has version 1.
+        openssl req -new -newkey rsa:2048 -nodes -subj /CN=viewer -keyout viewer.key |
+            openssl x509 -req -CA ca.crt -CAkey "$CLUSTER_FOLDER/ca.key" -days 1 -out viewer.crt
+        printf '#!/bin/sh\ncase $KUBERNETES_EXEC_INFO in *"$SERVER"*) cat "$1" ;; *) exit 1 ;; esac\n' >plugin
+        chmod +x plugin"#,
+    );
+    let read = |name: &str| fs::read_to_string(cluster.env.path("login").join(name)).unwrap();
+    let server = "https://10.200.0.1:6443";
+    let plugin = |name: &str, status: Value| {
+        let version = "client.authentication.k8s.io/v1";
+        cluster.env.write(
+            name,
+            json!({ "apiVersion": version, "kind": "ExecCredential", "status": status }).to_string(),
+        );
+        json!({ "exec": {
+            "apiVersion": version, "command": "./plugin", "args": [name], "interactiveMode": "Never",
+            "provideClusterInfo": true, "env": [{ "name": "SERVER", "value": server }],
+        } })
+    };
+    let run = |tls: &Value, user: &Value, command: &str| {
+        let mut entry = tls.clone();
+        entry["server"] = server.into();
+        let config = json!({
+            "apiVersion": "v1", "kind": "Config", "current-context": "test",
+            "contexts": [{ "name": "test", "context": { "cluster": "test", "user": "test" } }],
+            "clusters": [{ "name": "test", "cluster": entry }], "users": [{ "name": "test", "user": user }],
+        });
+        cluster.env.write("login/config", config.to_string());
+        Run::of(&mut cluster.script(&format!("{command} --kubeconfig login/config")))
+    };
+    let audit = "quorate audit --namespace default";
+    let (verified, token) = (json!({ "certificate-authority": "ca.crt" }), json!({ "tokenFile": "token" }));
+    let identity =
+        json!({ "clientCertificateData": read("viewer.crt"), "clientKeyData": read("viewer.key") });
+    for (tls, user) in [
+        (&verified, token.clone()),
+        (&verified, json!({ "client-certificate": "viewer.crt", "client-key": "viewer.key" })),
+        (&verified, plugin("token.json", json!({ "token": read("token").trim() }))),
+        (&verified, plugin("identity.json", identity)),
+        (&json!({ "certificate-authority": "ca.crt", "tls-server-name": "open.test" }), token.clone()),
+        (&json!({ "insecure-skip-tls-verify": true }), token.clone()),
+    ] {
+        run(tls, &user, "kubectl get pods").exits(0);
+        let report = run(tls, &user, audit).exits(1).stdout;
+        assert!(report.contains("Deployment warned") && report.contains(MISSING_VOTE), "{user}: {report}");
+    }
+    run(&verified, &token, "quorate audit").exits(3).mentions("status 403").mentions("--namespace");
+    run(&verified, &token, &format!("{audit} --events")).exits(1).mentions("cannot write all Events");
+    run(&verified, &json!({ "token": "wrong" }), audit).exits(3).mentions("status 401");
+    run(&json!({ "certificate-authority": "../webhook/ca.crt" }), &token, audit)
+        .exits(3)
+        .mentions("certificate");
+}
+
+fn manage_with_helm(cluster: &Cluster) {
+    let release = cluster.release("1", &BOTH);
+    cluster.run_script("cluster-node up 1");
+    cluster.prepare_installation();
+    let [install, uninstall]: [String; 2] = read_blocks("Install with Helm", "sh").try_into().unwrap();
+    let read = |path: &str| fs::read_to_string(cluster.env.path(path)).unwrap();
+    let keys = ["github", "garnix", "basement"].map(|builder| format!("{builder}.key.pub"));
+    let keys: Value = keys.iter().map(|path| (path, read(path))).collect();
+    let values =
+        json!({ "files": keys, "trustedRoot": read("root.json"), "caFile": read(&cluster.authority) });
+    cluster.env.write("test.json", values.to_string());
+    cluster.env.write("values.yaml", read_blocks("Install with Helm", "yaml").remove(0));
+    let install = install.trim_end().replace("templates/helm", &format!("'{ROOT}/templates/helm'"))
+        + " --values test.json";
+    cluster.run_script(&install);
+    cluster.wait_for_warning();
+
+    cluster.env.write("cluster.toml", read_blocks("Refuse images", "toml").remove(0));
+    cluster.run_script(&format!("{install} --set namespaceSelector.matchLabels.checked=always"));
+    cluster.run_script("kubectl create namespace shop; kubectl label namespace shop checked=always");
+    cluster.wait_for_refusals();
+    cluster.assert_runs("web", &release);
+    let probe = "run probe --image=example.com/none:1 --dry-run=server";
+    poll_until("a namespace without checks", || !cluster.kubectl(probe).contains("Warning"));
+    Run::of(&mut cluster.script(&format!("kubectl {probe} --namespace=shop")))
+        .exits(1)
+        .mentions("denied the request");
+
+    assert_audit_job_reports_dissent(cluster, &release);
+    assert_updates_work_without_webhook(cluster);
+
+    cluster.run_script(&uninstall);
+    let kinds = "validatingwebhookconfigurations,mutatingwebhookconfigurations,clusterroles,customresourcedefinitions";
+    poll_until("the removal", || !cluster.kubectl(&format!("get {kinds} --output=name")).contains("quorate"));
+    poll_until("a Pod without checks", || {
+        Run::of(&mut cluster.script(&format!("kubectl {probe} --namespace=shop"))).code == 0
+    });
+}
+
+/// The Deployment `web` runs the release.
+fn assert_audit_job_reports_dissent(cluster: &Cluster, release: &Release) {
+    let run_job = |name: &str| {
+        cluster.kubectl(&format!("create job {name} --from=cronjob/quorate-audit --namespace=quorate"));
+        let mut status = Value::Null;
+        poll_until("the end of the job", || {
+            status = cluster.list(&format!("jobs --namespace=quorate --field-selector=metadata.name={name}"))
+                [0]["status"]
+                .take();
+            status["succeeded"] == 1 || status["failed"] == 1
+        });
+        (status["succeeded"] == 1, cluster.kubectl(&format!("logs job/{name} --namespace=quorate")))
+    };
+    let list_events = || cluster.list("events --all-namespaces --field-selector=source=quorate-audit");
+    let (has_succeeded, log) = run_job("before");
+    assert!(has_succeeded && log.contains("1 approved") && list_events().is_empty(), "{log}");
+
+    let withdraw = format!(
+        "quorate policy withdraw {} --reason CVE-2026-1234 | cat quorate.toml - >withdrawn.toml
+        quorate audit --policy withdrawn.toml --namespace shop",
+        release.reference
+    );
+    let report = Run::of(&mut cluster.script(&withdraw)).exits(1).stdout;
+    assert!(report.contains("Deployment web") && report.contains("CVE-2026-1234"), "{report}");
+
+    cluster.dissent(release);
+    for name in ["after", "again"] {
+        let (has_succeeded, log) = run_job(name);
+        assert!(!has_succeeded && log.contains("wrote 1 Event") && list_events().len() == 1, "{log}");
+    }
+    let description = cluster.kubectl("describe pods --namespace=shop --selector=app=web");
+    let is_event = |line: &str| line.contains("ImageRefused") && line.contains(DISSENT);
+    assert!(description.lines().any(is_event), "{description}");
+}
+
+/// While the webhook is down, only new images wait for it. The Deployment `web` runs in the namespace `shop`.
+fn assert_updates_work_without_webhook(cluster: &Cluster) {
+    let mut pod = pod_spec(&cluster.release("2", &BOTH));
+    pod["containers"][0]["command"] = json!(["/bin/sleep", "0"]);
+    pod["restartPolicy"] = "Never".into();
+    pod["nodeSelector"] = json!({ "jobs": "run" });
+    let job = json!({ "apiVersion": "batch/v1", "kind": "Job", "metadata": { "name": "task" }, "spec": { "template": { "spec": pod } } });
+    cluster.apply("shop", &job).exits(0);
+    poll_until("the Pod of the Job", || {
+        cluster.list("pods --namespace=shop --selector=job-name=task").len() == 1
+    });
+
+    cluster.kubectl("scale deployment/quorate --namespace=quorate --replicas=0");
+    let change_image = "kubectl set image deployment/web app=other --namespace=shop --dry-run=server";
+    poll_until("the outage", || {
+        let replicas = cluster.list("pods --namespace=quorate --selector=app.kubernetes.io/name=quorate");
+        replicas.is_empty()
+            && Run::of(&mut cluster.script(change_image)).stderr.contains("failed calling webhook")
+    });
+    let debug = "kubectl debug \"$(kubectl get pods -n shop -l app=web -o name)\" --namespace=shop --image=other --profile=general";
+    Run::of(&mut cluster.script(debug)).exits(1).mentions("failed calling webhook");
+
+    cluster.kubectl("label node node1 jobs=run");
+    cluster.kubectl("wait --for=condition=Complete job/task --namespace=shop --timeout=5m");
+    cluster.kubectl("label pods --namespace=shop --selector=app=web team=blue");
+    cluster.kubectl("scale deployment/web --namespace=shop --replicas=0");
+    poll_until("no Pod", || cluster.list("pods --namespace=shop --selector=app=web").is_empty());
 }
 
 fn survive_outages(cluster: &Cluster) {
-    let approved = cluster.release("1", &["github", "garnix"]);
+    let approved = cluster.release("1", &BOTH);
     let unapproved = cluster.release("2", &["github"]);
     cluster.run_script("cluster-node up 1; cluster-node up 2");
     cluster.install_webhook();
     cluster.refuse_images();
-    assert_eq!(cluster.list_nodes_of_webhook(), ["node1", "node2"]);
+    let restart_webhook = || {
+        cluster.kubectl("rollout restart deployment/quorate --namespace=quorate");
+        cluster.wait_for_rollout("quorate", "quorate");
+    };
+    let wait_for_replicas =
+        |nodes: [&str; 2]| poll_until("the replicas", || cluster.list_nodes_of_webhook() == nodes);
+    for _ in 0..4 {
+        restart_webhook();
+        wait_for_replicas(["node1", "node2"]);
+    }
+    assert_hanging_registry_is_awaited_once(cluster, &approved);
 
-    cluster.run_script("cluster-node down 2");
-    poll_until("one replica", || cluster.list_nodes_of_webhook() == ["node1"]);
+    let outage = measure_outage(cluster, &approved, || wait_for_replicas(["node1", "node1"]));
+    eprintln!("measured: a node with one replica dies: no Pod is admitted for {outage:.0?}");
+    assert!(outage < Duration::from_secs(60), "{outage:?}");
     cluster.assert_runs("approved", &approved);
     cluster.assert_is_refused("unapproved", &unapproved);
-    poll_until("a replacement of the replica", || cluster.list_nodes_of_webhook() == ["node1", "node1"]);
+
+    // After a drain, both replicas can be on one node.
+    cluster.run_script("cluster-node up 2; kubectl cordon node1");
+    restart_webhook();
+    wait_for_replicas(["node2", "node2"]);
+    cluster.kubectl("uncordon node1");
+    let outage = measure_outage(cluster, &approved, || wait_for_replicas(["node1", "node1"]));
+    eprintln!("measured: a node with both replicas dies: no Pod is admitted for {outage:.0?}");
+    assert!(outage < Duration::from_secs(120), "{outage:?}");
 
     // The webhook must not block its own start.
     cluster.run_script("cluster-node down 1");
@@ -130,259 +293,39 @@ fn survive_outages(cluster: &Cluster) {
     cluster.assert_is_refused("unapproved-later", &unapproved);
 }
 
-/// The running cluster, and the folder of its administrator.
-struct Cluster {
-    /// Has the keys, the policy and the signing services. Its registry is not used.
-    env: TestEnv,
-    /// The file with the authority of the registries.
-    authority: String,
-}
-
-/// An index in the registry.
-struct Release {
-    reference: String,
-    digest: String,
-}
-
-impl Cluster {
-    /// Writes the policy and the login, and pushes the image that each Pod needs for its sandbox.
-    fn prepare(folder: &Path) -> Self {
-        let cluster = Self { env: TestEnv::open(), authority: folder.join("ca.crt").display().to_string() };
-        let Self { env, .. } = &cluster;
-        let policy = env.policy(2).replace(&env.repository(), REPOSITORY);
-        env.write("quorate.toml", policy.replace("amd64\", \"linux/arm64", architecture().0));
-        let logins = json!({ "auths": { REGISTRY: { "auth": STANDARD.encode("bot:secret") } } });
-        env.write("config.json", logins.to_string());
-        env.write("pause.tar", build_idle_image("pause").docker_archive());
-        cluster.run_script("quorate push pause.tar open.test/system/pause:1");
-        cluster
-    }
-
-    fn script(&self, text: &str) -> Command {
-        let mut command = self.env.script("bash".as_ref(), &["-euo", "pipefail", "-c", text]);
-        // Compression would only take time.
-        command.envs([
-            ("QUORATE_CA_FILE", &*self.authority),
-            ("QUORATE_COMPRESS", "none"),
-            ("TOKEN", "secret"),
-        ]);
-        command
-    }
-
-    /// Runs lines of bash that must succeed, and returns their stdout and stderr.
-    #[track_caller]
-    fn run_script(&self, text: &str) -> String {
-        let run = Run::of(&mut self.script(text));
-        assert!(run.code == 0, "{text}\n{}{}\n{}", run.stdout, run.stderr, self.describe());
-        run.stdout + &run.stderr
-    }
-
-    #[track_caller]
-    fn kubectl(&self, arguments: &str) -> String {
-        self.run_script(&format!("kubectl {arguments}"))
-    }
-
-    #[track_caller]
-    fn list(&self, arguments: &str) -> Vec<Value> {
-        let listed = succeed(&mut self.script(&format!("kubectl get {arguments} --output=json")));
-        serde_json::from_slice::<Value>(&listed).unwrap()["items"].as_array().unwrap().clone()
-    }
-
-    fn describe(&self) -> String {
-        let script =
-            "kubectl get pods,events --all-namespaces; kubectl logs --namespace=quorate deployment/quorate";
-        said(&self.script(script).output().unwrap())
-    }
-
-    /// Pushes the candidate `git-COMMIT`, with the votes of these builders.
-    fn release(&self, commit: &str, builders: &[&str]) -> Release {
-        let (image, reference) = (build_idle_image(commit), format!("{REPOSITORY}:git-{commit}"));
-        self.env.write("app.tar", image.docker_archive());
-        self.run_script(&format!(
-            "quorate push app.tar {reference}-image; quorate assemble {reference} {reference}-image --digest-file=digest"
-        ));
-        for builder in builders {
-            let options = ["--ca-file", &self.authority];
-            self.env
-                .attest_as(&reference, builder, architecture().1, &image.config_digest, &options)
-                .exits(0);
-        }
-        Release { reference, digest: fs::read_to_string(self.env.path("digest")).unwrap().trim().to_owned() }
-    }
-
-    /// Runs the commands of "Warn about images", and waits for the warning that the section ends with.
-    fn install_webhook(&self) {
-        self.env.write("cluster.toml", "version = 1\n");
-        self.run_script(&format!("strip -o quorate '{}'; mkdir dist", env!("CARGO_BIN_EXE_quorate")));
-        // The static program takes as long to build as all tests take to run. So the image has the program of the tests.
-        self.env.write("dist/image", build_image(&self.env.path("quorate"), &[], "").docker_archive());
-        let builds_image = |line: &&str| line.starts_with("rustup ") || line.starts_with(".ci/dist ");
-        let commands = read_commands("Warn about images");
-        let commands: Vec<&str> = commands.lines().filter(|line| !builds_image(line)).collect();
-        self.run_script(&format!(
-            "export GIT_DIR=\"$(git -C '{ROOT}' rev-parse --absolute-git-dir)\"\n{}",
-            commands.join("\n")
-        ));
-        self.wait_for_rollout("quorate", "quorate");
-
-        let example = read_blocks("Warn about images", "text").remove(0);
-        let (command, expected) = example.strip_prefix("$ ").unwrap().split_once('\n').unwrap();
-        poll_until("the warning of the manual", || {
-            let answer = self.run_script(command);
-            expected.lines().all(|line| answer.contains(line))
+/// Switches the second node off. Returns the longest time without an admitted Pod, until `wait_for_recovery` returns.
+fn measure_outage(
+    cluster: &Cluster,
+    approved: &Release,
+    wait_for_recovery: impl FnOnce() + Send,
+) -> Duration {
+    let probe = format!("kubectl run probe --image={} --namespace=shop --dry-run=server", approved.reference);
+    let (mut admitted_at, mut longest) = (Instant::now(), Duration::ZERO);
+    cluster.run_script("cluster-node down 2");
+    std::thread::scope(|scope| {
+        let recovery = scope.spawn(wait_for_recovery);
+        poll_until("the recovery", || {
+            let is_admitted = Run::of(&mut cluster.script(&probe)).code == 0;
+            if is_admitted {
+                longest = longest.max(std::mem::replace(&mut admitted_at, Instant::now()).elapsed());
+            }
+            is_admitted && recovery.is_finished()
         });
-    }
-
-    /// Applies the cluster file of "Refuse images", and waits until the webhook has it.
-    fn refuse_images(&self) {
-        self.env.write("cluster.toml", read_blocks("Refuse images", "toml").remove(0));
-        let commands = read_commands("Warn about images");
-        self.run_script(&commands[commands.find("quorate webhook manifests").unwrap()..]);
-        self.kubectl("create namespace shop");
-        // Each replica reads the new file at its own time, so the test asks each of them.
-        let pod = json!({ "kind": "Pod", "spec": { "containers": [{ "name": "app", "image": "other.test/app:1" }] } });
-        let kind = json!({ "group": "", "version": "v1", "kind": "Pod" });
-        let request =
-            json!({ "uid": "1", "operation": "CREATE", "namespace": "shop", "kind": kind, "object": pod });
-        let review =
-            json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request });
-        self.env.write("review.json", review.to_string());
-        for replica in self.list("pods --namespace=quorate") {
-            let port = &replica["spec"]["containers"][0]["ports"][0]["containerPort"];
-            let address = replica["status"]["podIP"].as_str().unwrap();
-            let ask =
-                format!("curl --silent --insecure --json @review.json https://{address}:{port}/validate");
-            poll_until("a refusal", || self.run_script(&ask).contains(r#""allowed":false"#));
-        }
-    }
-
-    /// Runs the commands of "Check images on the nodes" on the first node.
-    fn check_images_on_node(&self) {
-        let section = "Check images on the nodes";
-        let settings = read_blocks(section, "toml").remove(0).replace("registry.k8s.io", "open.test");
-        self.env.write("cluster.toml", settings);
-        let optional_files = format!(
-            "install -D -m 644 -t /etc/quorate config.json '{}'; cp root.json /etc/quorate/trusted_root.json\n",
-            self.authority
-        );
-        self.env.write("node.sh", optional_files + &read_blocks(section, "sh").concat());
-        self.run_script("cluster-node run 1 env -i PATH=\"/usr/local/bin:$PATH\" bash -euo pipefail node.sh");
-    }
-
-    /// Creates a Deployment with one Pod.
-    fn deploy(&self, namespace: &str, name: &str, release: &Release) {
-        let labels = json!({ "app": name });
-        let pod = json!({
-            "containers": [{ "name": "app", "image": release.reference }], "imagePullSecrets": [{ "name": name }],
-        });
-        let deployment = json!({
-            "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": name },
-            "spec": { "selector": { "matchLabels": labels }, "template": { "metadata": { "labels": labels }, "spec": pod } },
-        });
-        self.env.write("deployment.json", deployment.to_string());
-        self.kubectl(&format!(
-            "create secret docker-registry {name} --namespace={namespace} --from-file=.dockerconfigjson=config.json"
-        ));
-        // The API server keeps its connections to a replica on a dead node, until a request on them fails.
-        let apply = format!("kubectl apply --namespace={namespace} --filename=deployment.json");
-        poll_until("an answer of the webhook", || {
-            let run = Run::of(&mut self.script(&apply));
-            assert!(run.code == 0 || run.stderr.contains("failed calling webhook"), "{}", run.stderr);
-            run.code == 0
-        });
-    }
-
-    #[track_caller]
-    fn wait_for_rollout(&self, namespace: &str, name: &str) {
-        self.kubectl(&format!("rollout status deployment/{name} --namespace={namespace} --timeout=5m"));
-    }
-
-    /// Asserts that a Deployment in the namespace `shop` runs, by the approved digest.
-    #[track_caller]
-    fn assert_runs(&self, name: &str, release: &Release) {
-        self.deploy("shop", name, release);
-        self.wait_for_rollout("shop", name);
-        let pod = &self.list(&format!("pods --namespace=shop --selector=app={name}"))[0];
-        assert_eq!(
-            pod["spec"]["containers"][0]["image"],
-            format!("{}@{}", release.reference, release.digest)
-        );
-        assert_eq!(
-            pod["status"]["containerStatuses"][0]["imageID"],
-            format!("{REPOSITORY}@{}", release.digest)
-        );
-    }
-
-    /// Asserts that a Deployment in the namespace `shop` gets no Pod, and that the events have the reason.
-    #[track_caller]
-    fn assert_is_refused(&self, name: &str, release: &Release) {
-        self.deploy("shop", name, release);
-        let list_pods = || self.list(&format!("pods --namespace=shop --selector=app={name}"));
-        let is_refusal = |event: &Value| {
-            let [object, message] =
-                [&event["involvedObject"]["name"], &event["message"]].map(Value::to_string);
-            object.starts_with(&format!("\"{name}-")) && message.contains(MISSING_VOTE)
-        };
-        poll_until("the refusal of the webhook", || {
-            assert!(list_pods().is_empty(), "{}", self.describe());
-            self.list("events --namespace=shop --field-selector=reason=FailedCreate").iter().any(is_refusal)
-        });
-        assert!(list_pods().is_empty(), "{}", self.describe());
-    }
-
-    /// The node of each replica of the webhook that is ready, in alphabetical order.
-    fn list_nodes_of_webhook(&self) -> Vec<String> {
-        let slices =
-            self.list("endpointslices --namespace=quorate --selector=kubernetes.io/service-name=quorate");
-        let endpoints = slices.iter().filter_map(|slice| slice["endpoints"].as_array()).flatten();
-        let ready = endpoints.filter(|endpoint| endpoint["conditions"]["ready"] == true);
-        let mut nodes: Vec<String> =
-            ready.map(|endpoint| endpoint["nodeName"].as_str().unwrap().into()).collect();
-        nodes.sort();
-        nodes
-    }
+    });
+    longest
 }
 
-/// An image of a program and its libraries, with the user and the entrypoint of `.ci/dist image`.
-fn build_image(program: &Path, arguments: &[&str], version: &str) -> Image {
-    let libraries = String::from_utf8(succeed(Command::new("ldd").arg(program))).unwrap();
-    let libraries = libraries.split_whitespace().filter_map(|word| word.strip_prefix('/'));
-    let place = format!("bin/{}", program.file_name().unwrap().display());
-    let mut contents = vec![(&*place, fs::read(program).unwrap())];
-    contents.extend(libraries.map(|library| (library, fs::read(format!("/{library}")).unwrap())));
-    let files: Vec<_> = contents.iter().map(|(path, content)| (*path, &content[..], 0o755)).collect();
-    let image = Image::build("linux", architecture().0, None, &files);
-    let entrypoint = format!("/{place}");
-    let entrypoint: Vec<&str> = iter::once(&*entrypoint).chain(arguments.iter().copied()).collect();
-    let mut config: Value = serde_json::from_slice(&image.config).unwrap();
-    config["config"] =
-        json!({ "User": "65532:65532", "Entrypoint": entrypoint, "Labels": { "version": version } });
-    image.with_config(config.to_string().into_bytes())
-}
-
-fn build_idle_image(version: &str) -> Image {
-    build_image("/bin/sleep".as_ref(), &["infinity"], version)
-}
-
-/// The code blocks of a section of docs/kubernetes.md, each with its language, for the registry of the cluster.
-fn read_section(section: &str) -> Vec<(String, String)> {
-    let page = fs::read_to_string(format!("{ROOT}/docs/kubernetes.md")).unwrap().replace("ghcr.io", REGISTRY);
-    let (_, text) = page.split_once(&format!("\n## {section}\n")).unwrap();
-    let blocks = text.split("\n## ").next().unwrap().split("\n```").skip(1).step_by(2);
-    let blocks = blocks.map(|block| block.split_once('\n').unwrap());
-    blocks.map(|(language, lines)| (language.to_owned(), format!("{lines}\n"))).collect()
-}
-
-fn read_blocks(section: &str, language: &str) -> Vec<String> {
-    read_section(section).into_iter().filter(|block| block.0 == language).map(|block| block.1).collect()
-}
-
-/// All commands of a section, as one script.
-fn read_commands(section: &str) -> String {
-    let extract = |(language, lines): (String, String)| match &*language {
-        "sh" => lines,
-        "console" => lines.split_inclusive('\n').filter_map(|line| line.strip_prefix("$ ")).collect(),
-        _ => String::new(),
-    };
-    read_section(section).into_iter().map(extract).collect()
+/// Each of the two webhooks could wait almost 9 seconds for the registry.
+fn assert_hanging_registry_is_awaited_once(cluster: &Cluster, release: &Release) {
+    let rule = "INPUT --destination 10.200.0.2 --jump DROP";
+    cluster.run_script(&format!("iptables --append {rule}"));
+    let by_digest = format!("{}@sha256:{}", release.reference, "a".repeat(64));
+    for image in [format!("{}-unknown", release.reference), by_digest] {
+        let begun = Instant::now();
+        let answer = cluster.kubectl(&format!("run probe --image={image} --dry-run=server"));
+        let took = begun.elapsed();
+        eprintln!("measured: the registry hangs: a Pod with {image} waits {took:.1?}");
+        assert!(answer.contains("Warning: ") && took < Duration::from_secs(16), "{took:?}: {answer}");
+    }
+    cluster.run_script(&format!("iptables --delete {rule}"));
 }

@@ -108,6 +108,9 @@ pub enum Peer {
     Coredns,
     /// The client of Kubernetes.
     Kubectl,
+    Helm,
+    /// Evaluates the alerts of the Helm chart.
+    Prometheus,
     /// What pulls images on a node, 2.1 or later.
     Containerd,
     /// Starts the containers of containerd.
@@ -174,6 +177,8 @@ impl Peer {
         Self::Kubelet,
         Self::Coredns,
         Self::Kubectl,
+        Self::Helm,
+        Self::Prometheus,
         Self::Containerd,
         Self::ContainerdShim,
         Self::Crictl,
@@ -234,6 +239,8 @@ impl Peer {
             Self::Kubelet => "kubelet",
             Self::Coredns => "coredns",
             Self::Kubectl => "kubectl",
+            Self::Helm => "helm",
+            Self::Prometheus => "prometheus",
             Self::Containerd => "containerd",
             Self::ContainerdShim => "containerd-shim-runc-v2",
             Self::Crictl => "crictl",

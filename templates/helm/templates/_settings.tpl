@@ -1,0 +1,105 @@
+{{/* Stops with a message if the values cannot give a working webhook. */}}
+{{- define "quorate.validate" -}}
+{{- if not (regexMatch "@sha256:[0-9a-f]{64}$" .Values.image) -}}
+  {{- fail "`image` needs a digest, because tags can move. `quorate resolve IMAGE` prints the digest" -}}
+{{- end -}}
+{{- if not .Values.policy -}}
+  {{- fail "the policy is missing. Add `--set-file policy=quorate.toml`" -}}
+{{- end -}}
+{{- range (fromToml .Values.policy).builder -}}
+  {{- if and .key (not (contains "-----BEGIN" .key)) (not (hasKey $.Values.files .key)) -}}
+    {{- fail (printf "the policy names the file `%s`. Add `--set-file 'files.%s=%s'`" .key (replace "." "\\." .key) .key) -}}
+  {{- end -}}
+{{- end -}}
+{{- if contains "PRIVATE KEY" (print .Values.authority .Values.caFile (values .Values.files)) -}}
+  {{- fail "`authority`, `caFile` or `files` has a private key. Give only certificates and public keys" -}}
+{{- end -}}
+{{- if and .Values.authority .Values.certManager.enabled -}}
+  {{- fail "cert-manager provides the authority. Remove `authority` or `certManager.enabled`" -}}
+{{- end -}}
+{{- if ne (empty .Values.tufUrl) (empty .Values.tufRoot) -}}
+  {{- fail "`tufUrl` and `tufRoot` only work together. Set both" -}}
+{{- end -}}
+{{- if and .Values.tufUrl .Values.trustedRoot -}}
+  {{- fail "`tufUrl` and `trustedRoot` both name a trusted root. Remove one" -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The contents of the ConfigMap by path, as a JSON object. */}}
+{{- define "quorate.files" -}}
+{{- $files := deepCopy .Values.files -}}
+{{- $settings := dict "quorate.toml" .Values.policy "cluster.toml" .Values.cluster "ca.crt" .Values.caFile
+      "trusted_root.json" .Values.trustedRoot "tuf_root.json" .Values.tufRoot -}}
+{{- range $path, $content := $settings -}}
+  {{- if $content -}}
+    {{- if and (hasKey $files $path) (ne (get $files $path) $content) -}}
+      {{- fail (printf "the chart needs the name `%s` for another file. Rename the file that the policy names" $path) -}}
+    {{- end -}}
+    {{- $_ := set $files $path $content -}}
+  {{- end -}}
+{{- end -}}
+{{- toJson $files -}}
+{{- end -}}
+
+{{/* A path as the key of a ConfigMap. */}}
+{{- define "quorate.key" -}}
+{{- range splitList "" . -}}
+  {{- if regexMatch "[A-Za-z0-9.-]" . }}{{ . }}{{ else }}{{ printf "_%x_" . }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The namespaces that are never checked, as a JSON array. */}}
+{{- define "quorate.uncheckedNamespaces" -}}
+{{- concat (list .Release.Namespace "kube-system") .Values.leaveOut | uniq | toJson -}}
+{{- end -}}
+
+{{/* Fail if the cluster file refuses images in any namespace, otherwise Ignore. */}}
+{{- define "quorate.failurePolicy" -}}
+{{- if .Values.failurePolicy -}}
+  {{- .Values.failurePolicy -}}
+{{- else -}}
+  {{- $cluster := fromToml .Values.cluster -}}
+  {{- with $cluster.Error -}}
+    {{- fail (printf "Helm cannot read the cluster file: %s. Fix the file, or set `failurePolicy`" .) -}}
+  {{- end -}}
+  {{- $modes := list $cluster.mode -}}
+  {{- range $cluster.namespace }}{{ $modes = append $modes .mode }}{{ end -}}
+  {{- has "enforce" $modes | ternary "Fail" "Ignore" -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The arguments that the webhook and both jobs have, as items of a list. */}}
+{{- define "quorate.commonArguments" -}}
+- --policy
+- /etc/quorate/quorate.toml
+{{- if .Values.trustedRoot }}
+- --trusted-root
+- /etc/quorate/trusted_root.json
+{{- end }}
+{{- with .Values.tufUrl }}
+- --tuf-url
+- {{ quote . }}
+- --tuf-root
+- /etc/quorate/tuf_root.json
+{{- end }}
+{{- range .Values.evidenceFrom }}
+- --evidence-from
+- {{ quote . }}
+{{- end }}
+{{- if .Values.caFile }}
+- --ca-file
+- /etc/quorate/ca.crt
+{{- end }}
+{{- range .Values.plainHttp }}
+- --plain-http
+- {{ quote . }}
+{{- end }}
+{{- range .Values.tls }}
+- --tls
+- {{ quote . }}
+{{- end }}
+{{- range .Values.tokenRealm }}
+- --token-realm
+- {{ quote . }}
+{{- end }}
+{{- end -}}

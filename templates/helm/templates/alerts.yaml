@@ -1,0 +1,40 @@
+{{- if .Values.alerts.enabled -}}
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: quorate
+  namespace: {{ quote .Release.Namespace }}
+  labels:
+    {{- merge dict .Values.alerts.labels (dict "app.kubernetes.io/name" "quorate") | toYaml | nindent 4 }}
+spec:
+  groups:
+    - name: quorate
+      rules:
+        - alert: QuorateCertificateExpires
+          expr: min(quorate_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+          for: 15m
+          labels: { severity: critical }
+          annotations:
+            summary: The certificate of the webhook expires within 14 days.
+            description: Renew the Secret quorate-webhook. With an expired certificate, the webhook is down.
+        - alert: QuorateUsesOldRules
+          expr: min(quorate_rules_current) == 0
+          for: 5m
+          labels: { severity: warning }
+          annotations:
+            summary: The webhook cannot load its changed policy or cluster file, or a current trusted root.
+            description: The previous rules still apply, and a new replica cannot start. The log of the webhook has the error.
+        - alert: QuorateUsesKeptVotes
+          expr: sum(increase(quorate_kept_votes_used_total[15m])) > 0
+          labels: { severity: warning }
+          annotations:
+            summary: A registry is down, and the webhook decides by kept votes.
+            description: The webhook sees no new dissent, and cannot approve new images of this registry.
+        - alert: QuorateCannotShareVotes
+          expr: min(quorate_vote_store_current) == 0
+          for: 15m
+          labels: { severity: warning }
+          annotations:
+            summary: The webhook cannot keep votes in the Kubernetes API.
+            description: New votes are lost if all replicas are deleted. The log of the webhook has the error.
+{{- end }}

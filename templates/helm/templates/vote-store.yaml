@@ -1,0 +1,60 @@
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: cacheentries.quorate.dev
+  labels:
+    app.kubernetes.io/name: quorate
+spec:
+  group: quorate.dev
+  scope: Namespaced
+  names:
+    kind: CacheEntry
+    plural: cacheentries
+    singular: cacheentry
+  versions:
+    - name: v1
+      served: true
+      storage: true
+      schema:
+        openAPIV3Schema:
+          type: object
+          properties:
+            spec:
+              type: object
+              properties:
+                subject: { type: string }
+                dissent: { type: boolean }
+                data: { type: string }
+                certificate: { type: string }
+                signature: { type: string }
+      additionalPrinterColumns:
+        - { name: Subject, type: string, jsonPath: .spec.subject }
+        - { name: Dissent, type: boolean, jsonPath: .spec.dissent }
+        - { name: Age, type: date, jsonPath: .metadata.creationTimestamp }
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "quorate.metadata" (list $ "quorate") | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "quorate.metadata" (list $ "quorate") | nindent 2 }}
+rules:
+  - apiGroups: [quorate.dev]
+    resources: [cacheentries]
+    verbs: [get, list, watch, create, update, delete]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  {{- include "quorate.metadata" (list $ "quorate") | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: quorate
+subjects:
+  - kind: ServiceAccount
+    name: quorate
+    namespace: {{ quote .Release.Namespace }}

@@ -1,0 +1,93 @@
+# With these defaults, the chart installs the objects that `quorate webhook manifests` prints, except for the Namespace.
+# Values that hold the content of a file are easiest to set with `--set-file`.
+
+# The image of quorate, by digest, such as ghcr.io/acme/quorate@sha256:… Required.
+image: ""
+
+# The content of the policy. Required.
+policy: ""
+# The content of each file that the policy names, by its path: --set-file 'files.github\.pub=github.pub'
+files: {}
+# The content of the cluster file: modes and exemptions.
+cluster: ""
+# With `enforce`, only warn about Deployments and other objects that create Pods. Their Pods are still refused.
+refuseOnlyPods: false
+# What the API server does while the webhook is down: Fail or Ignore. Default: Fail if the cluster file has `enforce`.
+failurePolicy: ""
+
+# Namespaces that are never checked, in addition to kube-system and the namespace of the release.
+leaveOut: []
+# Check only the namespaces with these labels. Anyone who can change the labels of a namespace can turn its checks off.
+namespaceSelector:
+  matchLabels: {}
+  matchExpressions: []
+
+# The content of `ca.crt` from `quorate webhook certificate`. If it is empty, cert-manager must provide the certificate.
+authority: ""
+certManager:
+  # Let cert-manager create and renew the certificate of the webhook.
+  enabled: false
+  # An existing issuer, such as {kind: ClusterIssuer, name: acme}. Default: a new authority for the webhook.
+  issuerRef: {}
+
+# The content of a Sigstore trusted root, if the cluster does not use the public instance.
+trustedRoot: ""
+# Or the URL of a TUF repository with the trusted root, and the content of its first `root.json`.
+tufUrl: ""
+tufRoot: ""
+
+# Further repositories with votes, as in `--evidence-from`.
+evidenceFrom: []
+# The content of a file with certificate authorities of registries, as in `--ca-file`.
+caFile: ""
+# Hosts, as in `--plain-http`, `--tls` and `--token-realm`.
+plainHttp: []
+tls: []
+tokenRealm: []
+proxy:
+  # The proxy for registries and Sigstore, such as http://proxy.acme.example:3128
+  url: ""
+  # Hosts, domains and networks that are reached without the proxy.
+  noProxy: []
+
+replicas: 2
+# The port of the Pods. The control plane of a private GKE cluster only reaches 10250.
+port: 8443
+
+# These values apply to the webhook and to the jobs.
+resources:
+  requests:
+    cpu: 50m
+    memory: 64Mi
+  limits:
+    memory: 512Mi
+nodeSelector:
+  kubernetes.io/os: linux
+affinity: {}
+tolerations: []
+podAnnotations: {}
+podLabels: {}
+# Further environment variables, as in a container.
+env: []
+
+# A CronJob that checks the running Pods. It reports refused images as Events of their Pods, and fails.
+audit:
+  enabled: false
+  schedule: "*/10 * * * *"
+  # The namespaces to check. Default: all that are not left out.
+  namespaces: []
+
+# A CronJob that runs `quorate monitor`.
+monitor:
+  enabled: false
+  schedule: "*/10 * * * *"
+  # The storage class of its state. Default: the default class of the cluster.
+  storageClassName: ""
+
+# Objects for the Prometheus Operator. `labels` must match the selectors of your Prometheus.
+serviceMonitor:
+  enabled: false
+  labels: {}
+alerts:
+  enabled: false
+  labels: {}

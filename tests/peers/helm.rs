@@ -1,0 +1,281 @@
+//! The Helm chart, without a cluster. `cluster.rs` installs it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use libtest_mimic::Trial;
+use quorate_bed::{Fault, client};
+use quorate_support::peers::process::{Process, free_address};
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::waiting::poll_until;
+use quorate_support::webhook_process::WebhookProcess;
+use quorate_support::{Run, TestEnv};
+use serde_json::{Value, json};
+
+const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/templates/helm");
+const IMAGE: &str =
+    "ghcr.io/acme/quorate@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
+const PEERS: [Peer; 2] = [Peer::Helm, Peer::Kubectl];
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    vec![
+        peers.trial("helm::the_chart_has_the_objects_of_webhook_manifests", PEERS, |programs| {
+            compare_with_manifests(&Chart::new(programs));
+        }),
+        peers.trial("helm::values_reach_their_objects", PEERS, |programs| set_values(&Chart::new(programs))),
+        peers.trial("helm::wrong_values_are_refused", PEERS, |programs| refuse_values(&Chart::new(programs))),
+        peers.trial(
+            "helm::alerts_begin_in_prometheus",
+            [Peer::Helm, Peer::Kubectl, Peer::Prometheus],
+            |programs| {
+                let [helm, kubectl, prometheus] = programs;
+                raise_alerts(&Chart::new([helm, kubectl]), prometheus);
+            },
+        ),
+    ]
+}
+
+/// Objects by kind and name, such as `Service/quorate`.
+type Objects = BTreeMap<String, Value>;
+
+/// Helm, and a project with a policy.
+struct Chart<'a> {
+    helm: &'a Path,
+    kubectl: &'a Path,
+    env: TestEnv,
+}
+
+impl<'a> Chart<'a> {
+    fn new([helm, kubectl]: [&'a Path; 2]) -> Self {
+        let env = TestEnv::open();
+        // This path needs escapes in the key of a ConfigMap.
+        fs::create_dir(env.path("keys")).unwrap();
+        fs::copy(env.path("basement.key.pub"), env.path("keys/at_home.pub")).unwrap();
+        env.write("quorate.toml", env.policy(2).replace("basement.key.pub", "keys/at_home.pub"));
+        env.quorate(&["webhook", "certificate", "hook"]).exits(0);
+        Self { helm, kubectl, env }
+    }
+
+    fn read(&self, path: &str) -> String {
+        fs::read_to_string(self.env.path(path)).unwrap()
+    }
+
+    /// Runs Helm with the required values, and with `more`.
+    fn run(&self, command: &[&str], more: &Value) -> Run {
+        let keys =
+            ["github.key.pub", "garnix.key.pub", "keys/at_home.pub"].map(|path| (path, self.read(path)));
+        let required =
+            json!({ "image": IMAGE, "policy": self.read("quorate.toml"), "files": Value::from_iter(keys) });
+        self.env.write("required.json", required.to_string());
+        self.env.write("more.json", more.to_string());
+        let arguments = [command, &[CHART, "--values=required.json", "--values=more.json"]].concat();
+        Run::of(&mut self.env.script(self.helm, &arguments))
+    }
+
+    /// The objects of the chart, which must pass `helm lint`.
+    fn render(&self, namespace: &str, values: &Value) -> Objects {
+        self.run(&["lint", "--strict", "--namespace", namespace], values).exits(0);
+        self.parse(&self.run(&["template", "--namespace", namespace], values).exits(0).stdout)
+    }
+
+    /// Reads YAML with `kubectl`.
+    fn parse(&self, yaml: &str) -> Objects {
+        self.env.write("objects.yaml", yaml);
+        let arguments =
+            ["patch", "--local", "--filename=objects.yaml", "--type=merge", "--patch={}", "--output=json"];
+        let printed = Run::of(&mut self.env.script(self.kubectl, &arguments)).exits(0).stdout;
+        let objects = serde_json::Deserializer::from_str(&printed).into_iter::<Value>().map(Result::unwrap);
+        let name =
+            |object: &Value| format!("{}/{}", object["kind"], object["metadata"]["name"]).replace('"', "");
+        objects.map(|object| (name(&object), object)).collect()
+    }
+}
+
+fn compare_with_manifests(chart: &Chart<'_>) {
+    let compare = |namespace: &str, options: &str, values: Value| {
+        let arguments = ["webhook", "manifests", "--image", IMAGE, "--namespace", namespace];
+        let mut command = chart.env.command(&arguments);
+        command.args(options.split_whitespace()).env_remove("QUORATE_TRUSTED_ROOT");
+        let mut printed = chart.parse(&Run::of(&mut command).exits(0).stdout);
+        // Helm needs the namespace before it installs a release.
+        printed.remove(&format!("Namespace/{namespace}"));
+        let rendered = chart.render(namespace, &values);
+        assert!(printed.contains_key("Deployment/quorate"));
+        assert_eq!(rendered.keys().collect::<Vec<_>>(), printed.keys().collect::<Vec<_>>(), "{options}");
+        for (name, object) in &printed {
+            assert_eq!(rendered[name], *object, "{name} with `{options}`");
+        }
+    };
+    compare("quorate", "", json!({}));
+    for cluster in
+        ["mode = \"enforce\"", "node = \"enforce\"", "[[namespace]]\nname = \"shop\"\nmode = \"enforce\""]
+    {
+        chart.env.write("cluster.toml", format!("version = 1\n{cluster}\n"));
+        let values = json!({ "cluster": chart.read("cluster.toml"), "trustedRoot": chart.read("root.json") });
+        compare("kube-system", "--cluster cluster.toml --trusted-root root.json", values);
+    }
+    let options = "--cluster cluster.toml --authority hook/ca.crt --tuf-url https://tuf.example/a --tuf-root root.json \
+                   --evidence-from ghcr.io/acme/votes --ca-file hook/ca.crt --plain-http one.example --tls localhost \
+                   --token-realm two.example --leave-out kube-flannel --port 10250 --refuse-only-pods --monitor --audit";
+    let values = json!({
+        "cluster": chart.read("cluster.toml"), "authority": chart.read("hook/ca.crt"),
+        "tufUrl": "https://tuf.example/a", "tufRoot": chart.read("root.json"), "evidenceFrom": ["ghcr.io/acme/votes"],
+        "caFile": chart.read("hook/ca.crt"), "plainHttp": ["one.example"], "tls": ["localhost"],
+        "tokenRealm": ["two.example"], "leaveOut": ["kube-flannel"], "port": 10250, "refuseOnlyPods": true,
+        "monitor": { "enabled": true }, "audit": { "enabled": true },
+    });
+    compare("gate", options, values);
+}
+
+fn set_values(chart: &Chart<'_>) {
+    let toleration = json!({ "key": "platform", "operator": "Exists" });
+    let expression = json!({ "key": "team", "operator": "Exists" });
+    let values = json!({
+        "replicas": 3, "resources": { "limits": { "memory": "1Gi" } }, "tolerations": [toleration],
+        "nodeSelector": { "pool": "platform" }, "podLabels": { "team": "blue" }, "env": [{ "name": "A", "value": "b" }],
+        "proxy": { "url": "http://proxy.example:3128", "noProxy": ["10.0.0.0/8"] },
+        "namespaceSelector": { "matchExpressions": [expression] },
+        "certManager": { "enabled": true }, "serviceMonitor": { "enabled": true, "labels": { "release": "main" } },
+        "audit": { "enabled": true, "namespaces": ["shop"] }, "monitor": { "enabled": true },
+    });
+    let objects = chart.render("gate", &values);
+    let deployment = &objects["Deployment/quorate"]["spec"];
+    assert_eq!(deployment["replicas"], 3);
+    let job = |name: &str| &objects[&format!("CronJob/{name}")]["spec"]["jobTemplate"]["spec"]["template"];
+    for template in [&deployment["template"], job("quorate-audit"), job("quorate-monitor")] {
+        let (pod, container) = (&template["spec"], &template["spec"]["containers"][0]);
+        assert_eq!(template["metadata"]["labels"]["team"], "blue");
+        assert_eq!(pod["tolerations"].as_array().unwrap().last(), Some(&toleration));
+        assert_eq!(pod["nodeSelector"], json!({ "kubernetes.io/os": "linux", "pool": "platform" }));
+        assert_eq!(container["resources"]["limits"]["memory"], "1Gi");
+        for (name, value) in [
+            ("HTTPS_PROXY", "http://proxy.example:3128"),
+            ("NO_PROXY", ".svc,.cluster.local,10.0.0.0/8"),
+            ("A", "b"),
+        ] {
+            assert!(
+                container["env"].as_array().unwrap().contains(&json!({ "name": name, "value": value })),
+                "{name}"
+            );
+        }
+    }
+    assert!(
+        job("quorate-audit")["spec"]["containers"][0]["args"]
+            .to_string()
+            .ends_with(r#""--namespace","shop"]"#)
+    );
+
+    for kind in ["Mutating", "Validating"] {
+        let configuration = &objects[&format!("{kind}WebhookConfiguration/quorate")];
+        let expressions = &configuration["webhooks"][0]["namespaceSelector"]["matchExpressions"];
+        assert_eq!(
+            (&expressions[0]["values"], &expressions[1]),
+            (&json!(["gate", "kube-system"]), &expression)
+        );
+        assert_eq!(
+            configuration["metadata"]["annotations"]["cert-manager.io/inject-ca-from"],
+            "gate/quorate-webhook"
+        );
+    }
+    let certificate = &objects["Certificate/quorate-webhook"]["spec"];
+    assert_eq!(certificate["dnsNames"], json!(["quorate.gate.svc"]));
+    let issuer = &objects[&format!("Issuer/{}", certificate["issuerRef"]["name"].as_str().unwrap())];
+    assert_eq!(
+        issuer["spec"]["ca"]["secretName"],
+        objects["Certificate/quorate-authority"]["spec"]["secretName"]
+    );
+
+    let (monitor, service) = (&objects["ServiceMonitor/quorate"], &objects["Service/quorate"]);
+    assert_eq!(monitor["metadata"]["labels"]["release"], "main");
+    assert_eq!(monitor["spec"]["selector"]["matchLabels"], service["metadata"]["labels"]);
+    assert_eq!(monitor["spec"]["endpoints"][0]["port"], service["spec"]["ports"][1]["name"]);
+
+    // A budget would keep the only replica on its node for ever.
+    let issuer = json!({ "kind": "ClusterIssuer", "name": "acme" });
+    let objects = chart
+        .render("gate", &json!({ "replicas": 1, "certManager": { "enabled": true, "issuerRef": issuer } }));
+    assert_eq!(objects["Certificate/quorate-webhook"]["spec"]["issuerRef"], issuer);
+    assert!(
+        !objects.keys().any(|name| name.starts_with("PodDisruptionBudget/") || name.starts_with("Issuer/"))
+    );
+}
+
+fn refuse_values(chart: &Chart<'_>) {
+    let (authority, key) = (chart.read("hook/ca.crt"), chart.read("hook/ca.key"));
+    for (values, message) in [
+        (json!({ "image": "ghcr.io/acme/quorate:1" }), "needs a digest"),
+        (json!({ "policy": "" }), "the policy is missing"),
+        (json!({ "policy": chart.env.policy(2) }), r"--set-file 'files.basement\.key\.pub=basement.key.pub'"),
+        (json!({ "authority": key }), "private key"),
+        (json!({ "files": { "github.key.pub": key } }), "private key"),
+        (json!({ "files": { "ca.crt": "other" }, "caFile": authority }), "Rename the file"),
+        (json!({ "authority": authority, "certManager": { "enabled": true } }), "Remove `authority`"),
+        (json!({ "tufUrl": "https://tuf.example" }), "Set both"),
+        (json!({ "cluster": "mode = enforce" }), "cannot read the cluster file"),
+        (json!({ "replicaCount": 3 }), "replicaCount"),
+        (json!({ "port": 8080 }), "port"),
+    ] {
+        chart.run(&["template"], &values).exits(1).mentions(message);
+    }
+}
+
+/// A real webhook gets each problem. An alert begins as `pending`, and fires when the problem lasts.
+fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
+    let Chart { env, .. } = chart;
+    let release = env.agreed("git-1", "1");
+    env.write("cluster.toml", "version = 1\n");
+    let webhook = WebhookProcess::start(env);
+    let rules = chart.render("quorate", &json!({ "alerts": { "enabled": true } }))["PrometheusRule/quorate"]
+        ["spec"]
+        .clone();
+    env.write("rules.json", rules.to_string());
+    let config = json!({
+        "global": { "scrape_interval": "1s", "evaluation_interval": "1s" }, "rule_files": ["rules.json"],
+        "scrape_configs": [{ "job_name": "quorate", "static_configs": [{ "targets": [webhook.status] }] }],
+    });
+    env.write("prometheus.json", config.to_string());
+    let address = free_address().to_string();
+    let mut command = Command::new(prometheus);
+    command.current_dir(env.folder()).args([
+        "--config.file=prometheus.json",
+        "--web.listen-address",
+        &address,
+    ]);
+    let (_prometheus, ()) = Process::start(&mut command, &env.path("prometheus.log"), |log| {
+        log.contains("Server is ready to receive web requests").then_some(())
+    });
+    let query = |metric: &str| -> Vec<Value> {
+        let response = client::get(&address, &format!("/api/v1/query?query={metric}"), None).unwrap();
+        serde_json::from_slice::<Value>(&response.body).unwrap()["data"]["result"].as_array().unwrap().clone()
+    };
+    let list_alerts = || -> BTreeSet<String> {
+        query("ALERTS")
+            .iter()
+            .map(|alert| alert["metric"]["alertname"].as_str().unwrap().to_owned())
+            .collect()
+    };
+    let pod =
+        json!({ "kind": "Pod", "spec": { "containers": [{ "name": "app", "image": release.reference }] } });
+    let request = json!({ "uid": "1", "operation": "CREATE", "namespace": "shop", "object": pod });
+    let review =
+        json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request });
+    let url = format!("https://{}/mutate", webhook.reviews);
+    let admit = || {
+        let arguments = ["--silent", "--insecure", "--noproxy", "*", "--data", &review.to_string(), &url];
+        Run::of(&mut env.script("curl".as_ref(), &arguments)).exits(0);
+    };
+    admit();
+    poll_until("several scrapes", || !query("count_over_time(quorate_rules_current%5B1m%5D)%3E2").is_empty());
+    assert_eq!(list_alerts(), BTreeSet::new());
+
+    env.bed.registry.fault(Fault::status(503));
+    env.write("quorate.toml", "not a policy");
+    let issue = "openssl req -x509 -key hook/tls.key -subj /CN=quorate -days 13 -out new.crt && mv new.crt hook/tls.crt";
+    Run::of(&mut env.script("sh".as_ref(), &["-c", issue])).exits(0);
+    poll_until("the alerts", || {
+        admit();
+        list_alerts().iter().eq(["QuorateCertificateExpires", "QuorateUsesKeptVotes", "QuorateUsesOldRules"])
+    });
+}
