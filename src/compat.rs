@@ -10,5 +10,6 @@ pub mod edge;
 mod http;
 #[cfg(feature = "cli")]
 pub(crate) mod ops;
+pub(crate) mod report;
 #[cfg(feature = "cli")]
 pub mod webhook;

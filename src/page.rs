@@ -1,65 +1,16 @@
-//! The data in a release page, and its check. `pack --page` writes the data, and the program of `crates/page` checks it
-//! in a browser.
+//! The release page: its data, and the view that the program of `crates/page` makes of the data in a browser.
 
-use std::collections::{BTreeMap, BTreeSet};
+pub(crate) mod data;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use quorate_core::gather::Proven;
-use quorate_core::offline;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::Serialize;
 use serde_json::Value;
 
-use crate::attestation::Trust;
+use self::data::{Base64, PageData, unusable};
 use crate::error::Error;
-use crate::oci::pack::Parts;
-use crate::oci::{Digest, Repository};
-use crate::policy::{Expected, Policy, TrustSource};
-use crate::report::verdict::{self, Note, Verified};
-use crate::report::{self, page};
-
-/// The start tag of the element with the data. The number is the version of [`PageData`].
-const DATA_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
-
-/// The name under which a visitor saves the offline bundle.
-pub(crate) const BUNDLE_FILE: &str = "release.pack.json";
-/// The name under which a visitor saves the policy.
-pub(crate) const POLICY_FILE: &str = "quorate.toml";
-/// The name under which a visitor saves the trusted root, if the policy names none.
-pub(crate) const ROOT_FILE: &str = "release.root.json";
-
-/// The inputs of the check. They contain no result, and no name or version of the release.
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct PageData {
-    /// The repository whose rule in the policy applies.
-    pub repository: String,
-    pub bundle: Base64,
-    pub policy: String,
-    /// The keys and other files that the policy names, by path.
-    pub policy_files: BTreeMap<String, Base64>,
-    /// The trusted root of each trust of the policy, by name.
-    pub trusted_roots: BTreeMap<String, Base64>,
-    /// When the page was made. `None` if the visitor chose another offline bundle.
-    pub created: Option<Timestamp>,
-    /// The address of the page of the newest release.
-    pub current_url: Option<String>,
-}
-
-/// Bytes that are base64 in JSON.
-#[derive(Clone)]
-pub(crate) struct Base64(pub Vec<u8>);
-
-/// The result of the check, and the inputs that it used.
-pub(crate) struct Checked {
-    pub verified: Verified,
-    pub proven: Vec<Proven>,
-    pub policy: Policy,
-    pub roots: BTreeSet<Vec<u8>>,
-    /// The names and contents of the files that `verify --pack` needs.
-    pub files: Vec<(String, Base64)>,
-}
+use crate::oci::Digest;
+use crate::report::verdict::{self, Verified};
+use crate::report::{self, page, verify};
 
 /// The output of the page's program: `View` in `crates/page/program.js`.
 #[derive(Serialize)]
@@ -97,84 +48,9 @@ fn decided(data: &[u8], now: Timestamp) -> Result<View, Error> {
     Ok(View {
         title: page::title(verdict),
         html: page::release(&data, &checked, now),
-        result: verdict::json(&checked.verified),
+        result: verify::json(&checked.verified),
         digests: holds.keys().chain([&verdict.digest]).copied().collect(),
         configs: holds.values().copied().collect(),
         files: checked.files,
     })
-}
-
-fn unusable<E: Into<Box<dyn std::error::Error + Send + Sync>>>(part: &str) -> impl FnOnce(E) -> Error {
-    move |cause| {
-        Error::undecided(format!("the {part} of this release cannot be used"))
-            .because(cause)
-            .hint("download the file again, or check the image with `quorate verify`")
-    }
-}
-
-impl PageData {
-    /// Judges the offline bundle as `verify --pack` does.
-    pub(crate) fn check(&self, now: Timestamp) -> Result<Checked, Error> {
-        let repository: Repository = self.repository.parse().map_err(unusable("repository"))?;
-        let parts = Parts::unpack(self.bundle.0.clone()).map_err(unusable("offline bundle"))?;
-        // Only files that the policy reads are offered for download.
-        let mut files = BTreeMap::new();
-        let read = |path: &str| {
-            let file = self.policy_files.get(path).ok_or("the page does not contain it")?;
-            files.insert(path.to_owned(), file.clone());
-            Ok(file.0.clone())
-        };
-        let policy = Policy::parse(&self.policy, read).map_err(unusable("policy"))?;
-        let (mut trusts, mut roots) = (Vec::new(), BTreeSet::new());
-        for (name, rule) in policy.trusts() {
-            let root = match &rule.source {
-                TrustSource::Json(root) => Some(root),
-                _ => self.trusted_roots.get(name).map(|root| &root.0),
-            };
-            let root = root.ok_or("the page does not contain it").map_err(unusable("trusted root"))?;
-            let trust = Trust::with_operators(root, rule.transparency.clone(), &rule.operators);
-            let trust = trust.map_err(unusable("trusted root"))?;
-            trusts.push((name.clone(), if rule.only_v2 { trust.only_v2() } else { trust }));
-            roots.insert(root.clone());
-            if rule.source == TrustSource::Given {
-                files.insert(ROOT_FILE.to_owned(), Base64(root.clone()));
-            }
-        }
-        files.insert(BUNDLE_FILE.to_owned(), self.bundle.clone());
-        files.insert(POLICY_FILE.to_owned(), Base64(self.policy.clone().into_bytes()));
-        let trusts = trusts.into_iter().collect();
-        let (gathered, logs) =
-            offline::judge(&repository, &parts, Vec::new(), &policy, &trusts, &Expected::default(), now)?;
-        let verified = Verified::new(&gathered.candidate, logs, vec![Note::PackAlone]);
-        Ok(Checked { verified, proven: gathered.proven, policy, roots, files: files.into_iter().collect() })
-    }
-}
-
-/// A release page without data: the text before and after the place of the data.
-pub(crate) struct EmptyPage(String, String);
-
-impl EmptyPage {
-    /// `None` if the file is not an empty page for this version of the data.
-    pub(crate) fn parse(file: &[u8]) -> Option<Self> {
-        let (before, after) = str::from_utf8(file).ok()?.split_once(&format!("{DATA_TAG}null</script>"))?;
-        Some(Self(before.to_owned(), after.to_owned()))
-    }
-
-    pub(crate) fn fill(&self, data: &PageData) -> String {
-        // Without `<`, no text can end the element or start a comment.
-        let json = serde_json::to_string(data).unwrap_or_default().replace('<', "\\u003c");
-        format!("{}{DATA_TAG}{json}</script>{}", self.0, self.1)
-    }
-}
-
-impl Serialize for Base64 {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&STANDARD.encode(&self.0))
-    }
-}
-
-impl<'de> Deserialize<'de> for Base64 {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        STANDARD.decode(String::deserialize(deserializer)?).map(Self).map_err(serde::de::Error::custom)
-    }
 }

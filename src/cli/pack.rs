@@ -17,7 +17,7 @@ use super::typed::{named, web_address};
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
 use crate::ops::pack::{Request, run_with_notes};
-use crate::page::{Base64, EmptyPage, PageData};
+use crate::page::data::{Base64, EmptyPage, PageData};
 use crate::policy::{Policy, Purpose};
 use crate::registry::Access;
 use crate::report::pack as report;

@@ -7,10 +7,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::document::{Document, Field, Table};
-use super::promote;
 use super::split::Split;
 use super::style::{Headline, Mark};
 use super::verdict::{self, Asked, Verified};
+pub use crate::compat::report::html::*;
 use crate::error::Error;
 use crate::oci::Digest;
 use crate::policy::Verdict;
@@ -106,7 +106,7 @@ impl Page {
         self
     }
 
-    fn table(&mut self, table: &Table) -> &mut Self {
+    pub(super) fn table(&mut self, table: &Table) -> &mut Self {
         self.markup("<div class=\"wide\" tabindex=\"0\"><table>\n");
         for (line, row) in table.0.iter().enumerate() {
             self.markup("<tr>");
@@ -141,7 +141,7 @@ impl Page {
         self.markup("<section>\n").document(&Document::of_verified(verified)).markup("</section>\n")
     }
 
-    fn document(&mut self, document: &Document) -> &mut Self {
+    pub(super) fn document(&mut self, document: &Document) -> &mut Self {
         self.result(&document.headline, |page| {
             if let Some(problem) = &document.problem {
                 page.list(&document.refusals).error(problem);
@@ -249,19 +249,6 @@ pub fn verify(all: &[Asked]) -> String {
     })
 }
 
-/// The report of `promote`.
-pub fn promote(report: &promote::Report) -> String {
-    let document = report.document();
-    Page::whole(&title(&document.headline, &report.verdict), |page| {
-        page.document(&document).markup("<h2>Tags: ").text(report.outcome().as_str());
-        page.markup(if report.dry_run { " (dry run)</h2>\n" } else { "</h2>\n" });
-        page.table(&report.table()).list(report.steps());
-        if let Some(error) = &report.unfinished {
-            page.failure(error);
-        }
-    })
-}
-
 /// The report of a run without a result.
 pub fn undecided(error: &Error) -> String {
     Page::whole("quorate: undecided", |page| {
@@ -269,7 +256,7 @@ pub fn undecided(error: &Error) -> String {
     })
 }
 
-fn title(headline: &Headline, verdict: &Verdict) -> String {
+pub(super) fn title(headline: &Headline, verdict: &Verdict) -> String {
     format!("quorate: {}, {}", headline.result, verdict.repository)
 }
 

@@ -3,7 +3,9 @@
 use std::fmt::Write as _;
 
 use super::document::{Document, Field, Table};
+use super::style::Headline;
 use crate::error::Error;
+use crate::policy::Verdict;
 use crate::text::is_hidden;
 
 /// Text in one line, without any effect as markup, link or HTML.
@@ -31,6 +33,18 @@ pub fn error(error: &Error) -> String {
         let _ = writeln!(text, "\n{}", escape(hint));
     }
     text
+}
+
+impl Headline {
+    pub(super) fn markdown(&self) -> String {
+        format!("### {} {}\n", self.symbol(), escape(&self.result))
+    }
+}
+
+/// The result in Markdown: the headline, the next step, the table, and the reason of each rejected vote.
+#[doc(hidden)]
+pub fn render_verdict(verdict: &Verdict) -> String {
+    render(&Document::of(verdict))
 }
 
 /// A verdict for the summary of a CI job.

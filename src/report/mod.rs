@@ -33,7 +33,7 @@ mod render;
 pub(crate) mod resolve;
 pub mod split;
 pub mod style;
-mod text;
+pub(crate) mod text;
 #[cfg_attr(not(feature = "anchor-evm"), allow(dead_code, reason = "the schema is generated in every build"))]
 pub(crate) mod transaction;
 pub mod verdict;

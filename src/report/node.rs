@@ -9,6 +9,7 @@ use super::render::Render;
 use super::style::Style;
 use crate::cluster::containerd::Containerd;
 use crate::cluster::{Answer, Cluster, Mode};
+pub use crate::compat::report::node::*;
 use crate::oci::Digest;
 use crate::policy::{Policy, WeakSpot};
 use crate::text::{in_line, shortened};
@@ -36,13 +37,6 @@ json_types! {
 /// Whether the node may pull the image.
 pub fn is_allowed(answer: Answer, mode: Mode) -> bool {
     answer.is_yes() || mode != Mode::Enforce
-}
-
-/// The answer as JSON and as one line, which Kubernetes shows in the events of the Pod. With `is_late`, the registry did
-/// not answer, and cached votes decided.
-pub fn answered(image: &str, answer: Answer, why: &str, is_late: bool, mode: Mode) -> (String, Value) {
-    let report = NodeAnswer::new(image, answer, why, is_late, mode);
-    (report.line.clone(), report.json())
 }
 
 /// The result of `node verify`.
@@ -94,12 +88,6 @@ impl Render for NodeAnswer {
         };
         document("application/vnd.quorate.node.v1+json", body)
     }
-}
-
-/// The configuration of containerd, and whether this node refuses images.
-pub fn checked(containerd: &Containerd, policy: &Policy, cluster: Option<&Cluster>) -> (String, Value) {
-    let report = NodeCheck::new(containerd, policy, cluster);
-    (report.text(Style { color: false }), report.json())
 }
 
 /// The result of `node check`.

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::json::{DigestJson, ImageJson, document, json_types, optional};
 use super::render::Render;
 use super::style::{Headline, Mark, Style};
-use super::verdict;
+use super::text::render_verdict;
 use crate::oci::{Digest, Tag};
 use crate::policy::Verdict;
 
@@ -38,7 +38,7 @@ pub struct Packed {
 
 /// The offline bundle as text, or the verdict of a refused image.
 pub fn text(report: &Report, style: Style) -> String {
-    let Some(packed) = &report.packed else { return verdict::text(&report.verdict, style) };
+    let Some(packed) = &report.packed else { return render_verdict(&report.verdict, style) };
     let mut text = Headline::new(Mark::Good, "packed").text(&report.verdict.repository, style);
     let _ = writeln!(text, "  {}", report.verdict.digest);
     let _ = writeln!(text, "  {} votes and attestations, {} bytes", packed.bundles, packed.size);

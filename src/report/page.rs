@@ -13,7 +13,7 @@ use super::verdict::{Note, next};
 use crate::attestation::{Sealed, Signer};
 use crate::error::Error;
 use crate::oci::Digest;
-use crate::page::{BUNDLE_FILE, Checked, POLICY_FILE, PageData, ROOT_FILE};
+use crate::page::data::{BUNDLE_FILE, Checked, POLICY_FILE, PageData, ROOT_FILE};
 use crate::policy::{Cell, PlatformRow, Status, Verdict};
 use crate::reason::Reason;
 

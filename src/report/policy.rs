@@ -7,11 +7,12 @@ use std::num::NonZeroU32;
 use jiff::SignedDuration;
 use serde_json::Value;
 
-use super::json::{DigestJson, ImageJson, NoteJson, document, json_types, optional, strings, value};
+use super::json::{DigestJson, ImageJson, NoteJson, document, json_types, optional, strings};
 use super::render::Render;
 use super::style::{Style, short, shortened, wrap};
 use crate::attestation::{MaySign, Transparency, Witnesses};
 use crate::cluster::Cluster;
+pub use crate::compat::report::policy::*;
 use crate::glob::Glob;
 use crate::oci::{Digest, Platform, Repository, Tag};
 use crate::policy::builder::{Credential, Revocation};
@@ -249,12 +250,7 @@ fn credential(credential: &Credential) -> String {
     text
 }
 
-/// The exemptions of a cluster file and their weak spots, as text and as JSON.
-pub fn cluster(cluster: &Cluster, spots: &[WeakSpot]) -> (String, Value) {
-    (cluster_text(cluster, spots), value(cluster_json(cluster, spots)))
-}
-
-fn cluster_text(cluster: &Cluster, spots: &[WeakSpot]) -> String {
+pub(crate) fn cluster_text(cluster: &Cluster, spots: &[WeakSpot]) -> String {
     let mut text = format!("\ncluster file {}\n", cluster.digest());
     for exemption in cluster.exemptions() {
         let of = exemption.digest.map(|digest| format!("@{digest}")).unwrap_or_default();
@@ -266,7 +262,7 @@ fn cluster_text(cluster: &Cluster, spots: &[WeakSpot]) -> String {
     text
 }
 
-fn cluster_json<'a>(cluster: &'a Cluster, spots: &[WeakSpot]) -> ClusterJson<'a> {
+pub(crate) fn cluster_json<'a>(cluster: &'a Cluster, spots: &[WeakSpot]) -> ClusterJson<'a> {
     let exempt = cluster.exemptions().iter().map(|exemption| ExemptionJson {
         repository: exemption.repository(),
         reason: &exemption.reason,
@@ -275,18 +271,6 @@ fn cluster_json<'a>(cluster: &'a Cluster, spots: &[WeakSpot]) -> ClusterJson<'a>
     });
     let weak = spots.iter().map(Into::into).collect();
     ClusterJson { digest: cluster.digest().to_string(), exempt: exempt.collect(), weak }
-}
-
-/// The lines for the policy that withdraw a release, as text and as JSON.
-pub fn withdrawal(
-    repository: &Repository,
-    digest: Digest,
-    configs: &[(Option<Platform>, Digest)],
-    reason: &str,
-) -> (String, Value) {
-    let (repository, configs, reason) = (repository.clone(), configs.to_vec(), reason.to_owned());
-    let report = WithdrawReport { repository, digest, version: None, configs, reason };
-    (report.text(Style { color: false }), report.json())
 }
 
 /// The result of `policy withdraw`: the lines for the policy that withdraw a release.
@@ -323,12 +307,6 @@ impl Render for WithdrawReport {
         };
         document("application/vnd.quorate.withdraw.v1+json", body)
     }
-}
-
-/// The lines for the policy that add a builder, as text and as JSON.
-pub fn builder(name: &str, operator: &str, known_by: &[(&str, String)]) -> (String, Value) {
-    let report = NewBuilder::new(name, operator, known_by);
-    (report.to_toml(), report.json())
 }
 
 /// The result of `policy add-builder`: the fields of a `[[builder]]`, in their order.
@@ -453,7 +431,7 @@ json_types! {
         /// The names of the witnesses.
         known: Vec<String>,
     }
-    struct ClusterJson<'a> { digest: String as Digest, exempt: Vec<ExemptionJson<'a>>, weak: Vec<NoteJson> }
+    pub(crate) struct ClusterJson<'a> { digest: String as Digest, exempt: Vec<ExemptionJson<'a>>, weak: Vec<NoteJson> }
     struct ExemptionJson<'a> {
         repository: String,
         reason: &'a str,
@@ -475,12 +453,12 @@ json_types! {
     pub(super) struct WithdrawJson<'a> { image: ImageJson, configs: Vec<String> as Digest, reason: &'a str }
 }
 
-/// The JSON document.
-pub fn json(policy: &Policy, rules: &[&ImageRule]) -> Value {
-    document(MEDIA_TYPE, policy_json(policy, rules))
-}
-
-fn policy_json<'a>(policy: &'a Policy, rules: &[&'a ImageRule]) -> PolicyJson<'a> {
+/// The JSON document of `policy check`.
+pub(crate) fn check_json(
+    policy: &Policy,
+    rules: &[&ImageRule],
+    cluster: Option<(&Cluster, &[WeakSpot])>,
+) -> Value {
     let anchors = policy.anchors().iter().map(|anchor| LogRuleJson {
         log: anchor.key().name(),
         place: anchor.place().to_string(),
@@ -488,14 +466,15 @@ fn policy_json<'a>(policy: &'a Policy, rules: &[&'a ImageRule]) -> PolicyJson<'a
         max_age: anchor.max_age.as_secs(),
         witnesses: strings(anchor.log.witnesses().iter().map(|known| &known.witness)),
     });
-    PolicyJson {
+    let body = PolicyJson {
         policy: policy.digest().into(),
         images: rules.iter().map(|rule| rule_json(policy, rule)).collect(),
         builders: policy.builders().iter().map(builder_json).collect(),
         anchors: anchors.collect(),
         trusts: policy.trusts().iter().map(|(name, rule)| trust_json(name, rule)).collect(),
-        cluster: None,
-    }
+        cluster: cluster.map(|(cluster, spots)| cluster_json(cluster, spots)),
+    };
+    document(MEDIA_TYPE, body)
 }
 
 fn rule_json<'a>(policy: &Policy, rule: &'a ImageRule) -> ImageRuleJson<'a> {
@@ -599,7 +578,7 @@ impl Render for PolicyCheck {
     }
 
     fn json(&self) -> Value {
-        let cluster = self.cluster.as_ref().map(|(cluster, spots)| cluster_json(cluster, spots));
-        document(MEDIA_TYPE, PolicyJson { cluster, ..policy_json(&self.policy, &self.rules()) })
+        let cluster = self.cluster.as_ref().map(|(cluster, spots)| (cluster, spots.as_slice()));
+        check_json(&self.policy, &self.rules(), cluster)
     }
 }

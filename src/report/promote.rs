@@ -9,6 +9,7 @@ use super::anchor::{Anchored, AnchoredJson};
 use super::attachments::{self, AttachmentJson, AttachmentResult};
 use super::attest::Attached;
 use super::document::{Document, Field, Table};
+use super::html::{Page, title};
 use super::json::{ErrorJson, document, json_types, optional, value};
 use super::render::{Render, StepOutputs};
 use super::style::{Headline, Mark, Style, count, short, shortened, wrap};
@@ -703,6 +704,20 @@ fn record_json(record: &Record) -> RecordJson<'_> {
     }
 }
 
+/// The page for `--report`.
+#[doc(hidden)]
+pub fn render_html(report: &Report) -> String {
+    let document = report.document();
+    Page::whole(&title(&document.headline, &report.verdict), |page| {
+        page.document(&document).markup("<h2>Tags: ").text(report.outcome().as_str());
+        page.markup(if report.dry_run { " (dry run)</h2>\n" } else { "</h2>\n" });
+        page.table(&report.table()).list(report.steps());
+        if let Some(error) = &report.unfinished {
+            page.failure(error);
+        }
+    })
+}
+
 impl Render for Report {
     fn text(&self, style: Style) -> String {
         text(self, style)
@@ -717,7 +732,7 @@ impl Render for Report {
     }
 
     fn html(&self) -> Option<String> {
-        Some(super::html::promote(self))
+        Some(render_html(self))
     }
 
     fn step_outputs(&self) -> StepOutputs {

@@ -59,11 +59,6 @@ impl Headline {
         };
         format!("{}  {image}\n", style.paint(color, &format!("{} {}", self.symbol(), self.result)))
     }
-
-    /// The heading of a summary.
-    pub(super) fn markdown(&self) -> String {
-        format!("### {} {}\n", self.symbol(), super::markdown::escape(&self.result))
-    }
 }
 
 /// The first digits of a digest, as a sentence has them.

@@ -4,8 +4,52 @@ use std::fmt::{Display, Write as _};
 
 use super::document::{Disagreement, Document, Field, Table};
 use super::split;
-use super::style::{COLUMNS, Mark, Style, shortened, wrap};
-use crate::text::in_line;
+use super::style::{COLUMNS, Headline, Mark, Style, shortened, wrap};
+use super::verdict::{Asked, Verified, lacking};
+use crate::policy::{Outcome, Verdict};
+use crate::text::{in_line, printable};
+
+/// The result for one image as text.
+pub fn render_verified(verified: &Verified, style: Style) -> String {
+    let Verified { verdict, tag, .. } = verified;
+    // Scripts deploy the third word of this line, so an approved image is named by digest, never by a tag.
+    let image = match tag {
+        _ if verdict.approval().is_some() => verdict.repository.at_digest(verdict.digest).to_string(),
+        Some(tag) => format!("{}:{tag}", verdict.repository),
+        None => verdict.repository.to_string(),
+    };
+    render(&Document::of_verified(verified), image, style)
+}
+
+/// The results for several images as text.
+pub fn render_list(all: &[Asked], style: Style) -> String {
+    let one = |(asked, result): &Asked| match result {
+        Ok(found) => {
+            let mut text = render_verified(found, style);
+            if matches!(found.verdict.outcome, Outcome::Short) {
+                wrap(&mut text, "", 2, &in_line(&lacking(&found.verdict)));
+            }
+            text
+        }
+        Err(error) => {
+            let mut text = Headline::new(Mark::Open, "undecided").text(asked, style);
+            let _ = writeln!(text, "{}", printable(&error.to_string()));
+            for cause in error.causes() {
+                let _ = writeln!(text, "  caused by: {}", printable(&cause));
+            }
+            if let Some(hint) = error.next() {
+                let _ = writeln!(text, "hint: {}", printable(hint));
+            }
+            text
+        }
+    };
+    all.iter().map(one).collect::<Vec<_>>().join("\n")
+}
+
+/// The verdict as text: a headline, the table of platforms and builders, and the reason of each rejected vote.
+pub fn render_verdict(verdict: &Verdict, style: Style) -> String {
+    render(&Document::of(verdict), &verdict.repository, style)
+}
 
 /// The document with `image` in its headline. The next step is left out, because the command prints it on stderr.
 pub(super) fn render(document: &Document, image: impl Display, style: Style) -> String {

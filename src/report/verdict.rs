@@ -1,22 +1,20 @@
-//! The result of `verify`. `promote`, `pack` and `audit` show parts of it.
+//! A verdict in words, for `verify`, `promote`, `pack` and `audit`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use quorate_core::offline::LogCheck;
 
-use super::document::Document;
 use super::split::Split;
-use super::style::{Headline, Mark, Style, either, wrap};
-pub use super::verify::{json, list_json};
-use super::{markdown, text};
+use super::style::{Headline, Mark, either};
 use crate::anchor::Held;
+pub use crate::compat::report::verdict::*;
 use crate::error::{Error, Kind};
 use crate::oci::{Digest, Reference, Tag};
 use crate::policy::{Candidate, Cell, Outcome, PlatformRow, Status, Verdict};
 pub use crate::reason::Note;
 use crate::reason::Reason;
-use crate::text::{in_line, printable};
+use crate::text::in_line;
 
 /// The media type of `verify`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.verify.v1+json";
@@ -68,47 +66,6 @@ pub fn most_severe(all: &[Asked]) -> Option<&Asked> {
     all.iter().rev().max_by_key(|(_, result)| severity(result))
 }
 
-/// The released name of [`most_severe`].
-#[doc(hidden)]
-pub use most_severe as gravest;
-
-/// The result for one image as text.
-pub fn verified(verified: &Verified, style: Style) -> String {
-    let Verified { verdict, tag, .. } = verified;
-    // Scripts deploy the third word of this line, so an approved image is named by digest, never by a tag.
-    let image = match tag {
-        _ if verdict.approval().is_some() => verdict.repository.at_digest(verdict.digest).to_string(),
-        Some(tag) => format!("{}:{tag}", verdict.repository),
-        None => verdict.repository.to_string(),
-    };
-    text::render(&Document::of_verified(verified), image, style)
-}
-
-/// The results for several images as text.
-pub fn list(all: &[Asked], style: Style) -> String {
-    let one = |(asked, result): &Asked| match result {
-        Ok(found) => {
-            let mut text = verified(found, style);
-            if matches!(found.verdict.outcome, Outcome::Short) {
-                wrap(&mut text, "", 2, &in_line(&lacking(&found.verdict)));
-            }
-            text
-        }
-        Err(error) => {
-            let mut text = Headline::new(Mark::Open, "undecided").text(asked, style);
-            let _ = writeln!(text, "{}", printable(&error.to_string()));
-            for cause in error.causes() {
-                let _ = writeln!(text, "  caused by: {}", printable(&cause));
-            }
-            if let Some(hint) = error.next() {
-                let _ = writeln!(text, "hint: {}", printable(hint));
-            }
-            text
-        }
-    };
-    all.iter().map(one).collect::<Vec<_>>().join("\n")
-}
-
 /// The result of the verdict in words.
 pub(super) fn headline(verdict: &Verdict) -> Headline {
     match (&verdict.outcome, next(verdict)) {
@@ -119,11 +76,6 @@ pub(super) fn headline(verdict: &Verdict) -> Headline {
         (Outcome::Refused, _) => Headline::new(Mark::Bad, "refused"),
         _ => Headline::new(Mark::Good, "approved"),
     }
-}
-
-/// The verdict as text: a headline, the table of platforms and builders, and the reason of each rejected vote.
-pub fn text(verdict: &Verdict, style: Style) -> String {
-    text::render(&Document::of(verdict), &verdict.repository, style)
 }
 
 /// The missing votes of all platforms, in one line.
@@ -297,9 +249,4 @@ pub(super) fn gap(verdict: &Verdict, row: &PlatformRow) -> Option<Gap> {
         let _ = write!(from, "; rejected: {}", rejected.collect::<Vec<_>>().join(", "));
     }
     Some(Gap { what: format!("{lacking} {votes} missing on"), from })
-}
-
-/// The result in Markdown: the headline, the next step, the table, and the reason of each rejected vote.
-pub fn markdown(verdict: &Verdict) -> String {
-    markdown::render(&Document::of(verdict))
 }

@@ -10,7 +10,7 @@ use super::render::{Render, StepOutputs};
 use super::split::{SplitJson, split_json};
 use super::style::Style;
 use super::verdict::{Asked, LIST_MEDIA_TYPE, MEDIA_TYPE, Verified, most_severe};
-use super::{html, markdown, verdict};
+use super::{html, markdown, text};
 use crate::error::Error;
 use crate::oci::Tag;
 use crate::policy::{Cell, PlatformRow, Verdict};
@@ -229,8 +229,8 @@ impl VerifyReport {
 impl Render for VerifyReport {
     fn text(&self, style: Style) -> String {
         match self.single() {
-            Some(verified) => verdict::verified(verified, style),
-            None => verdict::list(&self.results, style),
+            Some(verified) => text::render_verified(verified, style),
+            None => text::render_list(&self.results, style),
         }
     }
 
@@ -240,7 +240,7 @@ impl Render for VerifyReport {
 
     fn markdown(&self) -> Option<String> {
         let summaries = self.results.iter().map(|(_, result)| match result {
-            Ok(verified) => verdict::markdown(&verified.verdict),
+            Ok(verified) => markdown::render_verdict(&verified.verdict),
             Err(error) => markdown::error(error),
         });
         Some(summaries.collect::<Vec<_>>().join("\n"))

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Code without I/O. For `crates/core`, the compiler also keeps out what its `Cargo.toml` does not list.
-const PURE: [&str; 3] = ["crates/core/src", "src/page.rs", "src/report"];
+const PURE: [&str; 4] = ["crates/core/src", "src/page.rs", "src/page", "src/report"];
 
 /// Names that must not appear in code without I/O.
 const FORBIDDEN: &[&str] = &[

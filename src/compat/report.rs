@@ -1,0 +1,75 @@
+//! The released functions of `report` that today's reports replace.
+
+pub(crate) mod html {
+    pub use crate::report::promote::render_html as promote;
+}
+
+pub(crate) mod node {
+    use serde_json::Value;
+
+    use crate::cluster::containerd::Containerd;
+    use crate::cluster::{Answer, Cluster, Mode};
+    use crate::policy::Policy;
+    use crate::report::Render as _;
+    use crate::report::node::{NodeAnswer, NodeCheck};
+    use crate::report::style::Style;
+
+    /// The answer as JSON and as one line, which Kubernetes shows in the events of the Pod. With `is_late`, the registry did
+    /// not answer, and cached votes decided.
+    pub fn answered(image: &str, answer: Answer, why: &str, is_late: bool, mode: Mode) -> (String, Value) {
+        let report = NodeAnswer::new(image, answer, why, is_late, mode);
+        (report.line.clone(), report.json())
+    }
+
+    /// The configuration of containerd, and whether this node refuses images.
+    pub fn checked(containerd: &Containerd, policy: &Policy, cluster: Option<&Cluster>) -> (String, Value) {
+        let report = NodeCheck::new(containerd, policy, cluster);
+        (report.text(Style { color: false }), report.json())
+    }
+}
+
+pub(crate) mod policy {
+    use serde_json::Value;
+
+    use crate::cluster::Cluster;
+    use crate::oci::{Digest, Platform, Repository};
+    use crate::policy::{ImageRule, Policy, WeakSpot};
+    use crate::report::Render as _;
+    use crate::report::policy::{NewBuilder, WithdrawReport, check_json, cluster_json, cluster_text};
+    use crate::report::style::Style;
+
+    /// The JSON document.
+    pub fn json(policy: &Policy, rules: &[&ImageRule]) -> Value {
+        check_json(policy, rules, None)
+    }
+
+    /// The exemptions of a cluster file and their weak spots, as text and as JSON.
+    pub fn cluster(cluster: &Cluster, spots: &[WeakSpot]) -> (String, Value) {
+        (cluster_text(cluster, spots), serde_json::to_value(cluster_json(cluster, spots)).unwrap_or_default())
+    }
+
+    /// The lines for the policy that withdraw a release, as text and as JSON.
+    pub fn withdrawal(
+        repository: &Repository,
+        digest: Digest,
+        configs: &[(Option<Platform>, Digest)],
+        reason: &str,
+    ) -> (String, Value) {
+        let (repository, configs, reason) = (repository.clone(), configs.to_vec(), reason.to_owned());
+        let report = WithdrawReport { repository, digest, version: None, configs, reason };
+        (report.text(Style { color: false }), report.json())
+    }
+
+    /// The lines for the policy that add a builder, as text and as JSON.
+    pub fn builder(name: &str, operator: &str, known_by: &[(&str, String)]) -> (String, Value) {
+        let report = NewBuilder::new(name, operator, known_by);
+        (report.to_toml(), report.json())
+    }
+}
+
+pub(crate) mod verdict {
+    pub use crate::report::markdown::render_verdict as markdown;
+    pub use crate::report::text::{render_list as list, render_verdict as text, render_verified as verified};
+    pub use crate::report::verdict::most_severe as gravest;
+    pub use crate::report::verify::{json, list_json};
+}
