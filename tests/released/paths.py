@@ -6,8 +6,8 @@
 
 It leaves out what the files of earlier releases have.
 
-A function is called with what it took, and must return what it returned. What may grow is left open:
-structs may get more fields, enums more variants.
+A function is called with what it took, and must return what it returned. A struct that callers can fill in
+is built with a literal. What may grow is left open: results may get more fields, enums more variants.
 """
 
 import json
@@ -58,6 +58,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use url::Url;
 """
+# The modules whose structs are results. Callers read them, and need not fill them in.
+RESULTS = ("quorate::report::", "quorate_core::policy::verdict::")
 # What the head does not make known by its last name.
 NAMES = {
     "serde_json::error::Error": "serde_json::Error",
@@ -250,6 +252,18 @@ class Crate:
             value = f"{{ let _ = this.{name}; }}" if type == "()" else f"{{ this.{name} }}"
             yield f"fn _{name}(this: {self.this}) -> {lasting(type)} {value}"
 
+    def literal(self, key: str, inner: Json) -> Iterator[str]:
+        """A literal with all fields, if callers can write one."""
+        plain = inner["kind"].get("plain") if isinstance(inner["kind"], dict) else None
+        is_open = "non_exhaustive" in str(self.item(key)[0]["attrs"]).lower()
+        is_result = "::".join(self.known[key]["path"]).startswith(RESULTS)
+        if plain is None or plain["has_stripped_fields"] or is_open or is_result:
+            return
+        names = [name for name, _ in self.fields(plain["fields"])]
+        if len(names) == len(plain["fields"]):
+            values = ", ".join(f"{name}: this.{name}" for name in names)
+            yield f"fn _literal(this: {self.this}) -> {self.this} {{ This {{ {values} }} }}"
+
     def enum(self, inner: Json) -> Iterator[str]:
         variants = [self.index[str(key)] for key in inner["variants"]]
         variants = [item for item in variants if not is_hidden(item)]
@@ -276,7 +290,11 @@ class Crate:
         open = [parameter["name"] for parameter in inner["generics"]["params"] if "type" in parameter["kind"]]
         this = self.this = "This" + lasting(self.generics(inner["generics"]))
         if not open:
-            yield from self.struct(inner) if kind == "struct" else self.enum(inner)
+            if kind == "struct":
+                yield from self.struct(inner)
+                yield from self.literal(key, inner)
+            else:
+                yield from self.enum(inner)
         traits = []
         for of in (self.item(key)[2] for key in inner["impls"]):
             own = str(of["for"].get("resolved_path", {}).get("id")) == key
