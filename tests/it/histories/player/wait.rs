@@ -8,7 +8,7 @@ use crate::histories::model::Model;
 use crate::histories::process::{Outcome, Process};
 use crate::histories::promises::promote::Request;
 use crate::histories::promises::wait::{Waiting, check_waiting, expect_waiting};
-use crate::histories::steps::Step;
+use crate::histories::steps::{Place, Step};
 
 /// `--wait` in seconds. This is the longest wait that still looks for votes every second.
 const WAIT: u64 = 40;
@@ -37,9 +37,14 @@ impl Player<'_> {
         let must_wait = expect_waiting(before, request) == Waiting::Required;
         let mut promotion = self.start_waiting(request, fault.filter(|_| must_wait), are_slow);
         let WaitingPromotion { process, start, timeout, .. } = &mut promotion;
-        let is_image_missing = request.find_release(before).is_none();
+        let index = before.repository(Place::Origin).find(&request.promotion.source);
+        // The votes of other images are also read several times, by the searches for newer releases.
+        let is_about_release = |path: &str| {
+            let mut images = index.iter().flat_map(|index| index.children());
+            images.any(|digest| path.contains(digest.trim_start_matches("sha256:")))
+        };
         let is_waiting = process.serve_until(&mut self.store, |process, request| {
-            (is_image_missing || Requests::Votes.includes(request))
+            (index.is_none() || Requests::Votes.includes(request) && is_about_release(&request.path))
                 && process.count_earlier(request) >= READS_BEFORE_WAITING
                 && !process.injector.is_active()
                 && (!are_slow || start.elapsed() > *timeout)

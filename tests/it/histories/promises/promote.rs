@@ -211,9 +211,11 @@ pub fn check_newest_tags(before: &Model, after: &Model, request: &Request<'_>, o
         else {
             continue;
         };
-        // A build without a version replaces another such build without a search.
-        let has_no_version =
-            |image: &Image| matches!(image.fit_tag(tag), Fit::Accepted(Position { version: None, .. }));
+        // A build without a version replaces another such build without a search. A pre-release that was tagged by hand
+        // counts as one.
+        let has_no_version = |image: &Image| {
+            matches!(image.fit_tag(tag), Fit::Prerelease | Fit::Accepted(Position { version: None, .. }))
+        };
         let previous = write.seen.as_ref().and_then(|digest| before.find_image(place, digest));
         if has_no_version(&image) && previous.as_ref().is_some_and(has_no_version) {
             continue;
