@@ -12,4 +12,6 @@ mod http;
 pub(crate) mod ops;
 pub(crate) mod report;
 #[cfg(feature = "cli")]
+pub(crate) mod ops_promote;
+#[cfg(feature = "cli")]
 pub mod webhook;

@@ -26,10 +26,10 @@ use crate::http::service::Service;
 use crate::interrupt::Interrupt;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{Digest, Reference, Repository, Tag};
-use crate::ops::promote::{ExtraOptions, Request, run_with_options};
+use crate::ops::promote::{PromoteRequest, promote};
 use crate::ops::record::{Recording, gate};
 use crate::ops::sign::Signing;
-use crate::policy::moves::{Allowances, Old};
+use crate::policy::moves::Old;
 use crate::policy::{Policy, Purpose};
 use crate::reason::Reason;
 use crate::registry::Access;
@@ -179,30 +179,32 @@ impl Command for Arguments {
             let keys = log_keys(&self.anchor, &self.key_passphrase_env)?;
             Some(anchoring(keys, &policy.anchors_of(place), session)?)
         };
-        let request = Request {
-            anchoring,
+        let request = PromoteRequest {
+            anchoring: anchoring.as_ref(),
             image: self.image.clone(),
             evidence_from,
             to: self.to.clone(),
             tags: members(&self.tags),
-            raised,
+            no_attachments: self.no_attachments,
+            raised_quorum: raised,
             commit: self.judgement.expect_commit.0.clone(),
-            old,
-            allow: Allowances { rollback: self.allow_rollback, adopt: None },
+            // The checkout only tells which votes to wait for.
+            checkout: if self.wait.is_some() { git::find_head_commit().await } else { None },
+            expect_old: old,
+            allow_rollback: self.allow_rollback,
             adopt: members(&self.adopt),
             wait: self.wait,
-            look: session.timeout_or(timeouts::CHECK),
-            copying: session.timeout_or(timeouts::TRANSFER),
-            recording,
+            step_timeout: session.timeout_or(timeouts::CHECK),
+            copy_timeout: session.timeout_or(timeouts::TRANSFER),
+            recording: recording.as_ref(),
             journal: self.journal.clone(),
             untag,
             dry_run: self.dry_run,
             interrupt: &session.interrupt,
         };
-        let options = self.extra_options().await;
         let tell = |text: &str| session.printer.talk(text);
         let mut report = tokio::select! {
-            report = run_with_options(&registry, &policy, &trusts, &request, &options, &tell) => report?,
+            report = promote(&registry, &policy, &trusts, &request, &tell) => report?,
             never = acknowledge(&session.interrupt, session.printer) => match never {},
         };
         if let Some(text) = warning.filter(|_| report.record.is_some()) {
@@ -230,12 +232,6 @@ impl Arguments {
         let look = given.unwrap_or(Duration::from_secs(timeouts::CHECK));
         let copying = self.to.as_ref().map(|_| given.unwrap_or(Duration::from_secs(timeouts::TRANSFER)));
         self.wait.unwrap_or_default() + copying.unwrap_or_default() + look * MAX_STEPS
-    }
-
-    async fn extra_options(&self) -> ExtraOptions {
-        // The checkout only tells which votes to wait for.
-        let checkout = if self.wait.is_some() { git::find_head_commit().await } else { None };
-        ExtraOptions { checkout, no_attachments: self.no_attachments }
     }
 
     fn old(&self) -> Result<BTreeMap<Tag, Old>, Error> {

@@ -110,7 +110,7 @@ impl Promotion<'_> {
         tags: &[(Tag, TagKind)],
     ) -> Result<CurrentTags, Error> {
         let may_search =
-            !self.request.allow.rollback && tags.iter().any(|(_, kind)| *kind == TagKind::Newest);
+            !self.request.allow_rollback && tags.iter().any(|(_, kind)| *kind == TagKind::Newest);
         let list = async { if may_search { Some(self.list_tags().await) } else { None } };
         let (tags, list) = join(self.read_tagged_images(image, tags), list).await;
         Ok(CurrentTags { tags: tags?, list, searches: BTreeMap::new() })

@@ -43,9 +43,9 @@ impl Promotion<'_> {
         let (mut copied, mut attachments) = (None, Vec::new());
         if source != destination && judged.verdict.approval().is_some() && !self.request.dry_run {
             journal.note("copying", json!({ "from": source.to_string() }))?;
-            let context = self.context.with_deadline(self.request.copying);
+            let context = self.context.with_deadline(self.request.copy_timeout);
             copied = Some(copy::copy_release(&context, source, destination, &judged.gathered).await?);
-            if !self.options.no_attachments {
+            if !self.request.no_attachments {
                 attachments =
                     Box::pin(copy_attachments(&context, source, destination, &judged.gathered)).await;
             }

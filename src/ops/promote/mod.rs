@@ -23,9 +23,11 @@ mod wait;
 use futures_util::future::join;
 use serde_json::json;
 
-pub(crate) use request::ExtraOptions;
-pub use request::Request;
+pub(crate) use request::PromoteRequest;
 
+pub use crate::compat::ops_promote::*;
+
+use self::request::Progress;
 use self::wait::Wait;
 use super::context::Context;
 use super::expected::expected;
@@ -39,13 +41,9 @@ use crate::policy::{Approval, Candidate, Expected, Policy, Purpose, TagKind};
 use crate::registry::{RawManifest, Registry};
 use crate::report::promote::Report;
 
-/// A receiver of progress messages and notes.
-type Progress<'a> = &'a (dyn Fn(&str) + Sync);
-
 /// A request, and the settings that all its steps share.
 struct Promotion<'a> {
-    request: &'a Request<'a>,
-    options: &'a ExtraOptions,
+    request: &'a PromoteRequest<'a>,
     context: Context<'a>,
     expected: Expected,
     commit_hints: CommitHints,
@@ -74,44 +72,31 @@ impl From<Error> for EarlyEnd {
     }
 }
 
-/// Promotes the image. `tell` receives progress messages and notes.
+/// Promotes the image.
 ///
 /// # Errors
 /// When no decision was reached. Failures after the decision are in the report.
-pub async fn run(
+pub(crate) async fn promote(
     registry: &Registry,
     policy: &Policy,
     trusts: &Trusts,
-    request: &Request<'_>,
-    tell: &(dyn Fn(&str) + Sync),
-) -> Result<Report, Error> {
-    run_with_options(registry, policy, trusts, request, &ExtraOptions::default(), tell).await
-}
-
-/// Like [`run`], with the options that were added to the command later.
-pub(crate) async fn run_with_options(
-    registry: &Registry,
-    policy: &Policy,
-    trusts: &Trusts,
-    request: &Request<'_>,
-    options: &ExtraOptions,
+    request: &PromoteRequest<'_>,
     progress: Progress<'_>,
 ) -> Result<Report, Error> {
     let purpose = Purpose::Promote(request.tags.clone());
     let promotion = Promotion {
         request,
-        options,
         named_tags: request.named_tags(policy)?,
         expected: expected(
             policy,
             request.destination(),
-            request.raised.as_ref(),
+            request.raised_quorum.as_ref(),
             request.commit.clone(),
             purpose,
         )?,
         context: Context::new(&registry.keeping_downloads(), policy, trusts, &request.evidence_from)
             .with_unlisted_votes(),
-        commit_hints: request.commit_hints(options),
+        commit_hints: request.commit_hints(),
         progress,
     };
     let mut wait = Wait::new(request, progress);
@@ -195,7 +180,7 @@ impl Promotion<'_> {
 
     /// A context with the time limit of one step. The limit begins now.
     fn step_context(&self) -> Context<'_> {
-        self.context.with_deadline(self.request.look)
+        self.context.with_deadline(self.request.step_timeout)
     }
 }
 

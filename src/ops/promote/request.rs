@@ -10,62 +10,60 @@ use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Reference, Repository, Tag, Target};
 use crate::ops::anchor::Anchoring;
 use crate::ops::record::Recording;
-use crate::policy::moves::{Allowances, Old};
+use crate::policy::moves::Old;
 use crate::policy::plan::TagOptions;
 use crate::policy::promotion::CommitHints;
 use crate::policy::{Bar, Policy, TagKind};
 use crate::registry::tag_writer::{self, CandidateTag};
 
-/// The inputs of `promote`.
-pub struct Request<'a> {
-    /// The image; a tag is resolved once.
-    pub image: Reference,
-    /// Repositories in which votes are read, in addition to the image's repository.
-    pub evidence_from: Vec<Repository>,
-    /// The repository to copy the release to and to tag it in, if it is not the image's repository.
-    pub to: Option<Repository>,
-    /// The tags to move. If empty, all tags that the policy gives the release.
-    pub tags: Vec<Tag>,
-    /// A higher quorum than the policy requires.
-    pub raised: Option<Bar>,
-    /// The commit that the image must be built from.
-    pub commit: Option<Commit>,
-    /// The expected current values of tags (`--expect-old`).
-    pub old: BTreeMap<Tag, Old>,
-    /// The allowed exceptions to the tag rules.
-    pub allow: Allowances,
-    /// Unapproved images that tags may leave, in addition to the image in `allow`.
-    pub adopt: Vec<Digest>,
-    /// How long to wait for missing votes, and for a registry or service that is down.
-    pub wait: Option<Duration>,
-    /// The time limit for each step, such as judging the image once, or writing the tags.
-    pub look: Duration,
-    /// The time limit for copying the release.
-    pub copying: Duration,
-    /// The settings for signing a record of the promotion.
-    pub recording: Option<Recording<'a>>,
-    /// The settings for adding the release to the release logs of the policy.
-    pub anchoring: Option<Anchoring>,
-    /// The file that records each step.
-    pub journal: Option<PathBuf>,
-    /// Tags of single platforms to remove after a successful promotion.
-    pub untag: Vec<CandidateTag>,
-    /// Whether to write nothing.
-    pub dry_run: bool,
-    /// The signal to stop early.
-    pub interrupt: &'a Interrupt,
-}
+/// A receiver of progress messages and notes.
+pub(super) type Progress<'a> = &'a (dyn Fn(&str) + Sync);
 
-/// The inputs of `promote` that the released [`Request`] has no fields for.
-#[derive(Debug, Default)]
-pub(crate) struct ExtraOptions {
-    /// The commit that is checked out in the current folder.
-    pub(crate) checkout: Option<Commit>,
+/// The inputs of `promote`.
+pub(crate) struct PromoteRequest<'a> {
+    /// The image; a tag is resolved once.
+    pub(crate) image: Reference,
+    /// Repositories in which votes are read, in addition to the image's repository.
+    pub(crate) evidence_from: Vec<Repository>,
+    /// The repository to copy the release to and to tag it in, if it is not the image's repository.
+    pub(crate) to: Option<Repository>,
     /// Whether a copy of the release leaves its SBOMs, signatures and other attachments behind.
     pub(crate) no_attachments: bool,
+    /// The tags to move. If empty, all tags that the policy gives the release.
+    pub(crate) tags: Vec<Tag>,
+    /// A higher quorum than the policy requires.
+    pub(crate) raised_quorum: Option<Bar>,
+    /// The commit that the image must be built from.
+    pub(crate) commit: Option<Commit>,
+    /// The commit that is checked out in the current folder.
+    pub(crate) checkout: Option<Commit>,
+    /// The expected current values of tags.
+    pub(crate) expect_old: BTreeMap<Tag, Old>,
+    /// Whether tags may move back to an older release.
+    pub(crate) allow_rollback: bool,
+    /// Unapproved images that tags may leave.
+    pub(crate) adopt: Vec<Digest>,
+    /// How long to wait for missing votes, and for a registry or service that is down.
+    pub(crate) wait: Option<Duration>,
+    /// The time limit for each step, such as judging the image once, or writing the tags.
+    pub(crate) step_timeout: Duration,
+    /// The time limit for copying the release.
+    pub(crate) copy_timeout: Duration,
+    /// The settings for signing a record of the promotion.
+    pub(crate) recording: Option<&'a Recording<'a>>,
+    /// The settings for adding the release to the release logs of the policy.
+    pub(crate) anchoring: Option<&'a Anchoring>,
+    /// The file that records each step.
+    pub(crate) journal: Option<PathBuf>,
+    /// Tags of single platforms to remove after a successful promotion.
+    pub(crate) untag: Vec<CandidateTag>,
+    /// Whether to write nothing.
+    pub(crate) dry_run: bool,
+    /// The signal to stop early.
+    pub(crate) interrupt: &'a Interrupt,
 }
 
-impl Request<'_> {
+impl PromoteRequest<'_> {
     /// The repository of the release tags.
     pub(super) fn destination(&self) -> &Repository {
         self.to.as_ref().unwrap_or(&self.image.repository)
@@ -74,23 +72,23 @@ impl Request<'_> {
     pub(super) fn tag_options(&self) -> TagOptions {
         TagOptions {
             are_tags_named: !self.tags.is_empty(),
-            expected: self.old.clone(),
-            allow_rollback: self.allow.rollback,
-            adopt: self.adopt.iter().copied().chain(self.allow.adopt).collect(),
+            expected: self.expect_old.clone(),
+            allow_rollback: self.allow_rollback,
+            adopt: self.adopt.clone(),
         }
     }
 
-    pub(super) fn commit_hints(&self, options: &ExtraOptions) -> CommitHints {
+    pub(super) fn commit_hints(&self) -> CommitHints {
         let candidate_tag = match &self.image.target {
             Target::Tag(tag) => Some(tag.clone()),
             Target::Digest(_) => None,
         };
-        CommitHints { candidate_tag, checkout: options.checkout.clone() }
+        CommitHints { candidate_tag, checkout: self.checkout.clone() }
     }
 
     /// The tags of the request, and how each may move.
     pub(super) fn named_tags(&self, policy: &Policy) -> Result<Vec<(Tag, TagKind)>, Error> {
-        if let Some(tag) = self.old.keys().find(|tag| !self.tags.contains(tag)) {
+        if let Some(tag) = self.expect_old.keys().find(|tag| !self.tags.contains(tag)) {
             return Err(Error::request(format!("`--expect-old` names `{tag}`, which is not to be moved"))
                 .hint(format!("add `--tag {tag}`, or leave the expectation out")));
         }

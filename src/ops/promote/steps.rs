@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::current_tags::CurrentTags;
 use super::judge::JudgedRelease;
 use super::newer_release::{NewerRelease, Search, TagList};
-use super::tag_writes::{TagWrite, TagWriter, WriteResult, interrupted};
+use super::tag_writes::{TagWrite, TagWriter, WriteResult, interrupt_error};
 use super::untag::remove_platform_tags;
 use super::{ApprovedImage, EarlyEnd, Promotion};
 use crate::error::Error;
@@ -145,15 +145,15 @@ impl Promotion<'_> {
                 .await;
         }
         if interrupt.came() && report.unfinished.is_none() {
-            report.unfinished = Some(interrupted());
+            report.unfinished = Some(interrupt_error());
         }
         report
     }
 
     async fn sign_record(&self, release: &mut JudgedRelease, journal: &mut Journal) -> Result<(), Error> {
-        let Some(recording) = &self.request.recording else { return Ok(()) };
+        let Some(recording) = self.request.recording else { return Ok(()) };
         let (context, ApprovedImage { approval, candidate }) = (self.step_context(), &*release.image);
-        recording.signing.service.restart_time_limit(self.request.look);
+        recording.signing.service.restart_time_limit(self.request.step_timeout);
         let dry_run = self.request.dry_run;
         let signed =
             record(&context.registry, approval, candidate, context.policy, recording, dry_run, self.progress)
@@ -178,12 +178,11 @@ impl Promotion<'_> {
         let others: Vec<_> =
             commits.into_iter().map(|(commit, tags)| self.judge_commit(release, commit, tags)).collect();
         let subject = Descriptor::of(image.candidate.media_type(), image.candidate.bytes());
-        let (context, verdict, anchoring) =
-            (self.step_context(), &release.report.verdict, request.anchoring.as_ref());
+        let (context, verdict, anchoring) = (self.step_context(), &release.report.verdict, request.anchoring);
         release.report.anchored =
             ensure_logged(&context, verdict, &others, &subject, anchoring, request.dry_run).await?;
         // `--allow-rollback` applies only to the images that the tags named at the start.
-        if !request.dry_run && !request.allow.rollback {
+        if !request.dry_run && !request.allow_rollback {
             *plan = WritePlan::new(&image, self.read_tags(&image, None).await?, &request.tag_options());
         }
         Ok(())
@@ -211,7 +210,7 @@ impl Promotion<'_> {
         let Some(listed) = plan.listed.as_ref().filter(|_| !self.request.interrupt.came()) else {
             return Ok(());
         };
-        if self.request.allow.rollback || !plan.writes.iter().any(TagWrite::follows_versions) {
+        if self.request.allow_rollback || !plan.writes.iter().any(TagWrite::follows_versions) {
             return Ok(());
         }
         let new_tags = match self.list_tags().await {

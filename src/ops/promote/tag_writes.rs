@@ -124,10 +124,10 @@ impl TagWriter<'_> {
         };
         Err(match failure {
             Some(error) if error.kind() != Kind::Interrupted && interrupt.came() => {
-                interrupted().because(error)
+                interrupt_error().because(error)
             }
             Some(error) => error,
-            None => interrupted(),
+            None => interrupt_error(),
         })
     }
 
@@ -215,7 +215,7 @@ impl TagWriter<'_> {
     }
 
     fn stop_if_interrupted(&self) -> Result<(), Error> {
-        if self.interrupt.came() { Err(interrupted()) } else { Ok(()) }
+        if self.interrupt.came() { Err(interrupt_error()) } else { Ok(()) }
     }
 }
 
@@ -226,7 +226,7 @@ enum IndexRetention {
     ByDigest,
 }
 
-pub(super) fn interrupted() -> Error {
+pub(super) fn interrupt_error() -> Error {
     Error::interrupted("interrupted while tags were written")
         .hint("the report shows the state of each tag; run the same command again to continue")
 }
@@ -389,7 +389,7 @@ impl TagWrite {
 
     async fn write(&mut self, registry: &Registry, interrupt: &Interrupt) -> Result<(), Error> {
         if interrupt.came() {
-            return Err(interrupted());
+            return Err(interrupt_error());
         }
         self.state = WriteState::Tried;
         let ApprovedImage { approval, candidate } = &*self.target;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::Request;
+use super::request::PromoteRequest;
 use crate::error::Error;
 use crate::policy::Candidate;
 use crate::registry::tag_writer::{self, CandidateTag};
@@ -14,7 +14,7 @@ use crate::report::promote::{Removal, Report, UntagReport};
 /// Removes the requested tags if they name an image of the release, and adds the results to the report.
 pub(super) async fn remove_platform_tags(
     registry: &Registry,
-    request: &Request<'_>,
+    request: &PromoteRequest<'_>,
     release: &Candidate,
     report: &mut Report,
 ) {

@@ -6,7 +6,7 @@ use backon::{BackoffBuilder as _, ConstantBuilder};
 use jiff::SignedDuration;
 use tokio::time::Instant;
 
-use super::{Progress, Request};
+use super::request::{Progress, PromoteRequest};
 use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::registry::requested_pause;
@@ -29,7 +29,7 @@ pub(super) struct Wait<'a> {
 }
 
 impl<'a> Wait<'a> {
-    pub(super) fn new(request: &Request<'a>, progress: Progress<'a>) -> Self {
+    pub(super) fn new(request: &PromoteRequest<'a>, progress: Progress<'a>) -> Self {
         let (limit, interrupt) = (request.wait.unwrap_or_default(), request.interrupt);
         Self { limit, start: Instant::now(), last_reason: String::new(), interrupt, progress }
     }

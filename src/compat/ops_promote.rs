@@ -1,0 +1,99 @@
+//! The released signatures of `ops::promote`.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::attestation::{Commit, Trusts};
+use crate::error::Error;
+use crate::interrupt::Interrupt;
+use crate::oci::{Digest, Reference, Repository, Tag};
+use crate::ops::anchor::Anchoring;
+use crate::ops::promote::{PromoteRequest, promote};
+use crate::ops::record::Recording;
+use crate::policy::moves::{Allowances, Old};
+use crate::policy::{Bar, Policy};
+use crate::registry::Registry;
+use crate::registry::tag_writer::CandidateTag;
+use crate::report::promote::Report;
+
+/// The inputs of `promote`.
+pub struct Request<'a> {
+    /// The image; a tag is resolved once.
+    pub image: Reference,
+    /// Repositories in which votes are read, in addition to the image's repository.
+    pub evidence_from: Vec<Repository>,
+    /// The repository to copy the release to and to tag it in, if it is not the image's repository.
+    pub to: Option<Repository>,
+    /// The tags to move. If empty, all tags that the policy gives the release.
+    pub tags: Vec<Tag>,
+    /// A higher quorum than the policy requires.
+    pub raised: Option<Bar>,
+    /// The commit that the image must be built from.
+    pub commit: Option<Commit>,
+    /// The expected current values of tags (`--expect-old`).
+    pub old: BTreeMap<Tag, Old>,
+    /// The allowed exceptions to the tag rules.
+    pub allow: Allowances,
+    /// Unapproved images that tags may leave, in addition to the image in `allow`.
+    pub adopt: Vec<Digest>,
+    /// How long to wait for missing votes, and for a registry or service that is down.
+    pub wait: Option<Duration>,
+    /// The time limit for each step, such as judging the image once, or writing the tags.
+    pub look: Duration,
+    /// The time limit for copying the release.
+    pub copying: Duration,
+    /// The settings for signing a record of the promotion.
+    pub recording: Option<Recording<'a>>,
+    /// The settings for adding the release to the release logs of the policy.
+    pub anchoring: Option<Anchoring>,
+    /// The file that records each step.
+    pub journal: Option<PathBuf>,
+    /// Tags of single platforms to remove after a successful promotion.
+    pub untag: Vec<CandidateTag>,
+    /// Whether to write nothing.
+    pub dry_run: bool,
+    /// The signal to stop early.
+    pub interrupt: &'a Interrupt,
+}
+
+impl<'a> From<&'a Request<'a>> for PromoteRequest<'a> {
+    fn from(request: &'a Request<'a>) -> Self {
+        Self {
+            image: request.image.clone(),
+            evidence_from: request.evidence_from.clone(),
+            to: request.to.clone(),
+            no_attachments: false,
+            tags: request.tags.clone(),
+            raised_quorum: request.raised.clone(),
+            commit: request.commit.clone(),
+            checkout: None,
+            expect_old: request.old.clone(),
+            allow_rollback: request.allow.rollback,
+            adopt: request.adopt.iter().copied().chain(request.allow.adopt).collect(),
+            wait: request.wait,
+            step_timeout: request.look,
+            copy_timeout: request.copying,
+            recording: request.recording.as_ref(),
+            anchoring: request.anchoring.as_ref(),
+            journal: request.journal.clone(),
+            untag: request.untag.clone(),
+            dry_run: request.dry_run,
+            interrupt: request.interrupt,
+        }
+    }
+}
+
+/// Promotes the image. `tell` receives progress messages and notes.
+///
+/// # Errors
+/// When no decision was reached. Failures after the decision are in the report.
+pub async fn run(
+    registry: &Registry,
+    policy: &Policy,
+    trusts: &Trusts,
+    request: &Request<'_>,
+    tell: &(dyn Fn(&str) + Sync),
+) -> Result<Report, Error> {
+    promote(registry, policy, trusts, &request.into(), tell).await
+}
