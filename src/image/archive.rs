@@ -6,7 +6,6 @@ use std::fs::File;
 use std::io::{self, Read, Seek as _, SeekFrom, Write};
 use std::path::Path;
 
-use super::built::Failure;
 use super::layers;
 use crate::nix::archive::{ArchiveReader, Archived, Wanted};
 use crate::oci::unpack::{Packing, Unpacker};
@@ -16,6 +15,9 @@ const READ_SIZE: usize = 1 << 18;
 /// The largest archive, without compression: 64 GiB.
 const MAX_ARCHIVE: u64 = 64 << 30;
 const TOO_LARGE: &str = "the archive has more than 64 GiB";
+
+/// Why the files of a build cannot be read as an image.
+pub(super) type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Reads an archive completely, and copies the uncompressed content to `scratch`.
 ///

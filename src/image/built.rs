@@ -5,7 +5,7 @@ use std::io::{self, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use super::archive;
+use super::archive::{self, Failure};
 use super::layers::{self, Depth};
 use super::layout::{Layout, skopeo_dir_hint};
 use crate::error::Error;
@@ -169,8 +169,6 @@ impl Built {
         ))
     }
 }
-
-pub(super) type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 fn form(path: &Path) -> io::Result<Form> {
     let metadata = std::fs::metadata(path)?;

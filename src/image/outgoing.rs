@@ -14,8 +14,9 @@ use tokio::process::Child;
 use tokio::sync::Semaphore;
 
 use super::archive;
+use super::archive::Failure;
 use super::blob_source::{BlobSource, unreadable};
-use super::built::{self, Built, Failure, Form};
+use super::built::{self, Built, Form};
 use super::compressor::Compressor;
 use super::images::MAX_CONCURRENT_TRANSFERS;
 use super::layer_cache::LayerCache;

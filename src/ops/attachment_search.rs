@@ -43,7 +43,7 @@ impl<'a> AttachmentSearch<'a> {
         let mut found: Vec<FoundAttachment> = Vec::new();
         for attachment in tagged.into_iter().flatten() {
             found.push(attachment.and_then(|attachment| match self.take_count(1) {
-                0 => Err(skip(&attachment, Obstacle::TooMany)),
+                0 => Err(report_as_skipped(&attachment, Obstacle::TooMany)),
                 _ => Ok(attachment),
             }));
         }
@@ -107,7 +107,7 @@ impl<'a> AttachmentSearch<'a> {
 
     fn take_bytes(&mut self, attachment: Attachment) -> FoundAttachment {
         let left = self.bytes_left.checked_sub(attachment.size());
-        self.bytes_left = left.ok_or_else(|| skip(&attachment, Obstacle::TooLarge))?;
+        self.bytes_left = left.ok_or_else(|| report_as_skipped(&attachment, Obstacle::TooLarge))?;
         Ok(attachment)
     }
 }
@@ -127,7 +127,7 @@ pub(super) fn to_obstacle(error: impl Into<Error>) -> Obstacle {
     Obstacle::Failed(error.into().with_causes())
 }
 
-fn skip(attachment: &Attachment, obstacle: Obstacle) -> Box<AttachmentResult> {
+fn report_as_skipped(attachment: &Attachment, obstacle: Obstacle) -> Box<AttachmentResult> {
     Box::new(AttachmentResult::new(attachment, AttachmentAction::Skipped(obstacle)))
 }
 

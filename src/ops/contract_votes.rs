@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::context::{Context, Judged};
 use super::expected::expected;
 use super::gather::{Gathered, Proof, resolve};
-use super::log_check::{LogProblem, names};
+use crate::anchor::check::{LogProblem, names};
 use crate::anchor::contract::{self, Creation, Proven};
 use crate::anchor::release::part_of;
 use crate::anchor::{Names, Release, vote};

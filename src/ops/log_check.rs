@@ -8,7 +8,7 @@ pub(crate) use quorate_core::offline::{LogCheck, log_proofs, read_proof};
 use tokio::sync::OnceCell;
 
 use super::context::Context;
-pub(crate) use crate::anchor::check::names;
+pub(crate) use crate::anchor::check::{LogProblem, names};
 use crate::anchor::check::{LogQuery, MAX_NEWER_RELEASES_JUDGED, TagToConfirm, passes_unread};
 use crate::anchor::log::{Held, Log, LogError};
 use crate::clock;
@@ -50,26 +50,6 @@ pub(crate) trait ReleaseLogSource: Sync {
         contract: &Contract,
         verdict: &Verdict,
     ) -> impl Future<Output = Result<Result<bool, LogProblem>, Error>> + Send;
-}
-
-/// Why a release log or a contract could not be used.
-pub(crate) enum LogProblem {
-    /// It could not be read.
-    Unavailable(Error),
-    /// It is missing or invalid, or its rules refuse the release.
-    Refused(Refusal),
-}
-
-impl From<Error> for LogProblem {
-    fn from(error: Error) -> Self {
-        Self::Unavailable(error)
-    }
-}
-
-impl From<Refusal> for LogProblem {
-    fn from(refusal: Refusal) -> Self {
-        Self::Refused(refusal)
-    }
 }
 
 /// Checks an approved release against the release logs and contracts of the policy. `tag` is the tag

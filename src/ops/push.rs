@@ -2,56 +2,21 @@
 
 mod destination;
 mod form;
+mod request;
 
-use destination::Destination;
-use form::{Form, choose_form};
+use destination::{Destination, Form};
+use form::choose_form;
+pub use request::{Request, Suffix};
 
 use super::stop::Stop;
 use crate::error::Error;
-use crate::image::built::Built;
 use crate::image::outgoing::{How, Outgoing, not_compressible};
 use crate::oci::reference::ReferenceError;
 use crate::oci::release::{Fault, Refusal};
 use crate::oci::{Config, Repository, System, Tag};
-use crate::policy::Policy;
 use crate::registry::Registry;
 use crate::registry::tag_writer::CandidateTag;
 use crate::report::push::{Pushed, Report, Target};
-
-/// An image to push, and its targets.
-#[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
-pub struct Request {
-    /// The result of the build.
-    pub source: Built,
-    /// Each repository once, with the tags that the image gets there.
-    pub targets: Vec<(Repository, Vec<Tag>)>,
-    /// The platform suffix to add to each tag.
-    pub suffix: Option<Suffix>,
-    /// The system of the build, if the user named it.
-    pub system: Option<System>,
-    /// How the result of the build is read.
-    pub how: How,
-    /// Whether the user chose no compression. Then layers get gzip, unless the build has its own manifest, or a tag
-    /// already names the image in another form.
-    pub usual: bool,
-    /// Whether layers are compressed with zstd.
-    pub zstd: bool,
-    /// Whether layers are skipped that this machine has compressed or checked before.
-    pub reuse: bool,
-    /// The policy whose release tags are refused.
-    pub policy: Option<Policy>,
-    /// Whether to contact no registry.
-    pub dry_run: bool,
-}
-
-/// The form of the platform at the end of a tag.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Suffix {
-    /// `amd64`.
-    Architecture,
-    /// `x86_64-linux`.
-    System,
-}
 
 /// Sends the image to every target, also after one has failed.
 ///

@@ -6,12 +6,31 @@ use std::sync::OnceLock;
 use futures_util::future::{join, try_join, try_join_all};
 use tokio::sync::OnceCell;
 
-use super::form::Form;
 use crate::error::Error;
 use crate::image::images;
+use crate::image::outgoing::Outgoing;
 use crate::oci::{Manifest, Repository, Store, Tag};
 use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{Error as RegistryError, RawManifest, Registry};
+
+/// The form in which the image is pushed.
+pub(super) enum Form {
+    /// The blobs come from the build.
+    Built(Outgoing),
+    /// The blobs come from a repository that has the image.
+    Stored(Repository, Manifest),
+    /// Nothing is pushed: a layer has another digest, or cannot be read.
+    Unreadable(Manifest, Error),
+}
+
+impl Form {
+    pub(super) fn manifest(&self) -> &Manifest {
+        match self {
+            Self::Built(outgoing) => &outgoing.manifest,
+            Self::Stored(_, manifest) | Self::Unreadable(manifest, _) => manifest,
+        }
+    }
+}
 
 /// A repository, and the tags that the image gets there.
 pub(super) struct Destination<'a> {

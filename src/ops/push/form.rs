@@ -5,38 +5,19 @@
 
 use futures_util::future::{join, join_all};
 
-use super::Request;
-use super::destination::{Destination, hides_an_image};
+use super::destination::{Destination, Form, hides_an_image};
+use super::request::Request;
 use crate::error::Error;
 use crate::image::compressor::Compressor;
 use crate::image::layer_cache::LayerCache;
 use crate::image::layers::{self, Depth};
 use crate::image::outgoing::{Compression, Outgoing};
-use crate::oci::{Manifest, Repository, Store, Tag, media_type};
+use crate::oci::{Manifest, Store, Tag, media_type};
 use crate::ops::gather::PREDICATE_TYPES;
 use crate::registry::Registry;
 
 /// The shortest abbreviation of a commit in a tag.
 const MIN_COMMIT_DIGITS: usize = 7;
-
-/// The form in which the image is pushed.
-pub(super) enum Form {
-    /// The blobs come from the build.
-    Built(Outgoing),
-    /// The blobs come from a repository that has the image.
-    Stored(Repository, Manifest),
-    /// Nothing is pushed: a layer has another digest, or cannot be read.
-    Unreadable(Manifest, Error),
-}
-
-impl Form {
-    pub(super) fn manifest(&self) -> &Manifest {
-        match self {
-            Self::Built(outgoing) => &outgoing.manifest,
-            Self::Stored(_, manifest) | Self::Unreadable(manifest, _) => manifest,
-        }
-    }
-}
 
 /// Compresses the image, unless a destination has it already. A dry run has no destinations.
 pub(super) async fn choose_form(

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use futures_util::stream::{self, StreamExt as _};
 use jiff::Timestamp;
 
-use super::{Project, Rebuild};
+use super::{Project, Rebuild, Task};
 use crate::attestation::Commit;
 use crate::clock;
 use crate::error::Error;
@@ -20,13 +20,6 @@ use crate::rebuild::mirror::{GitRef, Mirror};
 use crate::report::rebuild::{Progress, Row};
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
-
-/// The result of the search for one ref and system.
-pub(super) enum Task {
-    /// There is nothing to build or sign.
-    Report(Row),
-    Run(Job),
-}
 
 impl Rebuild<'_> {
     /// The tasks for one repository and source, newest first.

@@ -26,7 +26,6 @@ use crate::rebuild::output::remove;
 use crate::rebuild::state::StateFolder;
 use crate::registry::Registry;
 use crate::report::rebuild::{Progress, Rebuilt, Row, short_ref};
-use find::Task;
 pub(crate) use vote::{Sign, Voter};
 
 /// A build that no run has needed for this long is removed, with its images.
@@ -70,6 +69,13 @@ impl Scope {
         };
         self.refs.is_empty() || self.refs.iter().any(matches)
     }
+}
+
+/// The result of the search for one ref and system.
+enum Task {
+    /// There is nothing to build or sign.
+    Report(Row),
+    Run(Job),
 }
 
 /// One run.

@@ -298,6 +298,26 @@ pub fn names(policy: &Policy, verdict: &Verdict) -> Names {
     known.chain(verdict.group.as_ref().map(|group| &group.name)).collect()
 }
 
+/// Why a release log or a contract could not be used.
+pub enum LogProblem {
+    /// It could not be read.
+    Unavailable(Error),
+    /// It is missing or invalid, or its rules refuse the release.
+    Refused(Refusal),
+}
+
+impl From<Error> for LogProblem {
+    fn from(error: Error) -> Self {
+        Self::Unavailable(error)
+    }
+}
+
+impl From<Refusal> for LogProblem {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use data_encoding::BASE64;
