@@ -179,7 +179,7 @@ pub fn check_success(before: &Model, after: &Model, request: &Request<'_>, outco
     for tag in request.list_required_tags(&release) {
         let fit = release.fit_tag(&tag);
         require!(fit != Fit::Refused, NoWrongApproval, "`{tag}` does not accept {release}");
-        if fit == Fit::Prerelease
+        if release.fit_tag_by(&tag, request.expected_commit()) == Fit::Prerelease
             || skips_blocked && request.predict_tag(before, &release, &tag) == Prospect::Blocked
         {
             continue;
