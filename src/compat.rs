@@ -1,6 +1,6 @@
 //! The released paths and signatures. CONTRIBUTING.md states what they promise.
 //!
-//! `edge` and `webhook` list the released items of private modules, and `http` adds constructors to two of them.
+//! `edge` and `webhook` list the released items of private modules, and `http` and `kept_votes` add functions to them.
 //! Each other module here completes the public module of the same path, which imports it with one line.
 //! The program itself uses nothing from here.
 
@@ -8,6 +8,8 @@
 pub mod edge;
 #[cfg(feature = "cli")]
 mod http;
+#[cfg(feature = "cli")]
+mod kept_votes;
 #[cfg(feature = "cli")]
 pub(crate) mod ops;
 pub(crate) mod report;

@@ -17,7 +17,6 @@ use super::vote_import::{SharedVotes, import_votes};
 use super::vote_store::Folder;
 use crate::attestation::Trusts;
 use crate::clock;
-use crate::cluster::kept::Kept;
 use crate::cluster::review::Answered;
 use crate::cluster::{Answer, Cluster, Pulled, Use, Workload, standing};
 use crate::error::{Error, Kind};
@@ -94,23 +93,13 @@ impl Guard {
         self.generation().rules.clone()
     }
 
-    /// The first page of the kept votes.
-    pub fn heard(&self) -> Vec<u8> {
-        self.kept_votes(0)
-    }
-
     /// A page of the kept votes, for another replica: the images that were used last first, up to [`MAX_SHARED`] bytes.
     pub(crate) fn kept_votes(&self, page: usize) -> Vec<u8> {
         self.votes.folder.page(MAX_SHARED, page)
     }
 
-    /// Keeps the votes of another replica; returns the number of images.
-    pub fn take(&self, heard: &[u8]) -> usize {
-        self.import_all(Kept::several(heard).map(|kept| SharedVotes { kept, has_dissent: false }))
-    }
-
     /// Keeps the votes of another replica, and returns the number of images for which that worked.
-    pub(super) fn import_all(&self, images: impl Iterator<Item = SharedVotes>) -> usize {
+    pub(crate) fn import_all(&self, images: impl Iterator<Item = SharedVotes>) -> usize {
         let rules = self.rules();
         let results = images.map(|votes| import_votes(&self.votes.folder, &rules, votes));
         results.filter_map(|result| result.map_err(|error| self.votes.report_trouble(error)).ok()).count()
@@ -155,13 +144,6 @@ impl Guard {
         };
         let answers = join_all(workload.uses.iter().map(one)).await;
         (generation.rules.clone(), answers)
-    }
-
-    /// The answer for an image that a node is about to pull, within `time`; and whether it relies on votes that were
-    /// read before the registry went down.
-    pub async fn pulled(self: &Arc<Self>, pulled: &Pulled, time: Duration) -> ((Answer, String), bool) {
-        let ImageAnswer { answer, why, is_late } = self.answer_pull(pulled, time).await;
-        ((answer, why), is_late)
     }
 
     /// The answer for an image that a node is about to pull, within `time`.

@@ -18,7 +18,7 @@ pub(crate) mod syslog;
 mod tuf_archive;
 mod twins;
 mod vote_cache;
-mod vote_import;
+pub(crate) mod vote_import;
 pub(crate) mod vote_store;
 mod votes_to_keep;
 

@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -13,7 +12,7 @@ use rustls::sign::SingleCertAndKey;
 use rustls::{CertificateError, ClientConfig, Error as TlsError};
 use tokio::time::{Instant, timeout_at};
 
-use super::server::{Identity, ReplicaKey};
+use super::server::ReplicaKey;
 use crate::error::Error;
 use crate::http;
 use crate::http::tls::verify_handshakes_with_provider;
@@ -23,27 +22,8 @@ const MAX_REPLICAS: usize = 8;
 /// Short, because the address of a deleted Pod may still be listed.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Sends a GET request for `path` to all replicas at `name` (`HOST:PORT`), and returns their answers. Answers
-/// that are late, or larger than `max_bytes`, are left out.
-///
-/// # Errors
-/// If the certificate and its key are not usable.
-pub async fn ask(
-    name: &str,
-    path: &str,
-    (certificate, key): (&[u8], &[u8]),
-    max_bytes: usize,
-    timeout: Duration,
-) -> Result<Vec<Vec<u8>>, Error> {
-    let client = ReplicaClient::new(Identity::new(certificate, key)?.current())?;
-    let until = Instant::now() + timeout;
-    let addresses = find_replicas(name, until).await;
-    let answers = join_all(addresses.into_iter().map(|address| client.get(address, path, max_bytes, until)));
-    Ok(answers.await.into_iter().flatten().collect())
-}
-
 /// The addresses of the replicas at `name` (`HOST:PORT`). A Service without Pods has no DNS entry.
-pub(super) async fn find_replicas(name: &str, until: Instant) -> BTreeSet<SocketAddr> {
+pub(crate) async fn find_replicas(name: &str, until: Instant) -> BTreeSet<SocketAddr> {
     let found = timeout_at(until, tokio::net::lookup_host(name)).await;
     let addresses: BTreeSet<SocketAddr> = found.into_iter().flatten().flatten().collect();
     addresses.into_iter().take(MAX_REPLICAS).collect()
@@ -51,7 +31,7 @@ pub(super) async fn find_replicas(name: &str, until: Instant) -> BTreeSet<Socket
 
 /// Why a replica returned no data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ReplicaError {
+pub(crate) enum ReplicaError {
     /// The replica has an older version, which does not know the path.
     UnknownPath,
     /// There is no connection, or the response is late, too large or an error.
@@ -59,13 +39,13 @@ pub(super) enum ReplicaError {
 }
 
 /// A client that proves that it is a replica, and only connects to replicas.
-pub(super) struct ReplicaClient {
+pub(crate) struct ReplicaClient {
     http: reqwest::Client,
-    pub(super) key: Arc<ReplicaKey>,
+    pub(crate) key: Arc<ReplicaKey>,
 }
 
 impl ReplicaClient {
-    pub(super) fn new(key: Arc<ReplicaKey>) -> Result<Self, Error> {
+    pub(crate) fn new(key: Arc<ReplicaKey>) -> Result<Self, Error> {
         let failed = || Error::request("cannot create a client for the other replicas");
         let provider = Arc::new(ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider.clone())
@@ -80,7 +60,7 @@ impl ReplicaClient {
     }
 
     /// Sends a GET request, and returns the body of the response.
-    pub(super) async fn get(
+    pub(crate) async fn get(
         &self,
         address: SocketAddr,
         path: &str,

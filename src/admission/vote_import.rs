@@ -21,10 +21,10 @@ const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
 
 /// The votes on an image that a replica shares.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct SharedVotes {
-    pub(super) kept: Kept,
+pub(crate) struct SharedVotes {
+    pub(crate) kept: Kept,
     /// Whether the replica found a dissent or conflicting votes among them.
-    pub(super) has_dissent: bool,
+    pub(crate) has_dissent: bool,
 }
 
 /// Adds votes that are known to come from a replica, with their times and tags.

@@ -68,24 +68,24 @@ pub(super) struct KeptSummary {
 }
 
 /// Votes to add to the file of an image.
-pub(super) struct NewVotes {
-    pub(super) kept: Kept,
+pub(crate) struct NewVotes {
+    pub(crate) kept: Kept,
     /// The bundles to remove from the file.
-    pub(super) needless: BTreeSet<Digest>,
-    pub(super) has_dissent: bool,
-    pub(super) origin: VoteOrigin,
+    pub(crate) needless: BTreeSet<Digest>,
+    pub(crate) has_dissent: bool,
+    pub(crate) origin: VoteOrigin,
 }
 
 /// Where new votes come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum VoteOrigin {
+pub(crate) enum VoteOrigin {
     Registry,
     /// Another replica or the Kubernetes API, from which the votes can be copied again after a crash.
     Replica,
 }
 
 /// The votes in a file, at one revision.
-pub(super) struct FileRevision {
+pub(crate) struct FileRevision {
     pub(super) number: u64,
     pub(super) bundles: BTreeSet<Digest>,
 }
@@ -233,17 +233,8 @@ impl Folder {
         self.index().tags.get(tag).copied()
     }
 
-    /// Adds votes to the stored votes on the same image, and removes the bundles that are `needless`.
-    ///
-    /// # Errors
-    /// When the votes on one image are too large, or the file cannot be written.
-    pub fn put(&self, new: Kept, needless: &BTreeSet<Digest>) -> Result<(), Error> {
-        let (needless, origin) = (needless.clone(), VoteOrigin::Registry);
-        self.add_votes(NewVotes { kept: new, needless, has_dissent: false, origin }).map(drop)
-    }
-
     /// Adds votes to the stored votes on the same image.
-    pub(super) fn add_votes(&self, new: NewVotes) -> Result<FileRevision, Error> {
+    pub(crate) fn add_votes(&self, new: NewVotes) -> Result<FileRevision, Error> {
         let NewVotes { kept: new, needless, has_dissent, origin } = new;
         let image = new.about.image();
         let _adding = self.adding.lock().unwrap_or_else(PoisonError::into_inner);
@@ -289,11 +280,6 @@ impl Folder {
         }
         self.changed.notify_one();
         Ok(FileRevision { number, bundles })
-    }
-
-    /// The first page of the files, with at most `most` bytes.
-    pub fn all(&self, most: usize) -> Vec<u8> {
-        self.page(most, 0)
     }
 
     /// A page of the files, each of at most `most` bytes. Recently used images come first.

@@ -24,7 +24,7 @@ pub mod metrics {
 
 /// Copies kept votes from other replicas.
 pub mod replicas {
-    pub use crate::admission::replicas::ask;
+    pub use crate::compat::kept_votes::ask;
 }
 
 /// The system log of a node.
