@@ -22,10 +22,12 @@ use quorate::edge::registry::{Options, Registry};
 use quorate::edge::server::Asked;
 use quorate::ops::admit::{Guard, Rules};
 use quorate::webhook::Webhook;
-use quorate_bed::depth;
+use quorate_bed::{Fault, depth};
 use quorate_support::TestEnv;
+use quorate_support::peers::vote_store::VoteStore;
 use quorate_support::peers::{self, api_server};
 use quorate_support::webhook_client::{WebhookClient, pod, trusting};
+use quorate_support::webhook_replica::WebhookReplica;
 use serde_json::{Value, json};
 use voters::Voters;
 
@@ -35,6 +37,8 @@ const REVIEWS: u32 = 20_000;
 /// Pods of one image at once, and images of a day.
 const PODS: usize = 500;
 const IMAGES: u32 = 10_000;
+/// Images in the Kubernetes API when a replica starts.
+const KEPT_IMAGES: u32 = 5_000;
 
 fn main() {
     // `cargo test --all-targets` runs benchmarks too, without this.
@@ -54,7 +58,11 @@ fn main() {
     println!();
     let found = peers::Peers::find();
     match api_server::PEERS.map(|peer| found.get(peer)) {
-        [Some(etcd), Some(server), Some(kubectl)] => through([etcd, server, kubectl]),
+        [Some(etcd), Some(server), Some(kubectl)] => {
+            through([etcd, server, kubectl]);
+            println!();
+            measure_start([etcd, server, kubectl]);
+        }
         _ => println!("Absent: the API server of a cluster."),
     }
 }
@@ -185,4 +193,51 @@ fn through(peers: [&Path; 3]) {
     println!("| without the webhook | {} |", shown(time()));
     let _serving = cluster.install(&env);
     println!("| asked twice, to write the digest and to judge | {} |", shown(time()));
+}
+
+/// Starts a replica without votes, after another replica has written many images to the Kubernetes API.
+fn measure_start(peers: [&Path; 3]) {
+    println!("| a new replica | until it listens | memory |\n|---|---|---|");
+    let cluster = api_server::Cluster::start(peers);
+    let env = TestEnv::open();
+    VoteStore::install(&cluster, &env);
+    let systems = ["x86_64-linux", "aarch64-linux"].map(|system| system.parse().unwrap());
+    let voters = Voters::new(&env.repository(), BUILDERS.len());
+    env.write("quorate.toml", voters.policy(&systems));
+    let start = |name: &str, row: &str| {
+        let begun = Instant::now();
+        let replica =
+            WebhookReplica::start(&env, "hook", &mut VoteStore::replica_command(&env, name, "hook"));
+        println!("| {row} | {} ms | {} MiB |", begun.elapsed().as_millis(), replica.client.serving.memory());
+        replica
+    };
+    let first = start("first", "with an empty store");
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let images: Vec<String> = runtime.block_on(async {
+        let registry =
+            Registry::new(Options { deadline: Duration::from_secs(3_600), ..Options::default() }).unwrap();
+        let admit = async |number: u32| {
+            let image =
+                format!("{}@{}", env.repository(), voters.release(&registry, &systems, number, 1).await);
+            assert_eq!(first.client.ask("/validate", "shop", &pod(&image)).await["allowed"], true);
+            image
+        };
+        stream::iter(0..KEPT_IMAGES).map(admit).buffer_unordered(8).collect().await
+    });
+    let count_entries =
+        || cluster.does(&["get", "cacheentries", "--namespace=quorate", "--no-headers"]).lines().count();
+    let deadline = Instant::now() + Duration::from_secs(1_200);
+    while count_entries() < images.len() {
+        assert!(Instant::now() < deadline, "the store is incomplete");
+        std::thread::sleep(Duration::from_secs(5));
+    }
+    drop(first);
+    let files = fs::read_dir(env.path("first")).unwrap().map(|file| file.unwrap().metadata().unwrap().len());
+    let size = files.sum::<u64>() >> 20;
+
+    env.bed.registry.fault(Fault::status(503));
+    let second =
+        start("second", &format!("with {KEPT_IMAGES} images of 2 platforms × 2 votes, {size} MiB in all"));
+    assert_eq!(second.metric("quorate_kept_images"), u64::from(KEPT_IMAGES));
+    assert!(images.iter().step_by(500).all(|image| second.answer(image) == "met"));
 }

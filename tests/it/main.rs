@@ -71,4 +71,5 @@ mod vote_repositories;
 mod vote_tags;
 mod wait;
 mod webhook;
+mod webhook_outages;
 mod wycheproof;

@@ -25,6 +25,7 @@ mod gitlab;
 mod helm;
 mod image_sources;
 mod image_spec;
+mod kept_votes;
 mod keyless;
 mod kubernetes;
 mod log_proofs;
@@ -50,6 +51,7 @@ mod reproducible;
 mod service_faults;
 mod signing_program;
 mod sigstore_conformance;
+mod vote_store;
 mod votes_at_once;
 mod witnesses;
 
@@ -79,6 +81,8 @@ fn main() -> ExitCode {
     trials.extend(monitor::trials(&peers));
     trials.extend(release_log::trials(&peers));
     trials.extend(cluster::trials(&peers));
+    trials.extend(kept_votes::trials(&peers));
+    trials.extend(vote_store::trials(&peers));
     trials.extend(kubernetes::trials(&peers));
     trials.extend(helm::trials(&peers));
     trials.extend(manifests::trials(&peers));

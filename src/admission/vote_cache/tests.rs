@@ -5,6 +5,7 @@ use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
 use tempfile::TempDir;
 
 use super::*;
+use crate::admission::vote_import::{SharedVotes, import_foreign_dissent, import_votes, reduce_votes};
 use crate::attestation::{
     Build, Bundle, Claim, Content, Remarks, Statement, Transparency, Trust, Trusts, envelope,
 };
@@ -251,4 +252,85 @@ async fn no_builder_crowds_out_the_vote_of_another() {
     let (bundles, needless) = keep(&parts);
     assert!(bundles.contains_key(&Digest::of(&dissent)) && !needless.is_empty());
     assert!(Parts { bundles, ..parts }.pack().is_ok());
+}
+
+impl Shop {
+    /// The kept votes of another replica that has read the image, with these further bundles.
+    async fn votes_of_other_replica(&self, more: impl IntoIterator<Item = Vec<u8>>) -> SharedVotes {
+        let folder = tempfile::tempdir().unwrap();
+        let other =
+            VoteCache::new(Registry::new(Options::default()).unwrap(), Folder::open(folder.path()).unwrap());
+        self.ask(&other, &self.rules(&[0, 1, 2])).await.unwrap();
+        let mut kept = other.folder.get(&self.image).unwrap();
+        more.into_iter().for_each(|bundle| kept.parts.add_bundle(bundle));
+        SharedVotes { kept, has_dissent: false }
+    }
+}
+
+#[tokio::test]
+async fn a_dissent_of_another_replica_ends_a_cached_approval() {
+    let shop = Shop::open().await;
+    let (cache, rules) = (shop.cache(), shop.rules(&[0, 1, 2]));
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (true, false));
+    // Known votes change nothing.
+    import_votes(&cache.folder, &rules.rules, shop.votes_of_other_replica([]).await).unwrap();
+    assert!(cache.cached(&rules, &shop.image).is_some());
+
+    let disputed = shop.votes_of_other_replica([shop.signed(2, 2, 1)]).await;
+    import_votes(&cache.folder, &rules.rules, disputed).unwrap();
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (false, false));
+    assert!(shop.cache().folder.summary(&shop.image).unwrap().has_dissent, "also after a restart");
+}
+
+#[tokio::test]
+async fn a_dissent_that_arrives_during_a_read_counts() {
+    let shop = Shop::open().await;
+    let (cache, rules) = (shop.cache(), shop.rules(&[0, 1, 2]));
+    let disputed = shop.votes_of_other_replica([shop.signed(2, 2, 1)]).await;
+    // A read that has judged the image before the dissent arrives, and that a later request joins.
+    let approval = cache.read_registry(&rules, &shop.image).await.unwrap();
+    import_votes(&cache.folder, &rules.rules, disputed).unwrap();
+    let result = SharedRead::start(async { Ok(approval) }, || Error::undecided("interrupted"));
+    rules.cache().reads.insert(shop.image.clone(), Read { result, has_begun: Arc::default() });
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (false, false));
+}
+
+#[tokio::test]
+async fn foreign_votes_and_future_times_approve_nothing() {
+    let shop = Shop::open().await;
+    let (cache, rules) = (shop.cache(), shop.rules(&[0, 1, 2]));
+    let approved = shop.votes_of_other_replica([]).await;
+    let disputed = shop.votes_of_other_replica([shop.signed(2, 2, 1), b"junk".to_vec()]).await;
+    shop.registry.fault(Fault::status(503));
+
+    import_foreign_dissent(&cache.folder, &rules.rules, &approved.kept).unwrap();
+    assert_eq!(cache.folder.count_images(), 0);
+    let mut future = approved.clone();
+    future.kept.about.answered = clock::now() + SignedDuration::from_hours(1);
+    import_votes(&cache.folder, &rules.rules, future).unwrap();
+    assert!(shop.ask(&cache, &rules).await.is_err());
+    import_votes(&cache.folder, &rules.rules, approved).unwrap();
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (true, true));
+
+    import_foreign_dissent(&cache.folder, &rules.rules, &disputed.kept).unwrap();
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (false, true));
+    assert_eq!(cache.folder.get(&shop.image).unwrap().parts.bundles.len(), 3);
+}
+
+#[tokio::test]
+async fn a_dissent_is_shared_although_another_builder_fills_the_file() {
+    let shop = Shop::open().await;
+    let (cache, rules) = (shop.cache(), shop.rules(&[0, 1, 2]));
+    let dissent = shop.signed(2, 2, 1);
+    let flood =
+        |first: u64| (first..first + 600).map(|sequence| shop.signed(0, 1, sequence)).collect::<Vec<_>>();
+    for more in [flood(2), [flood(1_000), vec![dissent.clone()]].concat()] {
+        import_votes(&cache.folder, &rules.rules, shop.votes_of_other_replica(more).await).unwrap();
+    }
+    let kept = cache.folder.get(&shop.image).unwrap();
+    let reduced = reduce_votes(&rules.rules, &kept, 100 << 10);
+    assert!(
+        reduced.to_bytes().unwrap().len() <= 100 << 10 && reduced.about.answered == Timestamp::UNIX_EPOCH
+    );
+    assert!([kept, reduced].iter().all(|kept| kept.parts.bundles.contains_key(&Digest::of(&dissent))));
 }

@@ -13,6 +13,7 @@ pub mod upstream;
 pub mod waiting;
 pub mod webhook_client;
 pub mod webhook_process;
+pub mod webhook_replica;
 
 pub use run::{Run, git, quorate_program};
 pub use test_env::*;

@@ -7,6 +7,7 @@ pub mod project;
 pub mod proxy;
 pub mod registries;
 pub mod services;
+pub mod vote_store;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,0 +1,106 @@
+//! `webhook serve`: replicas share votes while they run, and an outage of Sigstore stops no start and no reload.
+
+#![cfg(unix)]
+
+use std::fs;
+use std::process::Command;
+
+use jiff::{SignedDuration, Timestamp};
+use quorate_bed::{Fault, Tuf};
+use quorate_support::waiting::poll_until;
+use quorate_support::webhook_replica::WebhookReplica;
+use quorate_support::{AMD64, NAR_HASH, Run, TestEnv};
+
+const CLUSTER: &str = "version = 1\nmode = \"enforce\"\n";
+
+fn open_env() -> TestEnv {
+    let env = TestEnv::open();
+    env.write("cluster.toml", CLUSTER);
+    env.quorate(&["webhook", "certificate", "hook"]).exits(0);
+    env
+}
+
+#[test]
+fn running_replicas_copy_new_votes_and_dissents() {
+    let env = open_env();
+    let releases = [env.release("git-1", "1"), env.release("git-2", "2")];
+    for release in &releases {
+        env.attest_all(release, &["github", "garnix"]);
+    }
+    let [good, disputed] = releases.each_ref().map(|one| format!("{}@{}", one.reference, one.digest));
+    let first = WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "first", "hook"));
+    let mut command = WebhookReplica::command(&env, "second", "hook");
+    command.arg(format!("--twins={}", first.client.serving.reviews));
+    let second = WebhookReplica::start(&env, "hook", &mut command);
+    assert_eq!(second.answer(&disputed), "met");
+
+    // Only the first replica reads the dissent, and the approved image.
+    let other_result = NAR_HASH.replace("pQpa", "aaaa");
+    env.attest(&releases[1], "basement", AMD64.1, &["--nar-hash", &other_result]).exits(0);
+    assert_eq!([first.answer(&disputed), first.answer(&releases[0].reference)], ["refused", "met"]);
+    env.bed.registry.fault(Fault::status(503));
+    poll_until("the copy", || second.metric("quorate_kept_images") == 2);
+    drop(first);
+    assert_eq!(second.answer(&disputed), "refused", "although its approval was cached");
+    assert_eq!([second.answer(&good), second.answer(&releases[0].reference)], ["met", "met"]);
+    assert_eq!(second.metric("quorate_kept_votes_used_total"), 3);
+}
+
+/// The command of a replica that gets its trusted root from `tuf`.
+fn command_with_tuf(env: &TestEnv, name: &str, tuf: &Tuf) -> Command {
+    env.write("tuf-root.json", tuf.first_root());
+    let mut command = WebhookReplica::command(env, name, "hook");
+    command.env_remove("QUORATE_TRUSTED_ROOT").args(["--tuf-url", &tuf.url(), "--tuf-root=tuf-root.json"]);
+    command
+}
+
+#[test]
+fn the_webhook_starts_and_reloads_while_sigstore_is_down() {
+    let env = open_env();
+    let (good, short) = (env.agreed("git-1", "1"), env.release("git-2", "2"));
+    env.attest_all(&short, &["github"]);
+    let tuf = Tuf::start(&env.bed.trusted_root());
+    let start = || WebhookReplica::start(&env, "hook", &mut command_with_tuf(&env, "known", &tuf));
+    drop(start());
+    tuf.fault(Fault::status(503));
+    let replica = start();
+    assert_eq!([replica.answer(&good.reference), replica.answer(&short.reference)], ["met", "refused"]);
+    Run::of(&mut command_with_tuf(&env, "new", &tuf))
+        .exits(3)
+        .says(&format!("fetching the trusted root from {}", tuf.url()))
+        .says("cannot get the trusted root");
+
+    // A reload needs neither the repository nor its cache.
+    fs::remove_dir_all(env.path("known-cache")).unwrap();
+    tuf.clear_requests();
+    env.write("quorate.toml", env.policy(1));
+    env.write(
+        "cluster.toml",
+        format!("{CLUSTER}[[exempt]]\nrepository = \"other.test/*\"\nreason = \"emergency\"\n"),
+    );
+    poll_until("the new files", || replica.answer("other.test/app:1") == "exempt");
+    assert_eq!((replica.answer(&short.reference), tuf.request_count()), ("met".to_owned(), 0));
+}
+
+#[test]
+fn the_webhook_does_not_start_from_an_expired_root() {
+    let env = open_env();
+    let tuf = Tuf::start(&env.bed.trusted_root());
+    // On a busy machine, the metadata can expire before it is cached. Then it gets a longer life.
+    let cache_root = |seconds| {
+        let expiry =
+            Timestamp::from_second((Timestamp::now() + SignedDuration::from_secs(seconds)).as_second())
+                .unwrap();
+        tuf.expire("timestamp", &expiry.to_string());
+        let mut command =
+            env.command(&["verify", &env.at("none"), "--tuf-url", &tuf.url(), "--tuf-root=tuf-root.json"]);
+        env.write("tuf-root.json", tuf.first_root());
+        Run::of(command.env_remove("QUORATE_TRUSTED_ROOT").env("XDG_CACHE_HOME", env.path("old-cache")));
+        (Timestamp::now() < expiry).then_some(expiry)
+    };
+    let expiry = [3, 10, 30, 100].into_iter().find_map(cache_root).unwrap();
+    assert_eq!(fs::read_dir(env.path("old-cache/quorate/tuf")).unwrap().count(), 1);
+    tuf.fault(Fault::status(503));
+    poll_until("the expiry", || Timestamp::now() > expiry);
+    Run::of(&mut command_with_tuf(&env, "old", &tuf)).exits(3).says("cannot get the trusted root");
+}
