@@ -12,8 +12,8 @@ mod http;
 mod kept_votes;
 #[cfg(feature = "cli")]
 pub(crate) mod ops;
-pub(crate) mod report;
 #[cfg(feature = "cli")]
 pub(crate) mod ops_promote;
+pub(crate) mod report;
 #[cfg(feature = "cli")]
 pub mod webhook;

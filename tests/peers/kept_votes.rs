@@ -42,7 +42,9 @@ fn survive_outage(cluster: &Cluster) {
     cluster.assert_runs("before", &approved);
     // Only one replica reads the dissent.
     assert_eq!(ask_replica(cluster, &list_replicas(cluster)[0], &by_digest(&disputed)), "refused");
-    poll_until("both images and the trusted roots", || cluster.list("cacheentries --namespace=quorate").len() == 3);
+    poll_until("both images and the trusted roots", || {
+        cluster.list("cacheentries --namespace=quorate").len() == 3
+    });
 
     cluster.run_script(&format!("ip address del {SERVICES_ADDRESS}/24 dev lan"));
     assert_each_replica_decides(cluster, &approved, &disputed);
@@ -56,7 +58,9 @@ fn survive_outage(cluster: &Cluster) {
     cluster.assert_runs("during", &approved);
 
     let exemption = "[[exempt]]\nrepository = \"other.test/*\"\nreason = \"emergency\"\n";
-    cluster.env.write("cluster.toml", fs::read_to_string(cluster.env.path("cluster.toml")).unwrap() + exemption);
+    cluster
+        .env
+        .write("cluster.toml", fs::read_to_string(cluster.env.path("cluster.toml")).unwrap() + exemption);
     cluster.run_script(&apply_manifests);
     // A changed Pod makes the kubelet update its volumes at once.
     cluster.kubectl(&format!("annotate {REPLICAS} changed=yes"));
@@ -92,7 +96,8 @@ fn list_replicas(cluster: &Cluster) -> Vec<String> {
 fn ask_replica(cluster: &Cluster, replica: &str, image: &str) -> String {
     let pod = json!({ "kind": "Pod", "spec": { "containers": [{ "name": "app", "image": image }] } });
     let request = json!({ "uid": "1", "operation": "CREATE", "namespace": "shop", "object": pod });
-    let review = json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request });
+    let review =
+        json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request });
     cluster.env.write("review.json", review.to_string());
     let curl = format!(
         "curl --silent --show-error --cacert webhook/ca.crt --connect-to quorate.quorate.svc:443:{replica} \
@@ -110,7 +115,9 @@ fn forward_from_cluster_network(tuf: &Tuf) -> String {
     thread::spawn(move || {
         for client in listener.incoming().flatten() {
             let server = TcpStream::connect(&target).unwrap();
-            for (mut from, mut to) in [(client.try_clone().unwrap(), server.try_clone().unwrap()), (server, client)] {
+            for (mut from, mut to) in
+                [(client.try_clone().unwrap(), server.try_clone().unwrap()), (server, client)]
+            {
                 thread::spawn(move || io::copy(&mut from, &mut to));
             }
         }

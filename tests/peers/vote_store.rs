@@ -59,7 +59,11 @@ impl World {
 
     fn start_with_certificate(&self, name: &str, certificate: &str) -> WebhookReplica {
         let mut command = VoteStore::replica_command(&self.env, name, certificate);
-        command.env_remove("QUORATE_TRUSTED_ROOT").args(["--tuf-url", &self.tuf.url(), "--tuf-root=tuf-root.json"]);
+        command.env_remove("QUORATE_TRUSTED_ROOT").args([
+            "--tuf-url",
+            &self.tuf.url(),
+            "--tuf-root=tuf-root.json",
+        ]);
         WebhookReplica::start(&self.env, certificate, &mut command)
     }
 
@@ -80,7 +84,9 @@ fn assert_account_only_has_its_entries(cluster: &Cluster) {
     };
     assert!(may("update", "cacheentries", "quorate"));
     assert!(!may("update", "cacheentries", "shop"));
-    for (verb, resource) in [("update", "configmaps"), ("create", "configmaps"), ("get", "secrets"), ("create", "pods")] {
+    for (verb, resource) in
+        [("update", "configmaps"), ("create", "configmaps"), ("get", "secrets"), ("create", "pods")]
+    {
         assert!(!may(verb, resource, "quorate"), "{verb} {resource}");
     }
 }
@@ -145,7 +151,10 @@ fn distrust_entries_of_others(world: &World, cluster: &Cluster, store: &VoteStor
     // The entries of another authority approve nothing either, but their dissent counts.
     world.env.quorate(&["webhook", "certificate", "stranger"]).exits(0);
     let stranger = world.start_with_certificate("other", "stranger");
-    assert_eq!((stranger.answer(&by_digest(&world.good)), stranger.metric(KEPT_IMAGES)), ("undecided".into(), 1));
+    assert_eq!(
+        (stranger.answer(&by_digest(&world.good)), stranger.metric(KEPT_IMAGES)),
+        ("undecided".into(), 1)
+    );
 }
 
 fn drop_unused_images(world: &World, cluster: &Cluster, store: &VoteStore<'_>) {

@@ -20,7 +20,8 @@ impl<'a> VoteStore<'a> {
         cluster.does(&["wait", "--for=condition=Established", "crd/cacheentries.quorate.dev"]);
         let token = cluster.does(&["create", "token", "quorate", "--namespace=quorate", "--duration=2h"]);
         let authority = cluster.folder.path().join("certificates/apiserver.crt");
-        let server = json!({ "server": format!("https://{}", cluster.server), "certificate-authority": authority });
+        let server =
+            json!({ "server": format!("https://{}", cluster.server), "certificate-authority": authority });
         let config = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
             "contexts": [{ "name": "test", "context": { "cluster": "test", "user": "webhook" } }],
@@ -46,6 +47,8 @@ impl<'a> VoteStore<'a> {
 
     /// The entry of the image with this digest.
     pub fn find_entry(&self, digest: &str) -> Option<Value> {
-        self.list_entries().into_iter().find(|entry| entry["spec"]["subject"].as_str().unwrap().ends_with(digest))
+        self.list_entries()
+            .into_iter()
+            .find(|entry| entry["spec"]["subject"].as_str().unwrap().ends_with(digest))
     }
 }
