@@ -869,6 +869,17 @@ fn errors_of_a_gateway_are_retried_like_a_busy_service() {
 }
 
 #[test]
+fn a_service_is_asked_again_after_status_500_but_not_after_501() {
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.bed.log.fault(Fault::status(501).times(1));
+    env.attest(&release, "github", AMD64.1, &[]).exits(3).says("(service-server-error)");
+    assert_eq!(env.bed.log.request_count(), 1);
+    env.bed.log.fault(Fault::status(500).times(1));
+    env.attest(&release, "github", AMD64.1, &[]).exits(0);
+}
+
+#[test]
 fn requests_to_a_busy_log_wait_as_long_as_retry_after_requires() {
     let env = TestEnv::open();
     let release = env.release("git-1", "hello");

@@ -136,6 +136,17 @@ fn a_token_is_not_sent_after_its_lifetime() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_upload_is_repeated_after_status_500_but_not_after_501() {
+    let (bed, registry) = (open(true), anonymous());
+    let upload = async || registry.push_blob(&repository(&bed), b"blob".to_vec()).await;
+    bed.fault(Fault::status(501).method("POST").times(1));
+    assert_eq!(reason(upload().await), "registry-server-error");
+    bed.fault(Fault::status(500).method("POST").times(1));
+    upload().await.unwrap();
+    assert_eq!(statuses(&bed, "POST", "/uploads/"), [501, 500, 202]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn basic_credentials_are_sent_after_a_challenge() {
     let bed = Bed::start(RegistryOptions {
         auth: Auth::Basic { user: USER.to_owned(), password: PASSWORD.to_owned() },
