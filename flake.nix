@@ -17,9 +17,13 @@
       systems = [
         "x86_64-linux"
         "aarch64-linux"
-        "x86_64-darwin"
         "aarch64-darwin"
-      ];
+      ]
+      # nixpkgs 26.11 has removed this system. A user's flake can still set an older nixpkgs.
+      ++ nixpkgs.lib.optional (
+        nixpkgs.legacyPackages ? x86_64-darwin
+        && builtins.compareVersions nixpkgs.lib.trivial.release "26.11" < 0
+      ) "x86_64-darwin";
       eachSystem =
         outputs: nixpkgs.lib.genAttrs systems (system: outputs nixpkgs.legacyPackages.${system});
       package = pkgs: pkgs.callPackage ./nix/package.nix { };
@@ -75,7 +79,8 @@
         {
           package = package pkgs;
           tests = cargo [ pkgs.git ] "test";
-          clippy = cargo [ pkgs.clippy ] "clippy --workspace --all-targets -- -D warnings";
+          # Only errors fail: the Rust of nixpkgs changes, and each version adds warnings.
+          clippy = cargo [ pkgs.clippy ] "clippy --workspace --all-targets";
           format = cargo [ pkgs.rustfmt ] "fmt --check";
           lib =
             if failed == [ ] then

@@ -33,7 +33,7 @@ let
       options = {
         name = option types.str name "The last part of the repository's name.";
         registry = option (types.nullOr types.str) null "In the place of `quorate.images.registry`.";
-        packages = option (types.listOf types.package) [ ] "A layer for each, at the root of the image.";
+        packages = option (types.listOf types.package) [ ] "Packages, one layer each. Their files are linked at the root of the image.";
         entrypoint = option (types.listOf types.str) [ ] "What is run.";
         cmd = option (types.listOf types.str) [ ] "Its arguments, unless others are given.";
         env = option (types.listOf types.str) [ ] "`NAME=value`; `SSL_CERT_FILE` is added.";
@@ -74,6 +74,38 @@ let
       inherit (cfg) labels;
       inherit own;
     };
+
+  # A tree of real folders with a link to each file of a package. nix2container moves this tree to `/`, and the package
+  # stays in the store, where its wrappers look for it.
+  #
+  # A link to a folder would replace the folder of an earlier layer, so the first three levels have none. Deeper links
+  # stay, because they can form cycles, as in `node_modules`.
+  linkAtRoot =
+    pkgs: package:
+    pkgs.runCommand "root-links" { inherit package; } ''
+      link_files() { cp --recursive --symbolic-link --no-preserve=mode --no-target-directory "$1" "$2"; }
+      mkdir "$out"
+      if [ -d "$package" ]; then link_files "$(realpath "$package")" "$out"; fi
+      rm -rf "$out/nix-support"
+      for level in 1 2 3; do
+        find "$out" -mindepth $level -maxdepth $level -type l -xtype d -print0 >links
+        while IFS= read -r -d "" link; do
+          folder=$(realpath "$link")
+          if [[ $folder == "$NIX_STORE"/* ]]; then
+            rm "$link"
+            link_files "$folder" "$link"
+          fi
+        done <links
+      done
+    '';
+
+  # The flakes of quorate and nix2container have packages for the usual systems only.
+  programFor =
+    pkgs: system: quorate.packages.${system}.default or (pkgs.callPackage ./package.nix { });
+  nix2containerFor =
+    pkgs: system:
+    (cfg.nix2containerInput.packages.${system} or (import cfg.nix2containerInput { inherit pkgs; }))
+    .nix2container;
 
   # What stands at the root of a seed: its tools, and how Nix is set. A container has neither users for builds nor the
   # right to a sandbox of its own.
@@ -131,7 +163,7 @@ let
         pkgs.gnutar
         pkgs.gzip
         pkgs.nix
-        quorate.packages.${pkgs.stdenv.hostPlatform.system}.default
+        (programFor pkgs pkgs.stdenv.hostPlatform.system)
       ];
 
   # A derivation that refers to what `inputs` does, without what is `unwanted`. Nothing that stays may need what is
@@ -164,13 +196,15 @@ let
       { config, pkgs, ... }:
       let
         inherit (config.quorate.images) commonPackages images seeds;
-        inherit (cfg.nix2containerInput.packages.${system}.nix2container) buildImage buildLayer;
+        inherit (nix2containerFor pkgs system) buildImage buildLayer;
         common = lib.optional (commonPackages != [ ]) (buildLayer {
-          copyToRoot = pkgs.buildEnv {
-            name = "common-env";
-            paths = commonPackages;
-            ignoreCollisions = true;
-          };
+          copyToRoot = linkAtRoot pkgs (
+            pkgs.buildEnv {
+              name = "common-env";
+              paths = commonPackages;
+              ignoreCollisions = true;
+            }
+          );
         });
       in
       lib.mapAttrs (
@@ -220,7 +254,7 @@ let
         buildImage (
           {
             inherit (image) name tag;
-            layers = pure.foldImageLayers buildLayer base packages ++ image.extraLayers;
+            layers = pure.foldImageLayers buildLayer base (map (linkAtRoot pkgs) packages) ++ image.extraLayers;
             config = pure.imageConfig {
               inherit (image)
                 entrypoint
@@ -279,7 +313,7 @@ in
           mode = cfg.authMode;
           inherit (cfg.auth.op) usernameRef passwordRef;
         };
-        program = "${quorate.packages.${system}.default}/bin/quorate";
+        program = "${programFor pkgs system}/bin/quorate";
       };
     in
     {

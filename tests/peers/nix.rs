@@ -36,7 +36,7 @@ const APP: &str = r#"
 type Test = fn(&Path);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let tests: [(&str, Test); 11] = [
+    let tests: [(&str, Test); 12] = [
         ("its_own_tests_hold", own_tests),
         ("it_knows_the_systems_that_the_binary_knows", systems),
         ("refusals_say_why", refusals),
@@ -44,6 +44,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         ("the_outputs_of_the_flake", outputs),
         ("options_have_the_defaults_of_the_documentation", defaults),
         ("images_for_every_system", images),
+        ("a_system_without_packages_in_the_inputs", rare_system),
         ("an_image_upon_another", from_image),
         ("a_module_that_is_not_enabled_makes_nothing", disabled),
         ("recipes_go_to_just_flake_where_it_is", just_flake),
@@ -232,7 +233,7 @@ fn outputs(program: &Path) {
     };
     run(&["flake", "check", "--no-build", &place]);
 
-    for system in ["x86_64-linux", "aarch64-linux", "x86_64-darwin", "aarch64-darwin"] {
+    for system in ["x86_64-linux", "aarch64-linux", "aarch64-darwin"] {
         let package =
             eval(&format!("packages.{system}.default"), "p: [ p.name p.system p.arguments.doCheck ]");
         assert_eq!(package, json!([format!("quorate-{}", env!("CARGO_PKG_VERSION")), system, false]));
@@ -240,6 +241,8 @@ fn outputs(program: &Path) {
         let names: Vec<&String> = checks.as_object().unwrap().keys().collect();
         assert_eq!(names, ["clippy", "format", "lib", "package", "tests"]);
     }
+    let systems = json!(["aarch64-darwin", "aarch64-linux", "x86_64-linux"]);
+    assert_eq!(eval("packages", "builtins.attrNames"), systems, "nixpkgs 26.11 has no x86_64-darwin");
     let program = eval("apps.x86_64-linux.default", "app: app.program");
     assert!(program.as_str().unwrap().ends_with("/bin/quorate"), "{program}");
     let shell = eval("devShells.x86_64-linux.default", "shell: shell.type");
@@ -288,14 +291,14 @@ fn images(program: &Path) {
     assert_eq!(module(program, seed, "shells \"aarch64-linux\""), shell, "where there are no images");
     let flake = module(program, &format!("{APP} self.rev = \"1234\";"), "flake");
     let image = |system: &str| {
-        let common = json!({"copyToRoot": "/store/common-1"});
+        let common = json!({"copyToRoot": "links to /store/common-1"});
         json!({
             "name": "app",
             "tag": "latest",
             "system": system,
             "layers": [
                 common,
-                {"copyToRoot": format!("/store/app-{system}"), "layers": [common], "nestedLayers": []},
+                {"copyToRoot": format!("links to /store/app-{system}"), "layers": [common], "nestedLayers": []},
             ],
             "config": {
                 "Env": ["SSL_CERT_FILE=/store/cacert/etc/ssl/certs/ca-bundle.crt"],
@@ -335,6 +338,14 @@ fn images(program: &Path) {
     }
 }
 
+/// The flakes of nix2container and quorate have no packages for i686.
+fn rare_system(program: &Path) {
+    let settings = APP.replace("\"aarch64-linux\" ]", "\"i686-linux\" ]");
+    assert_eq!(module(program, &settings, "flake.images.app-i686.isImported"), true);
+    let recipes = module(program, &settings, "(packages \"i686-linux\").images-just");
+    assert!(recipes.as_str().unwrap().contains("/store/quorate-from-source/bin/quorate"), "{recipes}");
+}
+
 fn from_image(program: &Path) {
     let settings = APP.replace(
         "quorate.images.images.app.packages",
@@ -345,7 +356,7 @@ fn from_image(program: &Path) {
     // The base has its own basis.
     assert_eq!(
         image["layers"],
-        json!([{"copyToRoot": "/store/app-x86_64-linux", "layers": [], "nestedLayers": []}])
+        json!([{"copyToRoot": "links to /store/app-x86_64-linux", "layers": [], "nestedLayers": []}])
     );
     assert_eq!(module(program, APP, "flake.images.app ? fromImage"), false);
 }
@@ -434,25 +445,30 @@ impl Drop for Built<'_> {
     }
 }
 
+/// The program is wrapped. In the common layer, only one package has `bin`, and only one has `etc`.
 fn built(peers: [&Path; 4]) {
     let built = Built::new(peers);
-    let settings = r#"perSystem = _: {
-      quorate.images.commonPackages = [ (real.pkgs.text "motd" "common") ];
+    let settings = r#"perSystem = _: with real.pkgs; {
+      quorate.images.commonPackages = [ shell (text "etc/app/motd" "common") ];
       quorate.images.images.app = {
         entrypoint = [ "/bin/app" ];
-        packages = [ (real.pkgs.program "app" ''
+        packages = [ (text "etc/app/own" "own") (wrap shell "app" (program "app" ''
           #include <stdio.h>
           int main(void) {
             char line[80] = "";
-            FILE *motd = fopen("/motd", "r");
+            FILE *motd = fopen("/etc/app/motd", "r");
             printf("hello, %s", motd && fgets(line, 80, motd) ? line : "nobody");
           }
-        '') ];
+        '')) ];
       };
     };"#;
     let image = built.build(settings, "app");
     assert_eq!(image["image-config"]["Entrypoint"], json!(["/bin/app"]));
-    assert_eq!(built.run(&built.container(), &[], &["/bin/app"]), "hello, common\n");
+    let container = built.container();
+    assert_eq!(built.run(&container, &[], &["/bin/app"]), "hello, common\n");
+    let script =
+        "[ ! -L /bin ] && [ ! -L /etc/app ] && [ -L /bin/app ] && read -r own </etc/app/own && echo $own";
+    assert_eq!(built.run(&container, &[], &["/bin/sh", "-c", script]), "own\n");
 }
 
 /// A seed has all that a build needs but the source, so that another one leaves its layers as they are.

@@ -70,6 +70,7 @@ let
     quorate.packages = lib.genAttrs [ "x86_64-linux" "aarch64-linux" ] (system: {
       default = "/store/quorate-${system}";
     });
+    nix2container.outPath = ./nix2container;
     nix2container.packages = lib.genAttrs [ "x86_64-linux" "aarch64-linux" ] (system: {
       nix2container = {
         buildLayer = layer: layer;
@@ -94,6 +95,8 @@ let
     let
       pkgs = {
         buildEnv = arguments: "/store/common-${toString (builtins.length arguments.paths)}";
+        runCommand = _: { package }: _: "links to ${package}";
+        callPackage = _: _: "/store/quorate-from-source";
         cacert = "/store/cacert";
         writeText = _: text: text;
         mkShell = arguments: arguments;

@@ -112,6 +112,8 @@ in
       mkdir -p $out/etc/ssl/certs
       echo none >$out/etc/ssl/certs/ca-bundle.crt
     '';
+    # Like `buildEnv` of nixpkgs, it links a whole folder if only one package has it. The first package with a file
+    # provides it.
     buildEnv =
       {
         name,
@@ -120,13 +122,22 @@ in
         ...
       }:
       run name { } ''
-        for path in ${toString paths}; do
-          for below in ${toString pathsToLink}; do
-            (cd "$path$below" && find . -type f) | while read -r file; do
-              mkdir -p "$(dirname "$out$below/$file")"
-              ln -s "$path$below/$file" "$out$below/$file"
-            done
-          done
+        shopt -s nullglob dotglob
+        merge() {
+          local source=$1 place=$2 earlier entry
+          if [ ! -e "$place" ]; then ln -s "$source" "$place"; return; fi
+          if [ ! -d "$source" ] || [ ! -d "$place" ]; then return; fi
+          if [ -L "$place" ]; then
+            earlier=$(readlink "$place")
+            rm "$place" && mkdir "$place"
+            merge "$earlier" "$place"
+          fi
+          for entry in "$source"/*; do merge "$entry" "$place/''${entry##*/}"; done
+        }
+        for below in ${toString pathsToLink}; do
+          below=''${below%/}
+          mkdir -p "$out$below"
+          for path in ${toString paths}; do merge "$path$below" "$out$below"; done
         done
       '';
     inherit runCommand;
@@ -148,11 +159,26 @@ in
         mkdir -p $out/bin
         musl-gcc -static -x c $source -o $out/bin/${name}
       '';
-    # A file at the root of an image.
+    # The shell of this machine with its libraries, as `bin/sh`.
+    shell = run "shell" { } ''
+      mkdir -p $out/bin $out/lib
+      cp -L /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') $out/lib
+      musl-gcc -static -DLOADER="\"$(cd $out/lib && echo ld-linux*)\"" ${./start.c} -o $out/bin/sh
+    '';
+    # A program as `wrapProgram` leaves it: a script that starts the real program by its store path.
+    wrap =
+      shell: name: program:
+      run name { } ''
+        mkdir -p $out/bin
+        cp ${program}/bin/${name} $out/bin/.${name}-wrapped
+        printf '#!%s\nexec %s "$@"\n' ${shell}/bin/sh $out/bin/.${name}-wrapped >$out/bin/${name}
+        chmod +x $out/bin/${name}
+      '';
+    # A package with one file.
     text =
       name: text:
       run "text" { inherit text; } ''
-        mkdir $out
+        mkdir -p "$(dirname $out/${name})"
         echo "$text" >$out/${name}
       '';
   };

@@ -17,6 +17,8 @@
             }) names
           );
         licenses.asl20 = "Apache-2.0";
+        trivial.release = "26.11";
+        optional = condition: value: if condition then [ value ] else [ ];
         optionalString = condition: text: if condition then text else "";
       };
       for =
@@ -62,11 +64,8 @@
     in
     {
       inherit lib;
-      legacyPackages = lib.genAttrs [
-        "x86_64-linux"
-        "aarch64-linux"
-        "x86_64-darwin"
-        "aarch64-darwin"
-      ] for;
+      legacyPackages = lib.genAttrs [ "x86_64-linux" "aarch64-linux" "aarch64-darwin" ] for // {
+        x86_64-darwin = throw "Nixpkgs 26.11 has dropped support for x86_64-darwin.";
+      };
     };
 }
