@@ -81,8 +81,12 @@ impl<'a> Outputs<'a> {
 fn write_step_results(ci: &Ci, Finished { report, error, .. }: &Finished) -> Result<(), Error> {
     let mut outputs = report.step_outputs();
     outputs.push(("json", report.json().to_string()));
-    let summary = report.markdown().or_else(|| error.as_ref().map(markdown::error));
-    ci.tell(&outputs, &summary.unwrap_or_default())
+    let summary = match (report.markdown(), error) {
+        (Some(summary), Some(error)) => markdown::add_next_step(summary, error),
+        (None, Some(error)) => markdown::error(error),
+        (summary, None) => summary.unwrap_or_default(),
+    };
+    ci.tell(&outputs, &summary)
 }
 
 fn write_report(file: &Path, page: &str) -> Result<(), Error> {

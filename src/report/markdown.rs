@@ -47,6 +47,14 @@ pub fn render_verdict(verdict: &Verdict) -> String {
     render(&Document::of(verdict))
 }
 
+/// Adds the error of a run and its hint to a summary, unless the summary has this hint.
+pub(crate) fn add_next_step(mut summary: String, error: &Error) -> String {
+    if let Some(hint) = error.next().map(escape).filter(|hint| !summary.contains(hint)) {
+        let _ = writeln!(summary, "\n**{}** Next: {hint}", escape(&error.to_string()));
+    }
+    summary
+}
+
 /// A verdict for the summary of a CI job.
 pub(super) fn render(document: &Document) -> String {
     let mut text = format!("{}\n`{}`\n", document.headline.markdown(), document.image);

@@ -459,6 +459,7 @@ fn an_image_whose_tags_are_refused_is_not_an_output() {
         std::fs::read_to_string(file).unwrap()
     };
     let refused = outputs(&second, "1.0.0", 1);
+    assert!(std::fs::read_to_string(env.path("summary")).unwrap().contains("Next: "));
     assert!(refused.contains("outcome") && refused.contains("verdict"), "{refused}");
     let names = |text: &str, name: &str| {
         text.lines().any(|l| l.starts_with(&format!("{name}=")) || l.starts_with(&format!("{name}<<")))
