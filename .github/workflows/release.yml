@@ -34,6 +34,12 @@ on:
         description: The digest of an index that an earlier job pushed. Then nothing is assembled
         type: string
         default: ""
+      release:
+        description: >-
+          The image tag of an existing release, which is promoted again. Then nothing is assembled. After a withdrawal, this
+          moves `latest` to the newest valid release
+        type: string
+        default: ""
       commit-time:
         description: Writes the time of the commit into the index, as its creation time
         type: boolean
@@ -149,13 +155,13 @@ jobs:
       quorate: ${{ steps.setup.outputs.built }}
     steps:
       # Only the time is read from this commit. The next checkout replaces its files.
-      - if: inputs.commit-time && inputs.digest == ''
+      - if: inputs.commit-time && inputs.digest == '' && inputs.release == ''
         uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ github.sha }}
           persist-credentials: false
       - id: commit
-        if: inputs.commit-time && inputs.digest == ''
+        if: inputs.commit-time && inputs.digest == '' && inputs.release == ''
         run: |
           time="$(git show --no-patch --format=%ct HEAD)"
           echo "time=$time" >>"$GITHUB_OUTPUT"
@@ -176,7 +182,7 @@ jobs:
           built: ${{ inputs.quorate }}
           keep: ${{ inputs.image-name }}-release
       - id: index
-        if: inputs.digest == ''
+        if: inputs.digest == '' && inputs.release == ''
         uses: $/.github/actions/assemble
         with:
           target: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}:git-${{ github.sha }}
@@ -217,7 +223,8 @@ jobs:
       - id: promote
         uses: $/.github/actions/promote
         with:
-          image: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}@${{ needs.assemble.outputs.digest }}
+          image: ${{ inputs.registry }}/${{ inputs.namespace && format('{0}/', inputs.namespace) }}${{ inputs.image-name }}${{ inputs.release && ':' || '@' }}${{ inputs.release || needs.assemble.outputs.digest }}
+          expect-commit: ${{ inputs.release && 'any' || github.sha }}
           tags: ${{ inputs.tags }}
           policy: ${{ inputs.policy }}
           policy-digest: ${{ inputs.policy-digest }}
@@ -225,7 +232,7 @@ jobs:
           adopt: ${{ inputs.adopt }}
           dry-run: ${{ inputs.dry-run }}
           trusted-root: ${{ inputs.trusted-root }}
-          wait: ${{ inputs.wait }}
+          wait: ${{ inputs.release == '' && inputs.wait || '' }}
           anchor-key: ${{ secrets.anchor-key }}
           record-key: ${{ secrets.record-key }}
           signing-config: ${{ inputs.signing-config }}
@@ -239,7 +246,7 @@ jobs:
           image: ${{ steps.promote.outputs.image }}
           page: ${{ inputs.page }}
           name: ${{ inputs.image-name }}.html
-          release: ${{ secrets.release-token != '' && github.ref_type == 'tag' && github.ref_name || '' }}
+          release: ${{ secrets.release-token != '' && inputs.release == '' && github.ref_type == 'tag' && github.ref_name || '' }}
           token: ${{ secrets.release-token }}
           current-url: ${{ inputs.current-url }}
           policy: ${{ inputs.policy }}

@@ -11,22 +11,28 @@ use super::help::{HelpPage, NETWORK};
 use super::option_files::public_key;
 use super::session::Session;
 use super::typed::{AnyPlatform, List, members, named};
+use crate::attestation::PublicKey;
 use crate::ci::pieces::{copies, installed_from, released_archives};
+use crate::credentials::Secret;
 use crate::error::Error;
 use crate::files::new_files::write;
-use crate::oci::{Reference, Repository, System};
-use crate::ops::init::{self, Checkout, PrivateSigstore, checkout, free, home, plan};
+use crate::http::service::Service;
+use crate::oci::{Platform, Reference, Repository, System};
+use crate::ops::init::{self, BuilderKey, Checkout, ForgeApi, PrivateSigstore, checkout, free, home, plan};
 use crate::project::{
-    BuildTool, Extras, Forge, Home, Latest, OldWorkflow, POLICY, Package, Pieces, Project, SIGNING_CONFIG,
-    TRUSTED_ROOT,
+    Derived, Extras, FlakeImage, Forge, Home, Latest, NewBuild, NewFile, OldJobs, POLICY, Package, Pieces,
+    Project, ProjectError, SIGNING_CONFIG, TRUSTED_ROOT,
 };
-use crate::report::init as report;
+use crate::report::init::{self as report, ForgeChanges, InitAdvice, ShownSetting};
 use crate::terminal::{Printer, is_attended};
+use crate::text::in_line;
 
 /// The most questions of a run. If more values are missing, it lists the options instead.
 const MAX_QUESTIONS: usize = 3;
 /// Seconds to wait for the registry.
 const REGISTRY_TIMEOUT_SECONDS: u64 = 10;
+/// Seconds to wait for the API of the forge.
+const FORGE_TIMEOUT_SECONDS: u64 = 60;
 /// How to make the image of `--job-image`.
 const JOB_IMAGE: &str = "
 a Dockerfile for the job image (for a flake: `FROM nixos/nix`, without `RUN`):
@@ -37,10 +43,9 @@ a Dockerfile for the job image (for a flake: `FROM nixos/nix`, without `RUN`):
 
 /// Create the policy and the CI workflow of a project
 ///
-/// Afterwards, each git tag such as `v1.4.2` is released by the CI jobs of the project. Existing git tags decide
-/// how new ones are written. `init` looks for a flake or a
-/// Dockerfile, for workflows that push images today, and for the current `latest`. On a terminal, it asks for values that
-/// it cannot find. Existing files are not overwritten.
+/// Afterwards, each git tag such as `v1.4.2` is released by the CI jobs of the project. `init` derives the settings from
+/// the flake or Dockerfile, the git tags, the workflows that push images today, and the current `latest`. It shows each
+/// setting with its source. On a terminal, it asks for values that it cannot find. Existing files are not overwritten.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -54,13 +59,13 @@ pub(super) struct Arguments {
     /// Source repository, such as `https://github.com/acme/app` [default: remote `origin`]
     #[arg(long, value_name = "URI", env = "QUORATE_SOURCE_URI")]
     source_uri: Option<Home>,
-    /// Repository of the image [default: registry of the project]
+    /// Repository of the image [default: as the old workflow, or the forge's registry]
     #[arg(long, value_name = "REPOSITORY", value_parser = named::<Repository>, env = "QUORATE_IMAGE")]
     image: Option<Repository>,
-    /// Platforms of each release [default: as the old workflow, or linux/amd64,linux/arm64]
+    /// Platforms of each release [default: as the old workflow, or amd64,arm64]
     #[arg(long, value_name = "PLATFORM", env = "QUORATE_INIT_PLATFORM")]
     platform: Vec<List<AnyPlatform>>,
-    /// Flake package of the image [default: `…-image` in flake.nix]
+    /// Flake package of the image [default: the only image of the flake]
     #[arg(long, value_name = "NAME", env = "QUORATE_PACKAGE")]
     package: Option<Package>,
     /// Without a flake: command that builds the image as `$RESULT` [default: builds the Dockerfile]
@@ -70,9 +75,14 @@ pub(super) struct Arguments {
     /// unknown, the project gets copies]
     #[arg(long, value_name = "HOST/OWNER/quorate@COMMIT", env = "QUORATE_PIECES")]
     pieces: Option<Pieces>,
-    /// Public key of the CI jobs. Jobs on github.com and gitlab.com can sign without a key
+    /// Public key of the CI jobs [default: none on github.com and gitlab.com, or else a new key]
     #[arg(long, value_name = "FILE", env = "QUORATE_INIT_PUBLIC_KEY")]
     public_key: Option<PathBuf>,
+    /// On Forgejo and Gitea: variable with `user:password` of an owner, to store the secrets and protect the git tags
+    ///
+    /// The login is not stored. The jobs get a new token that can only write packages. Existing secrets do not change.
+    #[arg(long, value_name = "VAR", env = "QUORATE_FORGE_LOGIN_ENV")]
+    forge_login_env: Option<String>,
     /// On GitLab: container image of the jobs, with bash, git, quorate, and nix or what `--build` runs
     #[arg(long, value_name = "IMAGE", value_parser = named::<Reference>, env = "QUORATE_JOB_IMAGE")]
     job_image: Option<Reference>,
@@ -88,95 +98,126 @@ pub(super) struct Arguments {
 struct Detected {
     checkout: Checkout,
     home: Home,
-    old: Vec<OldWorkflow>,
+    old: OldJobs,
+    flake_images: Vec<FlakeImage>,
     sigstore: PrivateSigstore,
 }
 
+/// The settings that `init` derives, unless the user gives them.
+struct Settings {
+    image: Derived<Repository>,
+    systems: Derived<Vec<System>>,
+    build: Derived<NewBuild>,
+    image_tag_prefix: Derived<String>,
+    latest: Latest,
+}
+
 /// An option that must be given, and its explanation.
-type Missing = (&'static str, &'static str);
+type Missing = (&'static str, String);
 
 impl Command for Arguments {
-    const HELP: &[HelpPage] = &[HelpPage::new("init", &["image", "package", "dry_run"]).without(&[NETWORK])];
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("init", &["image", "platform", "package", "build", "forge_login_env", "dry_run"])
+            .without(&[NETWORK])];
 
     fn settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { media_type: report::MEDIA_TYPE, shows_progress: false, ..defaults }
     }
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
+        let found = self.detect(session).await?;
+        let top = &found.checkout.top;
+        let (forge, answers) = self.ask_for_missing(&found, session).await?;
+        let settings = self.derive_settings(forge, &found, &answers, session).await?;
+        let (public_key, new_key) = self.choose_key(forge, &found, &answers)?;
+        let origin = if self.pieces.is_some() { None } else { installed_from().await };
+        let extras = Extras { key: public_key, job_image: answers.job_image, ..Extras::default() };
+        let project = self.build_project(forge, &found, &settings, extras, origin.clone())?;
+        if project.build_lacks_result() {
+            session.warn(&format!(
+                "`--build` does not mention `$RESULT`, and the job fails if the image is not there. For a \
+                 Dockerfile, use: {}",
+                forge.compose_dockerfile_build("", ".")
+            ));
+        }
+        let mut files = plan(&project)?.to_vec();
+        let shown = report::shown(&files);
+        files.extend(init::without_existing(top, self.collect_copies(&project, &found, origin).await));
+
+        let mut forge_changes = ForgeChanges::default();
+        if self.dry_run {
+            session.printer.talk(&format!("{shown}\n\nnothing was written\n"));
+        } else {
+            let api = self.log_in_to_forge(&project, session).await?;
+            new_key.iter().try_for_each(BuilderKey::save)?;
+            write(top, &files)?;
+            if let Some(api) = api {
+                forge_changes = api.configure(&project, new_key.as_ref().map(|key| &key.private)).await;
+                forge_changes.failures.iter().for_each(|failure| session.warn(failure));
+            }
+        }
+        let advice = InitAdvice {
+            project: &project,
+            settings: &settings.describe(&project),
+            old: &found.old,
+            latest: settings.latest,
+            key_file: new_key.as_ref().map(|key| key.file.as_path()),
+            forge_changes: &forge_changes,
+        };
+        let advice = advice.render(session.printer.message_columns().unwrap_or(usize::MAX));
+        let report = report::InitReport { top: top.clone(), files, is_written: !self.dry_run };
+        Ok(Finished::success(report).with_notes([advice]))
+    }
+}
+
+impl Arguments {
+    async fn detect(&self, session: &Session) -> Result<Detected, Error> {
         let checkout = checkout().await?;
         let home = match &self.source_uri {
             Some(given) => given.clone(),
             None => home().await?,
         };
-        let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-        let sigstore = PrivateSigstore::find(variable)?.unwrap_or_default();
+        let sigstore = PrivateSigstore::find(read_variable)?.unwrap_or_default();
         let private =
             ["QUORATE_TUF_URL", "QUORATE_SIGNING_CONFIG", "QUORATE_REKOR_URL", "QUORATE_FULCIO_URL"];
-        if let Some(name) = private.iter().find(|name| sigstore.files.is_empty() && variable(name).is_some())
+        if let Some(name) =
+            private.iter().find(|name| sigstore.files.is_empty() && read_variable(name).is_some())
         {
             session.warn(&format!(
                 "{name} is set, but the jobs will use the public Sigstore. For a private Sigstore, run `init` with \
                  QUORATE_TRUSTED_ROOT and QUORATE_SIGNING_CONFIG"
             ));
         }
-        let old = init::old_workflows(&checkout.top);
-        let found = Detected { checkout, home, old, sigstore };
-        let top = &found.checkout.top;
-        let prompt = Prompt(is_attended().then_some(session.printer));
+        let old = init::find_old_jobs(&checkout.top, &home, &checkout.tags);
+        let flake_images = init::find_image_packages(&checkout.top);
+        Ok(Detected { checkout, home, old, flake_images, sigstore })
+    }
 
-        let forge = self.forge.or_else(|| Forge::of(&found.home)).or_else(|| init::forge(top));
+    /// The forge, and the values that cannot be derived.
+    async fn ask_for_missing(&self, found: &Detected, session: &Session) -> Result<(Forge, Answers), Error> {
+        let (top, prompt) = (&found.checkout.top, Prompt(is_attended().then_some(session.printer)));
+        let forge = self.forge.or_else(|| Forge::of(&found.home)).or_else(|| init::detect_forge(top));
         let (forge, questions) = match forge {
             Some(forge) => (forge, MAX_QUESTIONS),
-            None => (prompt.forge(&self.missing(None, &found)).await?, MAX_QUESTIONS - 1),
+            None => (prompt.forge(&self.list_missing(None, found)).await?, MAX_QUESTIONS - 1),
         };
-        let mut notes = Vec::new();
         // Existing files are an error before the first question.
         match free(top, &[POLICY, forge.workflow()]) {
             Err(taken) if self.dry_run => {
-                notes.push(format!("{taken}; without `--dry-run` this is an error"));
+                session.note(&format!("{taken}; without `--dry-run` this is an error"))
             }
             free => free?,
         }
-        let answers = prompt.answer_all(&self.missing(Some(forge), &found), questions).await?;
-        let origin = if self.pieces.is_some() { None } else { installed_from().await };
-        let (project, latest) = self.project(answers, forge, &found, origin.clone(), session).await?;
-        if project.build_lacks_result() {
-            session.warn(&format!(
-                "`--build` does not mention `$RESULT`, and the job fails if the image is not there. For a \
-                 Dockerfile, use: {}",
-                forge.dockerfile_build()
-            ));
-        }
-        let mut files = plan(&project)?.to_vec();
-        let shown = report::shown(&files);
-        files.extend(init::without_existing(top, found.sigstore.files.clone()));
-        if project.has_own_pieces() {
-            let archives = match origin.filter(|_| !self.offline) {
-                Some(origin) => released_archives(&origin).await,
-                None => None,
-            };
-            files.extend(init::without_existing(top, copies(forge, archives.as_deref())));
-        }
-        if self.dry_run {
-            session.printer.talk(&shown);
-            notes.push("nothing was written".to_owned());
-        } else {
-            write(top, &files)?;
-        }
-        notes.push(report::readme(&project, found.sigstore.has(TRUSTED_ROOT)));
-        notes.push(report::next_steps(&project, &found.old, latest));
-        let report = report::InitReport { top: top.clone(), files, is_written: !self.dry_run };
-        Ok(Finished::success(report).with_notes(notes))
+        let answers = prompt.answer_all(&self.list_missing(Some(forge), found), questions).await?;
+        Ok((forge, Answers { job_image: self.job_image.clone().or(answers.job_image), ..answers }))
     }
-}
 
-impl Arguments {
     /// Options that must be given. Without a forge, these are the options that every unknown forge needs.
-    fn missing(&self, forge: Option<Forge>, found: &Detected) -> Vec<Missing> {
+    fn list_missing(&self, forge: Option<Forge>, found: &Detected) -> Vec<Missing> {
         let mut missing = Vec::new();
-        let mut need = |is_needed: bool, option, about| {
+        let mut need = |is_needed: bool, option, about: &str| {
             if is_needed {
-                missing.push((option, about));
+                missing.push((option, about.to_owned()));
             }
         };
         need(
@@ -184,114 +225,228 @@ impl Arguments {
             "--forge",
             "the CI system: github, gitlab, forgejo or gitea (gitlab needs `--image` and `--job-image`, too)",
         );
-        let derived = forge.is_none_or(|forge| forge.image(&found.home).is_some());
+        let forge = forge.unwrap_or(Forge::Gitea);
+        let derived = || found.old.derive_image(forge, &found.home).map(|image| image.value);
+        let image = self.image.clone().or_else(derived);
+        need(image.is_none(), "--image", "the repository of the image, such as `registry.example/app`");
         need(
-            self.image.is_none() && !derived,
-            "--image",
-            "the repository of the image, such as `registry.example/app`",
-        );
-        let signs = forge.is_some_and(|forge| forge.signs_without_a_key(&found.home));
-        let signs = signs && (found.sigstore.files.is_empty() || found.sigstore.has_authority);
-        need(
-            self.public_key.is_none() && !signs,
+            self.public_key.is_none() && found.needs_key(forge) && BuilderKey::locate(&found.home).is_none(),
             "--public-key",
             "the public key of the CI jobs, a file; `quorate key generate ../builder.key` creates ../builder.key.pub",
         );
         need(
-            self.job_image.is_none() && forge == Some(Forge::GitLab),
+            self.job_image.is_none() && forge == Forge::GitLab,
             "--job-image",
             "the container image of the jobs, with bash, git, quorate, and nix or buildah",
         );
-        need(
-            self.package.is_none() && self.build.is_none() && !found.has_build(),
-            "--build",
-            if found.old.iter().any(|old| old.tool == Some(BuildTool::Jib)) {
-                "the command that builds the image as `$RESULT`, such as `mvn package jib:buildTar && cp \
-                 target/jib-image.tar \"$RESULT\"`"
-            } else {
-                "the command that builds the image as `$RESULT`; or `--package`, the flake package of the image"
-            },
-        );
+        if let Err(finding) = self.choose_build(forge, image.as_ref(), found, None) {
+            let finding = finding.map(|finding| format!(" ({})", in_line(&finding))).unwrap_or_default();
+            let about = "the command that builds the image as `$RESULT`; or `--package`, the flake package of the image";
+            need(true, "--build", &format!("{about}{finding}"));
+        }
         missing
     }
 
-    async fn project(
+    /// The build from the options, the user's answer or the checkout. The error describes what was found instead.
+    fn choose_build(
         &self,
-        answers: Answers,
+        forge: Forge,
+        image: Option<&Repository>,
+        found: &Detected,
+        answer: Option<&str>,
+    ) -> Result<Derived<NewBuild>, Option<String>> {
+        let answered_image = found.flake_images.iter().find(|image| Some(image.package.as_str()) == answer);
+        let package = self.package.as_ref().or(answered_image.map(|image| &image.package));
+        match (self.build.as_deref().or(answer.filter(|_| answered_image.is_none())), package) {
+            (Some(command), _) => Ok(Derived::from_option(NewBuild::Command(command.to_owned()), "--build")),
+            (None, Some(package)) => Ok(Derived::from_option(NewBuild::Flake(package.clone()), "--package")),
+            (None, None) => {
+                let has_file = |path: &str| found.checkout.top.join(path).is_file();
+                found.old.select_release_jobs(image).derive_build(forge, &found.flake_images, has_file)
+            }
+        }
+    }
+
+    async fn derive_settings(
+        &self,
         forge: Forge,
         found: &Detected,
-        origin: Option<Pieces>,
+        answers: &Answers,
         session: &Session,
-    ) -> Result<(Project, Latest), Error> {
-        let Detected { checkout, home, old, sigstore } = found;
-        let derived = || forge.image(home).and_then(|image| image.parse().ok());
-        let image = self.image.clone().or(answers.image).or_else(derived);
+    ) -> Result<Settings, Error> {
+        let given = self.image.clone().or_else(|| answers.image.clone());
+        let image = given.map(|image| Derived::from_option(image, "--image"));
+        let image = image.or_else(|| found.old.derive_image(forge, &found.home));
         let image = image.ok_or_else(|| Error::request("`--image` is missing"))?;
-        let from_flake = self.package.clone().or_else(|| checkout.package.clone());
-        let build = self.build.clone().or(answers.build).or_else(|| {
-            let dockerfile =
-                init::has_dockerfile(&checkout.top).then(|| init::dockerfile_build(&checkout.top, forge));
-            dockerfile.or_else(|| init::ko_build(old)).filter(|_| from_flake.is_none())
-        });
-        // The result of a build command has the name of its image.
-        let called = || image.path().rsplit('/').next().and_then(|name| name.parse().ok());
-        let package = self.package.clone().or_else(|| if build.is_some() { called() } else { from_flake });
-        let package = package.ok_or_else(|| {
-            Error::request("`--package` is missing")
-                .hint("the option sets a name for the build, such as `app`")
+        let build = self.choose_build(forge, Some(&image.value), found, answers.build.as_deref());
+        let build = build.map_err(|finding| {
+            Error::request("`--build` or `--package` is missing").hint(finding.unwrap_or_default())
         })?;
-        let key = self.public_key.clone().or(answers.public_key);
-        let latest = if self.offline {
-            Latest::Unknown
+        let (latest, published) = if self.offline {
+            (Latest::Unknown, Vec::new())
         } else {
-            init::latest(&session.registry(REGISTRY_TIMEOUT_SECONDS)?, &image).await
+            init::read_latest(&session.registry(REGISTRY_TIMEOUT_SECONDS)?, &image.value).await
+        };
+        let jobs = found.old.select_release_jobs(Some(&image.value));
+        let systems = if self.platform.is_empty() {
+            jobs.derive_systems(&published)
+        } else {
+            Derived::from_option(self.parse_systems()?, "--platform")
+        };
+        let image_tag_prefix = jobs.derive_tag_prefix();
+        Ok(Settings { image, systems, build, image_tag_prefix, latest })
+    }
+
+    fn parse_systems(&self) -> Result<Vec<System>, Error> {
+        let find_system = |AnyPlatform(platform)| {
+            System::for_platform(&platform)
+                .ok_or_else(|| Error::request(format!("`--platform`: quorate does not support {platform}")))
+        };
+        members(&self.platform).into_iter().map(find_system).collect()
+    }
+
+    /// The public key of the jobs, if they need one, and its private key if `init` creates it.
+    fn choose_key(
+        &self,
+        forge: Forge,
+        found: &Detected,
+        answers: &Answers,
+    ) -> Result<(Option<PublicKey>, Option<BuilderKey>), Error> {
+        if let Some(file) = self.public_key.as_ref().or(answers.public_key.as_ref()) {
+            return Ok((Some(public_key(file)?), None));
+        }
+        let file = BuilderKey::locate(&found.home).filter(|_| found.needs_key(forge));
+        let key = file.map(BuilderKey::load_or_generate).transpose()?;
+        Ok((key.as_ref().map(|key| key.public.clone()), key))
+    }
+
+    /// `origin` is the repository that this program was installed from.
+    fn build_project(
+        &self,
+        forge: Forge,
+        Detected { checkout, home, sigstore, .. }: &Detected,
+        settings: &Settings,
+        extras: Extras,
+        origin: Option<Pieces>,
+    ) -> Result<Project, Error> {
+        let (image, systems) = (settings.image.value.clone(), settings.systems.value.clone());
+        let (package, build) = match settings.build.value.clone() {
+            NewBuild::Flake(package) => (package, None),
+            NewBuild::Command(command) => {
+                (self.package.clone().unwrap_or_else(|| Package::name_after(&image)), Some(command))
+            }
         };
         let extras = Extras {
-            key: key.as_deref().map(public_key).transpose()?,
-            job_image: self.job_image.clone().or(answers.job_image),
             build,
-            adopt: if let Latest::Names(digest) = latest { Some(digest) } else { None },
+            adopt: if let Latest::Names(digest) = settings.latest { Some(digest) } else { None },
             trusted_root: sigstore.has(TRUSTED_ROOT),
             signing_config: sigstore.has(SIGNING_CONFIG),
+            ..extras
         };
         let (pieces, source) = match origin {
             Some(origin) if !forge.reaches(home, &origin) => (None, Some(origin)),
             origin => (self.pieces.clone().or(origin), None),
         };
-        let systems = self.systems(old)?;
-        let project = Project::with_pieces(forge, home.clone(), image, systems, package, pieces, extras);
-        let project = project.map_err(|why| {
-            Error::request("`init` has no CI workflow for this project")
-                .because(why)
-                .hint("choose other options, or write your own CI jobs with `quorate push`, `attest`, `assemble` and `promote`")
-        })?;
-        Ok((project.with_tags(checkout.tags.clone()).with_source(source), latest))
+        let project = Project::with_pieces(forge, home.clone(), image, systems, package, pieces, extras)
+            .map_err(|why| settings.explain_refusal(why))?;
+        let project = project.with_tags(checkout.tags.clone()).with_source(source);
+        Ok(project.with_image_tag_prefix(&settings.image_tag_prefix.value))
     }
 
-    /// The systems of each release.
-    fn systems(&self, old: &[OldWorkflow]) -> Result<Vec<System>, Error> {
-        let systems = members(&self.platform).into_iter().map(|AnyPlatform(platform)| {
-            System::for_platform(&platform)
-                .ok_or_else(|| Error::request(format!("no Nix system builds for {platform}")))
-        });
-        let systems = systems.collect::<Result<Vec<_>, _>>()?;
-        if !systems.is_empty() {
-            return Ok(systems);
+    /// The files of a private Sigstore, and the workflows and actions that the jobs cannot take from elsewhere.
+    async fn collect_copies(
+        &self,
+        project: &Project,
+        found: &Detected,
+        origin: Option<Pieces>,
+    ) -> Vec<NewFile> {
+        let mut files = found.sigstore.files.clone();
+        if project.has_own_pieces() {
+            let archives = match origin.filter(|_| !self.offline) {
+                Some(origin) => released_archives(&origin).await,
+                None => None,
+            };
+            files.extend(copies(project.forge(), archives.as_deref()));
         }
-        let old = old.iter().map(|workflow| &workflow.systems).find(|systems| !systems.is_empty());
-        Ok(old.cloned().unwrap_or_else(|| {
-            ["x86_64-linux", "aarch64-linux"].iter().filter_map(|system| system.parse().ok()).collect()
-        }))
+        files
+    }
+
+    /// The API of the forge, if `--forge-login-env` is given.
+    async fn log_in_to_forge(&self, project: &Project, session: &Session) -> Result<Option<ForgeApi>, Error> {
+        let Some(variable) = &self.forge_login_env else { return Ok(None) };
+        if !matches!(project.forge(), Forge::Forgejo | Forge::Gitea) {
+            return Err(Error::request("`--forge-login-env` only works with Forgejo and Gitea")
+                .hint("leave out the option, and follow the printed steps"));
+        }
+        // The value may be the login itself, so the error does not show it.
+        let login = read_variable(variable).map(Secret::new).ok_or_else(|| {
+            Error::request("the variable of `--forge-login-env` is not set")
+                .hint("export a variable with `user:password`, and give the option its name")
+        })?;
+        let service = Service::with_client(session.registry(FORGE_TIMEOUT_SECONDS)?.http());
+        ForgeApi::log_in(service, project.home(), &login).await.map(Some)
     }
 }
 
 impl Detected {
-    /// Whether the checkout describes how to build the image.
-    fn has_build(&self) -> bool {
-        self.checkout.package.is_some()
-            || init::has_dockerfile(&self.checkout.top)
-            || init::ko_build(&self.old).is_some()
+    /// Whether the jobs cannot sign with their identity.
+    fn needs_key(&self, forge: Forge) -> bool {
+        !forge.signs_without_a_key(&self.home)
+            || !self.sigstore.files.is_empty() && !self.sigstore.has_authority
     }
+}
+
+impl Settings {
+    fn describe(&self, project: &Project) -> [ShownSetting; 5] {
+        let (build, build_option) = match &self.build.value {
+            NewBuild::Flake(package) => (format!("nix build .#{}", package.as_str()), "`--package`"),
+            NewBuild::Command(command) => (command.clone(), "`--build`"),
+        };
+        let tags = project.tags();
+        let tags_source = tags.highest_tag().map(|tag| format!("from the git tag `{tag}`"));
+        let tags_source = tags_source.unwrap_or_else(|| "the default: no git tag has a version".to_owned());
+        let image_tags =
+            ["1.4.2", "1.4", "1"].map(|version| project.image_tag(version)).join(", ") + ", latest";
+        [
+            ("image", self.image.with_value(self.image.value.to_string()), "`--image`"),
+            ("platforms", self.systems.with_value(self.join_platforms()), "`--platform`"),
+            ("build", self.build.with_value(build), build_option),
+            ("git tags", Derived::new(tags.tag("1.4.2"), tags_source), "create a git tag of the other form"),
+            ("image tags", self.image_tag_prefix.with_value(image_tags), "`[[image.tag]]` in quorate.toml"),
+        ]
+        .map(|(name, derived, changed_by)| ShownSetting { name, derived, changed_by })
+    }
+
+    fn join_platforms(&self) -> String {
+        let platforms: Vec<Platform> = self.systems.value.iter().map(System::platform).collect();
+        platforms.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    }
+
+    /// The error for settings that no workflow supports. It names the source and the option of the setting.
+    fn explain_refusal(&self, why: ProjectError) -> Error {
+        let choice = match why {
+            ProjectError::Runner(_) => format!(
+                "the platforms are {} ({}). Leave out the others with `--platform amd64,arm64`",
+                self.join_platforms(),
+                self.systems.source
+            ),
+            ProjectError::ShortLogin(_) => {
+                format!(
+                    "the image is {} ({}). Choose another registry with `--image`",
+                    self.image.value, self.image.source
+                )
+            }
+            _ => "choose other options".to_owned(),
+        };
+        Error::request("`init` has no CI workflow for this project").because(why).hint(format!(
+            "{}, or write your own CI jobs with `quorate push`, `attest`, `assemble` and `promote`",
+            in_line(&choice)
+        ))
+    }
+}
+
+fn read_variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 /// A command for one line of a workflow.

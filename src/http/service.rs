@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use flate2::read::GzDecoder;
 use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, HeaderValue, LOCATION};
-use reqwest::{Client, RequestBuilder, StatusCode};
+use reqwest::{Client, Method, RequestBuilder, StatusCode};
 use url::Url;
 
 use super::body::{BodyError, read_body};
@@ -85,10 +85,7 @@ impl Service {
     /// See [`post`](Self::post). Plain http is an error, except for loopback and hosts that the user allowed.
     pub async fn post_unnamed(&self, url: &Url, body: &Body) -> Result<Answer, Error> {
         let host = url.host_str().unwrap_or_default();
-        if url.scheme() != "https" && !self.http.allows_plain_service(url) {
-            return Err(Error::request(format!("an address at `{host}` is not https"))
-                .hint(format!("`--plain-http {host}` allows plain http to that host")));
-        }
+        self.check_encryption(url)?;
         let no_answer = |failure: Failure| failure.trouble.with(format!("no answer from `{host}`"));
         self.send(url, body).await.map_err(no_answer)
     }
@@ -168,6 +165,41 @@ impl Service {
             // The response could repeat the bearer token.
             Some(_) => failure.trouble.with(format!("no answer from {} that can be used", shown(url))),
         })
+    }
+
+    /// Sends JSON to an API with the header `Authorization`; tries again as [`post`](Self::post) does.
+    ///
+    /// Plain http is an error, except for loopback and hosts that the user allowed.
+    pub(crate) async fn send_with_login(
+        &self,
+        method: Method,
+        url: &Url,
+        authorization: &Secret,
+        json: Option<&serde_json::Value>,
+    ) -> Result<Answer, Error> {
+        self.check_encryption(url)?;
+        let mut login = HeaderValue::try_from(authorization.expose())
+            .map_err(|_| Error::request("the login has characters that are invalid in an HTTP header"))?;
+        login.set_sensitive(true);
+        let request = |client: &Client| {
+            let request = client.request(method.clone(), url.clone()).header(AUTHORIZATION, login.clone());
+            match json {
+                Some(json) => request.header("Content-Type", "application/json").body(json.to_string()),
+                None => request,
+            }
+        };
+        // The response could repeat the login.
+        let no_answer = |failure: Failure| failure.trouble.with(format!("no answer from {}", shown(url)));
+        self.send_with_retries(url, MAX_BYTES, request).await.map_err(no_answer)
+    }
+
+    fn check_encryption(&self, url: &Url) -> Result<(), Error> {
+        if url.scheme() == "https" || self.http.allows_plain_service(url) {
+            return Ok(());
+        }
+        let host = url.host_str().unwrap_or_default();
+        Err(Error::request(format!("an address at `{host}` is not https"))
+            .hint(format!("`--plain-http {host}` allows plain http to that host")))
     }
 
     async fn send_with_retries(

@@ -114,11 +114,16 @@ pub(crate) fn count(number: usize, thing: &str) -> String {
 /// Adds a line, broken between words where it does not fit the terminal. Its first line begins with `first`, the others
 /// are indented by `indent` spaces.
 pub(super) fn wrap(text: &mut String, first: &str, indent: usize, line: &str) {
+    wrap_to_width(text, first, indent, line, COLUMNS);
+}
+
+/// Like [`wrap`], for a terminal with this number of columns.
+pub(super) fn wrap_to_width(text: &mut String, first: &str, indent: usize, line: &str, columns: usize) {
     text.push_str(first);
     let mut column = first.chars().count();
     for (number, word) in line.split(' ').enumerate() {
         let width = word.chars().count();
-        if number > 0 && column + 1 + width > COLUMNS {
+        if number > 0 && column + 1 + width > columns {
             text.push('\n');
             text.push_str(&" ".repeat(indent));
             column = indent;

@@ -125,12 +125,17 @@ impl Printer {
         Ok((read > 0).then(|| answer.trim().to_owned()))
     }
 
+    /// The width to which messages are wrapped. `None` if stderr is not a terminal.
+    pub(crate) fn message_columns(self) -> Option<usize> {
+        // A CI runner would execute a command at the start of a new line.
+        width::columns(std::io::stderr()).filter(|_| !self.ci)
+    }
+
     /// Prints an error, its causes and the hint.
     pub fn error(&self, error: &Error) {
         let bold =
             |word: &str| if self.color_stderr { format!("\x1b[1;31m{word}\x1b[0m") } else { word.to_owned() };
-        // A CI runner would execute a command at the start of a new line.
-        let columns = width::columns(std::io::stderr()).filter(|_| !self.ci);
+        let columns = self.message_columns();
         let after = |label: &str, message: &str| {
             let message = printable(message);
             columns.map(|columns| width::wrap(&message, label.len(), columns)).unwrap_or(message)

@@ -490,7 +490,14 @@ quorate:promote:
     - *policy
     - |
       mkdir -p quorate-pages
-      failed=0 dry_run=''
+      failed=0 dry_run='' commit="$CI_COMMIT_SHA"
+      # A manual job promotes an existing release again, which moves tags away from a withdrawn release.
+      if [ -n "${QUORATE_JOB_MANUAL-}" ]; then
+        commit=any
+        mkdir -p quorate-indexes
+        quorate resolve -- "$QUORATE_JOB_REPOSITORY:${RELEASE:?set this variable to the image tag of a valid release}" \
+          >quorate-indexes/image
+      fi
       if [ "$QUORATE_JOB_DRY_RUN" != false ]; then dry_run=yes; fi
       for index in quorate-indexes/*; do
         if [ ! -f "$index" ]; then continue; fi
@@ -499,7 +506,7 @@ quorate:promote:
         page="quorate-pages/${repository##*/}.html"
         url="${QUORATE_PAGE_URL:-$CI_JOB_URL/artifacts/file/$page}"
         quorate promote ${QUORATE_JOB_TAGS:+"--tag=$QUORATE_JOB_TAGS"} "--policy=$QUORATE_JOB_POLICY" \
-          "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" "--expect-commit=$CI_COMMIT_SHA" "--wait=$QUORATE_JOB_WAIT" \
+          "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" "--expect-commit=$commit" "--wait=$QUORATE_JOB_WAIT" \
           ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} ${dry_run:+--dry-run} \
           ${QUORATE_JOB_RECORD_KEY:+--record "--key=$QUORATE_JOB_RECORD_KEY"} ${QUORATE_JOB_PAGE:+"--page-url=$url"} \
           -- "$repository@$(cat "$index")" || { failed=$?; continue; }

@@ -48,6 +48,12 @@ impl Checkout {
         self.run_in("", words)
     }
 
+    fn write(&self, name: &str, text: &str) {
+        let file = self.top().join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, text).unwrap();
+    }
+
     fn read(&self, name: &str) -> String {
         fs::read_to_string(self.top().join(name)).unwrap()
     }
@@ -83,8 +89,7 @@ fn github_gets_a_workflow_and_a_policy_for_its_jobs() {
         "1. if ghcr.io/acme/my-app:latest exists already, add `adopt: DIGEST`",
         "2. commit",
         "3. protect the tags `v*`",
-        "4. release: `git tag v1.0.0",
-        "5. add a second",
+        "4. release:\n       git tag v1.0.0 && git push origin v1.0.0\n\nLater:\n  - add a second",
     ] {
         assert!(run.stderr.contains(step), "{step}: {}", run.stderr);
     }
@@ -96,9 +101,15 @@ on:
   push:
     tags:
       - v*
+  workflow_dispatch:
+    inputs:
+      release:
+        description: After a withdrawal, the image tag of a valid release, such as 1.4.1. `latest` moves at once
+        required: true
 permissions: {}
 jobs:
   images:
+    if: github.event_name == 'push'
     uses: OWNER/quorate/.github/workflows/images.yml@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392
     permissions: { contents: read, packages: write, id-token: write }
     with:
@@ -108,12 +119,15 @@ jobs:
       builder: 'github'
   release:
     needs: images
+    if: success() || github.event_name == 'workflow_dispatch'
     uses: OWNER/quorate/.github/workflows/release.yml@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392
     permissions: { contents: read, packages: write }
     with:
       image-name: 'my-app'
       namespace: 'acme'
       policy: 'quorate.toml'
+      wait: 2h # for the votes of other builders
+      release: ${{ inputs.release }}
       quorate: '${{ needs.images.outputs.quorate }}'
 ";
     assert_eq!(checkout.read(GITHUB_JOBS), expected);
@@ -163,7 +177,8 @@ include:
       policy: 'quorate.toml'
       promote-if: '$CI_COMMIT_TAG'
 ";
-    assert_eq!(checkout.read(".gitlab/release-images.yml"), expected);
+    let jobs = checkout.read(".gitlab/release-images.yml");
+    assert!(jobs.starts_with(expected) && jobs.contains("\nquorate:move-latest:\n"), "{jobs}");
     let policy = checkout.run(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
     let san = "https://gitlab.com/Acme/tools/app//.gitlab-ci.yml@refs/tags/v*";
     assert_eq!(policy["builders"][0]["certificates"][0]["san"], san);
@@ -179,10 +194,9 @@ fn forgejo_and_gitea_sign_with_a_key() {
         let checkout = Checkout::of(origin);
         let mut words = INIT.to_vec();
         if let Some(forge) = forge {
-            checkout.run(&words).exits(2).says("`--forge`, `--public-key` are missing");
+            checkout.run(&words).exits(2).says("`--forge` is missing");
             words.extend(["--forge", forge]);
         }
-        checkout.run(&words).exits(2).says("`--public-key` is missing");
         let public = checkout.run(&["key", "generate", "../forge.key", "-o", "json"]).exits(0).json();
         // The private key is refused, and gets into no file.
         checkout.run(&[&words[..], &["--public-key", "../forge.key"]].concat()).exits(2).says("private key");
@@ -205,16 +219,16 @@ fn forgejo_and_gitea_sign_with_a_key() {
             "{release}"
         );
         for line in [
-            "  build-amd64:\n    runs-on: nix-x86_64-linux\n",
-            "  build-arm64:\n    runs-on: nix-aarch64-linux\n",
-            "  image-arm64:\n    needs: build-arm64\n",
+            "  build-amd64:\n    if: github.event_name == 'push'\n    runs-on: nix-x86_64-linux\n",
+            "  build-arm64:\n    if: github.event_name == 'push'\n    runs-on: nix-aarch64-linux\n",
+            "  image-arm64:\n    needs: build-arm64\n    runs-on: quorate\n",
             "    needs: [image-amd64, image-arm64]\n",
             "          QUORATE_TARGET: app-image\n",
             "uses: https://github.com/OWNER/quorate/.forgejo/actions/build@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
             "uses: https://github.com/OWNER/quorate/.forgejo/actions/image@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
             &format!("registry: '{host}'\n"),
             "run: quorate assemble \"$CANDIDATE\" --from-tags \"$CANDIDATE\" --arch amd64,arm64\n",
-            "run: quorate promote \"$CANDIDATE\" --expect-commit \"$COMMIT\" --wait 30m\n",
+            "run: quorate promote \"$CANDIDATE\" --expect-commit \"$COMMIT\" --wait 2h\n",
         ] {
             assert!(jobs.contains(line), "{line}{jobs}");
         }
@@ -263,7 +277,7 @@ fn jobs_use_only_existing_inputs() {
                 };
                 called = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap();
             }
-            if let Some((name, _)) = line.split_once(": '").filter(|_| !line.contains("CANDIDATE")) {
+            if let Some((name, _)) = line.split_once(": '").filter(|_| !line.contains("QUORATE_")) {
                 assert!(called.contains(&format!(" {}:\n", name.trim())), "{jobs}: {line}");
                 given += 1;
             }
@@ -548,14 +562,18 @@ fn a_project_with_a_dockerfile_needs_no_options() {
         fs::create_dir_all(checkout.top().join(".github/workflows")).unwrap();
         fs::write(checkout.top().join(".github/workflows/docker.yml"), DOCKER).unwrap();
         let run = checkout.run(&[&["init"], more].concat()).exits(0);
-        let line = "\n     .github/workflows/docker.yml:9: tags: ghcr.io/acme/app:latest\n";
+        let line = "\n       .github/workflows/docker.yml:9: tags: ghcr.io/acme/app:latest\n";
         assert!(run.stderr.contains(line), "{}", run.stderr);
-        for step in ["compare with .github/workflows/docker.yml: the new jobs push ", "--every 10m --build "]
+        for step in ["(from .github/workflows/docker.yml:4; to change: `--platform`)", "--every 10m --build "]
         {
             assert!(run.stderr.contains(step), "{step}: {}", run.stderr);
         }
         assert_eq!(
-            run.stderr.contains("never start: `nix-x86_64-linux`"),
+            run.stderr.contains(if jobs.contains("gitlab") {
+                "start: `nix-x86_64-linux`"
+            } else {
+                "start: `linux-amd64`"
+            }),
             jobs != GITHUB_JOBS,
             "{}",
             run.stderr
@@ -613,8 +631,8 @@ fn all_missing_options_are_listed_at_once() {
     let checkout = Checkout::of("https://git.acme.example/acme/app");
     fs::write(checkout.top().join(".gitlab-ci.yml"), "build: {script: [make]}\n").unwrap();
     let run = checkout.run(&["init"]).exits(2);
-    let run = run.says("`--image`, `--public-key`, `--job-image`, `--build` are missing");
-    assert!(run.stderr.contains("\n  --public-key: the public key of the CI jobs"), "{}", run.stderr);
+    let run = run.says("`--image`, `--job-image`, `--build` are missing");
+    assert!(run.stderr.contains("\n  --job-image: the container image of the jobs"), "{}", run.stderr);
     checkout.run(&["key", "generate", "../ci.key"]).exits(0);
     let given =
         ["--image", "r.example/a/b", "--public-key", "../ci.key.pub", "--job-image", "r.example/ci:1"];
@@ -726,7 +744,7 @@ fn jobs_use_the_private_sigstore_of_the_variables() {
         assert!(run.exits(0).stderr.contains("QUORATE_REKOR_URL is set, but"));
         let all = [&services[..], &[("QUORATE_TRUSTED_ROOT", "../root.json")]].concat();
         // It has no certificate authority, so the jobs need a key.
-        init(&all, &[]).exits(2).says("`--public-key` is missing");
+        init(&all, &["--dry-run"]).exits(0).notes("BUILDER_KEY");
         init(&all, &key).exits(0);
         let text = checkout.read(jobs);
         assert!(lines.iter().all(|line| text.contains(line)), "{text}");
@@ -766,7 +784,7 @@ fn releases_are_tagged_as_the_project_does_it() {
             let next =
                 checkout.run(&[&INIT[..], &["--public-key", "../ci.key.pub"]].concat()).exits(0).stderr;
             let example = tag.replace("0.6.0", "0.6.1");
-            assert!(next.contains(&format!("`git tag {example} && git push origin {example}`")), "{next}");
+            assert!(next.contains(&format!(" git tag {example} && git push origin {example}\n")), "{next}");
             // All git tags that the policy accepts must be protected, not only those that start the workflow.
             assert!(next.contains(&format!("protect the tags `{}`", &refs["refs/tags/".len()..])), "{next}");
             let jobs = checkout.read(jobs);
@@ -829,14 +847,20 @@ fn an_ssh_origin_with_a_port_needs_the_web_address() {
 #[test]
 fn an_old_build_can_stay() {
     for (step, build, shown) in [
-        ("uses: docker/build-push-action@v6", &["--build", "make"][..], "build-metadata: ${{ steps.build."),
+        (
+            "{ uses: docker/build-push-action@v6, with: { push: true } }",
+            &["--build", "make"][..],
+            "build-metadata: ${{ steps.build.",
+        ),
         ("run: ko build --bare ./cmd/app", &[], "--oci-layout-path \"$RESULT\" ./cmd/app'\n"),
         ("run: ko build ./$(id)", &[], "--oci-layout-path \"$RESULT\" .'\n"),
         ("run: mvn compile jib:build", &["--build", "make"], "build-metadata: target/jib-image.id"),
     ] {
         let checkout = Checkout::of("https://github.com/acme/app");
-        fs::create_dir_all(checkout.top().join(".github/workflows")).unwrap();
-        fs::write(checkout.top().join(".github/workflows/old.yml"), format!("steps:\n  - {step}\n")).unwrap();
+        checkout.write(
+            ".github/workflows/old.yml",
+            &format!("on: push\njobs:\n  old:\n    steps:\n      - {step}\n"),
+        );
         if step.contains("jib") {
             checkout.run(&["init"]).exits(2).says("jib:buildTar");
         }
@@ -894,4 +918,100 @@ fn copies_download_the_program_that_wrote_them() {
         let jobs = checkout.read(".gitlab/release-images.yml");
         assert!(jobs.contains(&format!("compile-from: 'git.example/acme/quorate@{commit}'\n")), "{jobs}");
     }
+}
+
+#[test]
+fn each_derived_setting_is_shown_with_its_source() {
+    let checkout = Checkout::of("https://github.com/acme/site.io");
+    checkout.write("Dockerfile", "FROM scratch\n");
+    checkout.write("flake.nix", "{ imports = [ ./nix/part.nix ]; }");
+    checkout.write("nix/part.nix", "{ perSystem = _: { packages.oci = dockerTools.buildImage { }; }; }");
+    checkout.write(".github/workflows/broken.yml", "jobs: [");
+    let old = "\
+on: { push: { tags: ['v*'] } }
+jobs:
+  image:
+    strategy: { matrix: { system: [aarch64-linux] } }
+    steps:
+      - run: nix build .#packages.${{ matrix.system }}.oci
+      - run: skopeo copy docker-archive:result docker://acme/site:$GITHUB_REF_NAME
+";
+    // PowerShell writes UTF-16.
+    let utf_16 = format!("\u{feff}{old}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+    fs::write(checkout.top().join(".github/workflows/old.yml"), utf_16).unwrap();
+    let advice = checkout.run(&["init"]).exits(0).stderr;
+    let words = advice.split_whitespace().collect::<Vec<_>>().join(" ");
+    let positions = [
+        "image docker.io/acme/site (from .github/workflows/old.yml:7; to change: `--image`)",
+        "platforms linux/arm64 (from .github/workflows/old.yml:6; to change: `--platform`)",
+        "build nix build .#oci (from .github/workflows/old.yml:6; to change: `--package`)",
+        "git tags v1.4.2 (the default",
+        "image tags v1.4.2, v1.4, v1, latest (from .github/workflows/old.yml:7",
+        ". check whether .github/workflows/broken.yml pushes images",
+        "can miss such lines",
+        "Optional:",
+    ]
+    .map(|text| words.find(text).unwrap_or_else(|| panic!("{text}: {advice}")));
+    assert!(positions.is_sorted(), "{advice}");
+    assert!(checkout.read("quorate.toml").contains("\nname = \"v{version}\"\n"));
+
+    // The name of the repository is not the name of a flake package.
+    checkout
+        .run(&["init", "--dry-run", "--image", "ghcr.io/acme/site.io", "--build", "make"])
+        .exits(0)
+        .notes("[\"site-io\"]");
+}
+
+#[test]
+fn unclear_platforms_name_the_option() {
+    let checkout = Checkout::of("https://github.com/acme/app");
+    checkout.write("Dockerfile", "FROM scratch\n");
+    let init = |platforms: &str| {
+        checkout
+            .write(".github/workflows/docker.yml", &format!("{DOCKER}          platforms: {platforms}\n"));
+        checkout.run(&["init", "--dry-run"])
+    };
+    let unclear =
+        init("${{ vars.PLATFORMS }}").exits(0).notes("platforms = [\"linux/amd64\", \"linux/arm64\"]");
+    unclear.notes("1. check the platforms (`--platform`)");
+    assert!(!init("linux/amd64").exits(0).stderr.contains("check the platforms"));
+    init("linux/amd64,linux/arm/v7").exits(2).says("docker.yml:10").says("`--platform amd64,arm64`");
+}
+
+#[test]
+fn the_platforms_of_the_current_latest_stay() {
+    let env = TestEnv::open();
+    let release = env.agreed("git-1", "1");
+    env.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(0);
+    let checkout = Checkout::of("https://github.com/acme/app");
+    checkout.write(".github/workflows/docker.yml", DOCKER);
+    let mut init = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    init.args(INIT).args(["--image", &env.repository(), "--dry-run"]).env_clear();
+    init.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", checkout.0.path());
+    let run = Run::of(init.current_dir(checkout.top())).exits(0);
+    run.notes("platforms = [\"linux/amd64\", \"linux/arm64\"]").notes("the current `latest`");
+}
+
+#[cfg(unix)]
+#[test]
+fn a_key_is_created_outside_the_checkout() {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    let checkout = Checkout::of("https://codeberg.org/acme/app");
+    let key = checkout.0.path().join(".local/state/quorate/keys/codeberg.org/acme/app/builder.key");
+    checkout.run(&[&INIT[..], &["--dry-run"]].concat()).exits(0);
+    assert!(!key.exists());
+    checkout.run(&[&INIT[..], &["--forge-login-env", "UNSET"]].concat()).exits(2).says("is not set");
+    assert!(!key.exists() && checkout.files().is_empty());
+
+    let run = checkout.run(&INIT).exits(0).notes(key.to_str().unwrap());
+    assert!(!run.stderr.contains("PRIVATE KEY") && checkout.files().len() == 2, "{}", run.stderr);
+    assert_eq!(fs::metadata(&key).unwrap().permissions().mode() & 0o777, 0o600);
+    let public = checkout.run(&["key", "public", key.to_str().unwrap()]).exits(0).stdout;
+    let policy = checkout.read("quorate.toml");
+    assert!(policy.contains(public.trim()), "{policy}");
+    // A second run keeps the key, which the forge may have already.
+    checkout.files().iter().for_each(|file| fs::remove_file(checkout.top().join(file)).unwrap());
+    checkout.run(&INIT).exits(0);
+    assert_eq!(checkout.read("quorate.toml"), policy);
 }

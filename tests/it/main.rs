@@ -25,6 +25,7 @@ mod fuzz;
 mod histories;
 mod html_report;
 mod init;
+mod init_derivation;
 mod inspect;
 mod interrupt;
 mod journal;

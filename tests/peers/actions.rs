@@ -276,6 +276,11 @@ impl<'a> Checkout<'a> {
 
     /// Runs a workflow of `actions/`.
     pub(crate) fn run(&self, workflow: &str) -> Ran {
+        self.run_for(&["push"], workflow)
+    }
+
+    /// Like [`Self::run`], for another event. `event` has the name of the event, and the options of act for it.
+    pub(crate) fn run_for(&self, event: &[&str], workflow: &str) -> Ran {
         let files = Path::new(ROOT).join("tests/peers/actions");
         let binary = Path::new(env!("CARGO_BIN_EXE_quorate"));
         let steps = tempfile::tempdir().unwrap();
@@ -284,8 +289,9 @@ impl<'a> Checkout<'a> {
             .env_clear()
             .env("PATH", self.programs())
             .env("HOME", self.env.folder())
+            .args(event)
+            .args(["--platform=linux-amd64=-self-hosted", "--platform=quorate=-self-hosted"])
             .args([
-                "push",
                 "--platform",
                 "ubuntu-latest=-self-hosted",
                 "--platform",

@@ -24,7 +24,7 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 /// A workflow that pushes `latest` today.
 const OLD_WORKFLOW: &str = "on: push\njobs:\n  docker:\n    runs-on: ubuntu-latest\n    steps:\n      \
     - uses: docker/build-push-action@v6\n        with:\n          platforms: linux/amd64,linux/arm64\n          \
-    tags: registry.example/acme/app:latest\n";
+    tags: registry.example/acme/app:latest\n          push: true\n";
 
 /// What a maintainer does before the jobs run.
 enum Change {
@@ -32,8 +32,16 @@ enum Change {
     Release,
     /// Tags a fix on top of this version.
     Hotfix(&'static str),
-    /// Withdraws this version in the policy, and runs the jobs of an existing git tag again.
+    /// Withdraws this version in the policy, and starts the jobs by hand for an existing release.
     Withdrawal(&'static str),
+}
+
+/// What starts the jobs.
+#[derive(Clone, Copy)]
+enum Trigger<'a> {
+    GitTag(&'a str),
+    /// A maintainer, with this version as the input.
+    Manual(&'a str),
 }
 
 /// The change, the version whose jobs run, and the versions that `latest`, `1` and `1.0` name afterwards.
@@ -123,8 +131,8 @@ impl<'a> Project<'a> {
         self.checkout.git(&["tag", &format!("v{version}")]);
     }
 
-    /// Goes through [`STEPS`]. `run` runs the jobs of a git tag, which is checked out, and returns their log.
-    fn releases(mut self, run: impl Fn(&mut Checkout, &str) -> String) {
+    /// Goes through [`STEPS`]. `run` runs the jobs of the commit that is checked out, and returns their log.
+    fn releases(mut self, run: impl Fn(&mut Checkout, Trigger<'_>) -> String) {
         self.commit("use quorate");
         for (change, version, named) in STEPS {
             match change {
@@ -141,8 +149,13 @@ impl<'a> Project<'a> {
                 }
             }
             let git_tag = format!("v{version}");
-            self.checkout.git(&["checkout", "-q", &git_tag]);
-            let log = run(&mut self.checkout, &git_tag);
+            let trigger = if let Change::Withdrawal(_) = change {
+                Trigger::Manual(version)
+            } else {
+                self.checkout.git(&["checkout", "-q", &git_tag]);
+                Trigger::GitTag(&git_tag)
+            };
+            let log = run(&mut self.checkout, trigger);
             self.checkout.git(&["checkout", "-q", "main"]);
             // Artifacts belong to one run.
             fs::remove_dir_all(self.checkout.path("artifacts")).unwrap();
@@ -172,7 +185,15 @@ impl<'a> Project<'a> {
         self.checkout.left =
             Some(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs/script").into());
         self.checkout.for_act(&["quorate-images.yml", "quorate-release.yml"]);
-        self.releases(|checkout, git_tag| {
+        self.releases(|checkout, trigger| {
+            let git_tag = match trigger {
+                Trigger::GitTag(git_tag) => git_tag,
+                Trigger::Manual(version) => {
+                    let file = checkout.path("repository/.github/workflows/release-images.yml");
+                    let event = ["workflow_dispatch", "--input", &format!("release={version}")];
+                    return checkout.run_for(&event, file.to_str().unwrap()).exits(0).log;
+                }
+            };
             let (git_ref, commit) = (format!("refs/tags/{git_tag}"), checkout.git(&["rev-parse", "HEAD"]));
             let mut job = github_job("acme/app", "release-images.yml", &git_ref, &commit);
             job["job_workflow_ref"] =
@@ -265,11 +286,15 @@ fn gitlab(programs: [&Path; 2]) {
     project.checkout.environment.push(("QUORATE_BINARY", PROGRAM.to_owned()));
 
     let logins = json!({"auths": {project.checkout.env.host(): {"auth": STANDARD.encode("ci:secret")}}});
-    project.releases(|checkout, git_tag| {
+    project.releases(|checkout, trigger| {
         let mut gitlab = GitLab::new(checkout, programs);
         gitlab.set_for("quorate", "DOCKER_AUTH_CONFIG", &logins.to_string());
-        gitlab.set("CI_COMMIT_TAG", git_tag);
-        let log = gitlab.create_pipeline(checkout).run(&[]).passes();
+        let (variable, value, jobs) = match trigger {
+            Trigger::GitTag(git_tag) => ("CI_COMMIT_TAG", git_tag, &[][..]),
+            Trigger::Manual(version) => ("RELEASE", version, &["quorate:move-latest"][..]),
+        };
+        gitlab.set(variable, value);
+        let log = gitlab.create_pipeline(checkout).run(jobs).passes();
         assert_eq!(log.matches("cargo in ").count(), 1, "{log}");
         assert!(!log.contains("note: using the policy"), "each command gets the input `policy`: {log}");
         log

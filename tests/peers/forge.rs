@@ -29,7 +29,7 @@ const ORGANISATION: &str = "shop";
 const REPOSITORY: &str = "shop/app";
 const WORKFLOW: &str = ".gitea/workflows/release-images.yml";
 const BUILD: &str = "sh ./build";
-const RUNNER_LABELS: [&str; 2] = ["nix-x86_64-linux", "nix-aarch64-linux"];
+const RUNNER_LABELS: [&str; 3] = ["linux-amd64", "linux-arm64", "quorate"];
 /// The name of the second builder, of its account and of its home folder.
 const SECOND_BUILDER: &str = "friend";
 
@@ -74,8 +74,9 @@ fn release_on_gitea([gitea, modules, runner, node, bwrap, cosign, skopeo]: [&Pat
     project.assert_tags([("latest", "1.1.0"), ("1", "1.1.0"), ("1.0", "1.0.1")]);
 
     project.withdraw("1.1.0");
-    hotfix.rerun_job("release");
-    hotfix.wait_for_job("release", "success");
+    gitea
+        .start_workflow(REPOSITORY, "release-images.yml", &json!({ "release": "1.0.1" }))
+        .wait_for_job("release", "success");
     project.assert_tags([("latest", "1.0.1"), ("1", "1.0.1"), ("1.0", "1.0.1")]);
     assert_contains(&project.verify("1.1.0").exits(1).stdout, "withdrawn");
 
@@ -186,24 +187,45 @@ impl<'a> ForgeProject<'a> {
         self.run(&["resolve", &self.image(tag)]).exits(0).stdout.trim().to_owned()
     }
 
+    /// Runs `init` with this login of the forge.
+    fn run_init(&self, login: &str) -> Run {
+        let mut init = self.quorate(&["init", "--forge=gitea", "--forge-login-env=LOGIN", "--build", BUILD]);
+        init.env("LOGIN", login).env("QUORATE_TRUSTED_ROOT", "../root.json");
+        Run::of(init.env("QUORATE_REKOR_URL", self.log.url()).env("QUORATE_TSA_URL", self.tsa.url()))
+    }
+
+    /// `init` creates the key and the token, stores both, and protects the git tags. Three steps are left.
     fn follow_steps_of_init(&self) {
-        self.run(&["key", "generate", "../builder.key"]).exits(0);
-        let mut init = self.quorate(&["init", "--forge=gitea", "--public-key=../builder.key.pub"]);
-        init.args(["--build", BUILD]).env("QUORATE_TRUSTED_ROOT", "../root.json");
-        init.env("QUORATE_REKOR_URL", self.log.url()).env("QUORATE_TSA_URL", self.tsa.url());
-        let steps = Run::of(&mut init).exits(0).stderr;
-        for name in ["BUILDER_KEY", "REGISTRY_TOKEN", "settings/tags"].into_iter().chain(RUNNER_LABELS) {
-            assert_contains(&steps, name);
+        self.run_init(&format!("{USER}:wrong")).exits(2).says("refused the login");
+        assert!(!self.checkout().join("quorate.toml").exists());
+        let advice = self.run_init(&format!("{USER}:{PASSWORD}")).exits(0).stderr;
+        let steps = ["  1. provide a runner", "  2. commit the files", "  3. release:"];
+        for text in steps
+            .into_iter()
+            .chain(RUNNER_LABELS)
+            .chain(["--trusted-root trusted_root.json --signing-config"])
+        {
+            assert_contains(&advice, text);
         }
+        let rules = self.gitea.call("GET", &format!("repos/{REPOSITORY}/tag_protections"), &Value::Null);
+        assert_eq!(
+            (&rules[0]["name_pattern"], &rules[0]["whitelist_usernames"]),
+            (&json!("v*"), &json!([USER]))
+        );
+
+        // A second run changes no secret.
+        for file in ["quorate.toml", WORKFLOW] {
+            fs::remove_file(self.checkout().join(file)).unwrap();
+        }
+        self.run_init(&format!("{USER}:{PASSWORD}"))
+            .exits(0)
+            .notes("BUILDER_KEY was not stored: the secret exists already");
+
         let generated = files(&self.checkout());
         for file in generated.iter().filter(|file| file.extension().is_some_and(|end| end == "yml")) {
             use_stand_ins(file);
         }
-        self.add_secret("BUILDER_KEY", &self.read("../builder.key"));
-        self.add_secret("REGISTRY_TOKEN", &self.gitea.create_token(USER, "write:package"));
         self.push_changes("Release with quorate");
-        let protection = json!({ "name_pattern": "v*", "whitelist_usernames": [USER] });
-        self.gitea.call("POST", &format!("repos/{REPOSITORY}/tag_protections"), &protection);
     }
 
     /// Commits a change, pushes its git tag, and returns the run that it starts.
@@ -258,7 +280,7 @@ impl<'a> ForgeProject<'a> {
         self.run(&["key", "generate", "../record.key"]).exits(0);
         self.write("record.key.pub", &self.read("../record.key.pub"));
         self.add_secret("RECORD_KEY", &self.read("../record.key"));
-        self.edit(WORKFLOW, "--wait 30m", "--wait 2h --record --key env:RECORD_KEY");
+        self.edit(WORKFLOW, "--wait 2h", "--wait 2h --record --key env:RECORD_KEY");
         self.edit(WORKFLOW, "      LOGIN:", "      RECORD_KEY: ${{ secrets.RECORD_KEY }}\n      LOGIN:");
         self.push_changes("Require two builders");
     }

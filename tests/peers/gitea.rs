@@ -153,7 +153,19 @@ impl Gitea {
         Process::start(&mut runner("daemon"), &home.join("log"), |_| Some(())).0
     }
 
-    /// Waits until the push of a git tag has started a run of a workflow.
+    /// Presses "Run workflow" on the default branch.
+    pub(crate) fn start_workflow<'a>(
+        &'a self,
+        repository: &'a str,
+        file: &str,
+        inputs: &Value,
+    ) -> WorkflowRun<'a> {
+        let path = format!("repos/{repository}/actions/workflows/{file}/dispatches");
+        self.call("POST", &path, &json!({ "ref": "refs/heads/main", "inputs": inputs }));
+        self.find_run(repository, "main")
+    }
+
+    /// Waits until a workflow has started for a git tag or a branch.
     pub(crate) fn find_run<'a>(&'a self, repository: &'a str, git_tag: &str) -> WorkflowRun<'a> {
         let mut found = None;
         poll_until("a run of the workflow", || {
@@ -220,11 +232,5 @@ impl WorkflowRun<'_> {
     /// Presses "Re-run all jobs".
     pub(crate) fn rerun_all_jobs(&self) {
         self.gitea.submit_form(&format!("{}/actions/runs/{}/rerun", self.repository, self.number), "");
-    }
-
-    pub(crate) fn rerun_job(&self, name: &str) {
-        let index = self.list_jobs().iter().position(|job| job["name"] == name).unwrap();
-        let path = format!("{}/actions/runs/{}/jobs/{index}/rerun", self.repository, self.number);
-        self.gitea.submit_form(&path, "");
     }
 }

@@ -63,6 +63,13 @@ impl Run {
         self
     }
 
+    /// Asserts that stderr contains `text`.
+    #[track_caller]
+    pub fn notes(self, text: &str) -> Self {
+        assert!(self.stderr.contains(text), "{text:?} is not in: {}", self.stderr);
+        self
+    }
+
     /// Asserts that stderr begins with `error:` and contains `text`.
     #[track_caller]
     pub fn says(self, text: &str) -> Self {

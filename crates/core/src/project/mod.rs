@@ -3,7 +3,9 @@
 //! These files control releases, and inputs such as remote URLs are untrusted. Names are therefore parsed
 //! into types that cannot contain quotes, line breaks or expressions.
 
+mod derived;
 mod existing;
+mod flake;
 mod home;
 mod pieces;
 mod release_tags;
@@ -11,16 +13,21 @@ mod template;
 mod workflow;
 
 #[doc(hidden)]
-pub use existing::{BuildTool, Latest, OldWorkflow};
+pub use derived::{Derived, NewBuild, ReleaseJobs};
+#[doc(hidden)]
+pub use existing::{DockerfileBuild, FileLine, Latest, OldBuild, OldJobs, PushingLine};
+pub use flake::image_package;
+#[doc(hidden)]
+pub use flake::{FlakeImage, find_flake_images};
 pub use home::{Home, HomeError};
-pub use pieces::{Package, PackageError, Pieces, PiecesError, image_package};
+pub use pieces::{Package, PackageError, Pieces, PiecesError};
 #[doc(hidden)]
 pub use release_tags::ReleaseTags;
 
 use std::str::FromStr;
 
 use crate::attestation::PublicKey;
-use crate::oci::{Digest, Reference, Repository, System};
+use crate::oci::{Digest, Reference, Repository, System, Tag};
 
 /// The path of the policy, from the top of the checkout.
 pub const POLICY: &str = "quorate.toml";
@@ -32,6 +39,18 @@ pub const TRUSTED_ROOT: &str = "trusted_root.json";
 /// The services of a private Sigstore, from the top of the checkout.
 #[doc(hidden)]
 pub const SIGNING_CONFIG: &str = "signing_config.json";
+
+/// The CI secret with the private key of the jobs.
+#[doc(hidden)]
+pub const BUILDER_KEY_SECRET: &str = "BUILDER_KEY";
+
+/// The CI secret with the token for the registry, on Forgejo and Gitea.
+#[doc(hidden)]
+pub const REGISTRY_TOKEN_SECRET: &str = "REGISTRY_TOKEN";
+
+/// The label of the runner whose jobs have the secrets, on Forgejo and Gitea.
+#[doc(hidden)]
+pub const SIGNING_RUNNER: &str = "quorate";
 
 /// The comment below a `san` with `*`. Older webhooks refuse the setting, so `init` does not make it.
 const MONITOR_COMMENT: &str = "# `quorate monitor` cannot search the public Rekor v1 for a `san` with `*`. To monitor this builder, \
@@ -69,6 +88,8 @@ pub struct Project {
     source: Option<Pieces>,
     extras: Extras,
     tags: ReleaseTags,
+    /// The text before the version in the tags of the image.
+    image_tag_prefix: String,
 }
 
 /// The optional settings of a project.
@@ -171,18 +192,19 @@ impl Forge {
         matches!(self, Self::Forgejo | Self::Gitea) || pieces.home().host() == home.host()
     }
 
-    /// A command that builds the image of a Dockerfile, with programs that its runners usually have.
+    /// A command that builds the image of a Dockerfile, with programs that the forge's runners usually have. `options` is
+    /// empty or ends with a space.
     #[doc(hidden)]
-    pub fn dockerfile_build(self) -> &'static str {
+    pub fn compose_dockerfile_build(self, options: &str, context: &str) -> String {
         match self {
-            Self::GitLab => {
-                "buildah build --timestamp \"$SOURCE_DATE_EPOCH\" --omit-history --identity-label=false --tag image . \
-                 && buildah push image \"oci:$RESULT\""
-            }
-            Self::GitHub | Self::Forgejo | Self::Gitea => {
-                "docker buildx create --use && docker buildx build --provenance=false --output \
-                 \"type=oci,dest=$RESULT,rewrite-timestamp=true\" ."
-            }
+            Self::GitLab => format!(
+                "buildah build {options}--timestamp \"$SOURCE_DATE_EPOCH\" --omit-history --identity-label=false --tag image \
+                 {context} && buildah push image \"oci:$RESULT\""
+            ),
+            Self::GitHub | Self::Forgejo | Self::Gitea => format!(
+                "docker buildx create --use && docker buildx build {options}--provenance=false --output \
+                 \"type=oci,dest=$RESULT,rewrite-timestamp=true\" {context}"
+            ),
         }
     }
 
@@ -260,13 +282,53 @@ impl Project {
             return Err(ProjectError::NoJobImage);
         }
         let tags = ReleaseTags::default();
-        Ok(Self { forge, home, image, systems, package, pieces, source: None, extras, tags })
+        Ok(Self {
+            forge,
+            home,
+            image,
+            systems,
+            package,
+            pieces,
+            source: None,
+            extras,
+            tags,
+            image_tag_prefix: String::new(),
+        })
     }
 
     /// Sets the form of the git tags that start a release.
     #[doc(hidden)]
     pub fn with_tags(self, tags: ReleaseTags) -> Self {
         Self { tags, ..self }
+    }
+
+    /// Sets the text before the version in the tags of the image. It is ignored if it is not the start of a tag.
+    #[doc(hidden)]
+    pub fn with_image_tag_prefix(self, prefix: &str) -> Self {
+        let is_valid = format!("{prefix}1").parse::<Tag>().is_ok();
+        Self { image_tag_prefix: if is_valid { prefix.to_owned() } else { String::new() }, ..self }
+    }
+
+    /// The tag of the image for a version.
+    #[doc(hidden)]
+    pub fn image_tag(&self, version: &str) -> String {
+        format!("{}{version}", self.image_tag_prefix)
+    }
+
+    /// The label of the runner that builds for a system, on GitLab, Forgejo and Gitea.
+    #[doc(hidden)]
+    pub fn runner_label(&self, system: System) -> String {
+        if self.forge == Forge::GitLab || self.build().is_none() {
+            format!("nix-{system}")
+        } else {
+            format!("linux-{}", system.suffix())
+        }
+    }
+
+    /// Whether the jobs use the files [`TRUSTED_ROOT`] and [`SIGNING_CONFIG`].
+    #[doc(hidden)]
+    pub fn has_sigstore_files(&self) -> [bool; 2] {
+        [self.extras.trusted_root, self.extras.signing_config]
     }
 
     /// Sets the source that GitLab jobs compile if they can neither find nor download `quorate`.
@@ -375,17 +437,17 @@ sources = ["{source}"] # with the same upper and lower case as on the forge
 targets = ["{target}"] # the `--target` of the votes
 refs = ["{refs}"] # builds of branches and of other git tags are never approved
 {git_tags}{agree}
-# The git tag `{example}` creates `1.4.2`, which never moves. `1.4`, `1` and `latest` follow the newest release.
+# The git tag `{example}` creates `{prefix}1.4.2`, which never moves. `{prefix}1.4`, `{prefix}1` and `latest` follow the newest release.
 [[image.tag]]
-name = "{{version}}"
+name = "{prefix}{{version}}"
 rule = "immutable"
 
 [[image.tag]]
-name = "{{major}}.{{minor}}"
+name = "{prefix}{{major}}.{{minor}}"
 rule = "newest"
 
 [[image.tag]]
-name = "{{major}}"
+name = "{prefix}{{major}}"
 rule = "newest"
 
 [[image.tag]]
@@ -398,6 +460,7 @@ name = "{builder}"
 operator = "{operator}"
 {identity}"#,
             image = self.image,
+            prefix = self.image_tag_prefix,
             pattern = self.tags.tag("*"),
             git_tags = self.tags.line(),
             example = self.tags.tag("1.4.2"),

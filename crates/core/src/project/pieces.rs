@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use super::{Home, HomeError};
 use crate::attestation::{Commit, predicate::CommitError};
+use crate::oci::Repository;
 
 /// A package of a flake, `packages.<system>.<package>`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,6 +40,14 @@ impl Package {
     /// The name of the package.
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+
+    /// A name for the result of a build command, from the last part of the image's repository.
+    #[doc(hidden)]
+    pub fn name_after(image: &Repository) -> Self {
+        let name = image.path().rsplit('/').next().unwrap_or_default();
+        let name: String = name.replace('.', "-").chars().take(90).collect();
+        name.parse().unwrap_or_else(|_| Self(format!("image-{name}")))
     }
 }
 
@@ -81,21 +90,6 @@ impl FromStr for Pieces {
     }
 }
 
-/// The package `…-image` of a `flake.nix`, if there is exactly one.
-pub fn image_package(flake: &str) -> Option<Package> {
-    let code = flake.lines().filter(|line| !line.trim_start().starts_with('#'));
-    // `app-image =`, also as the end of `packages.x86_64-linux.app-image =`.
-    let before_equals = code.flat_map(|line| line.split('=').rev().skip(1));
-    let named = before_equals.filter_map(|text| text.trim_end().rsplit([' ', '\t', '.', '{']).next());
-    let mut images: Vec<&str> = named.filter(|name| name.ends_with("-image")).collect();
-    images.sort_unstable();
-    images.dedup();
-    match images[..] {
-        [image] => image.parse().ok(),
-        _ => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -114,23 +108,5 @@ mod tests {
             assert!(text.parse::<Pieces>().is_err(), "{text:?}");
         }
         assert!(format!("OWNER/quorate@{commit}").parse::<Pieces>().is_err(), "the host is written out");
-    }
-
-    #[test]
-    fn a_package_is_found_if_it_is_unambiguous() {
-        let found = |flake: &str| image_package(flake).map(|package| package.as_str().to_owned());
-        for flake in [
-            "packages.x86_64-linux.app-image = x;\npackages.aarch64-linux.app-image = x;",
-            "  app-image = pkgs.dockerTools.buildImage { name = \"app\"; };\n  # other-image = 1;",
-            "{ app-image = 1; }",
-            "packages.x86_64-linux = { app-image = 1; };",
-        ] {
-            assert_eq!(found(flake).as_deref(), Some("app-image"), "{flake}");
-        }
-        for flake in
-            ["", "a-image = 1;\nb-image = 2;", "\"${name}-image\" = 1;", "image = 1;", "# app-image = 1"]
-        {
-            assert_eq!(found(flake), None, "{flake}");
-        }
     }
 }

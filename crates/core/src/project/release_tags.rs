@@ -48,6 +48,11 @@ impl ReleaseTags {
         (has_two_numbers && is_plain).then(|| Self { prefix: prefix.to_owned(), is_unusual, highest: None })
     }
 
+    /// The existing git tag with the highest version.
+    pub fn highest_tag(&self) -> Option<String> {
+        self.highest.as_ref().map(|version| self.tag(&version.to_string()))
+    }
+
     /// The git tag of a version.
     pub fn tag(&self, version: &str) -> String {
         format!("{}{version}", self.prefix)

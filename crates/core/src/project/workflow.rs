@@ -17,7 +17,7 @@ pub(super) const IMAGES: &str = ".github/workflows/images.yml";
 pub(super) const OWN_IMAGES: &str = ".github/workflows/quorate-images.yml";
 
 /// The default systems of `images.yml`.
-const DEFAULT_SYSTEMS: [&str; 2] = ["x86_64-linux", "aarch64-linux"];
+pub(super) const DEFAULT_SYSTEMS: [&str; 2] = ["x86_64-linux", "aarch64-linux"];
 
 pub(super) fn text(project: &Project) -> String {
     match project.forge {
@@ -74,6 +74,7 @@ fn collect_common_values(project: &Project) -> TemplateValues {
     TemplateValues::default()
         .with_plain("tag_pattern", &pattern)
         .with_plain("trigger", &trigger)
+        .with_plain("example_tag", &project.image_tag("1.4.1"))
         .with_quoted("package", project.package.as_str())
         .with_quoted("build", project.build())
         .with_quoted("builder", project.forge.builder())
@@ -154,10 +155,10 @@ fn render_forgejo(project: &Project) -> String {
         .with_plain("registry_user", user)
         .with_plain("target", project.package.as_str())
         .with_plain("image_jobs", &image_jobs.join(", "))
-        .with_plain("first_system", project.systems.first().map_or(DEFAULT_SYSTEMS[0], System::as_str))
         .with_plain("suffixes", &suffixes.join(","));
     let add_system = |system: &System| {
-        values.clone().with_plain("system", system.as_str()).with_plain("suffix", system.suffix())
+        let values = values.clone().with_plain("runner", &project.runner_label(*system));
+        values.with_plain("system", system.as_str()).with_plain("suffix", system.suffix())
     };
     values.fill_template(FORGEJO_TEMPLATE, &project.systems.iter().map(add_system).collect::<Vec<_>>())
 }

@@ -1,18 +1,26 @@
-# A git tag `__tag_pattern__` is built, signed, and released if quorate.toml of the default branch approves it. The runners need
-# __build_programs__, node and quorate. If they keep their machines between jobs, let the jobs `image` and `release` run on others
-# than the jobs `build`: a build can leave a program that reads the key.
+# A git tag `__tag_pattern__` is built, signed, and released if quorate.toml of the default branch approves it.
+#
+# The runners of the jobs `build` need git, node and __build_programs__.
+# The runner `quorate` needs git, node and quorate. It should be another machine: a build can leave a program that reads
+# the key. Only one job `release` should run at a time, so push one git tag after the other.
 name: release images
 on:
   push:
     tags:
       - __trigger__
+  workflow_dispatch:
+    inputs:
+      release:
+        description: After a withdrawal, the image tag of a valid release, such as __example_tag__. `latest` moves at once
+        required: true
 env: #if has_sigstore
   QUORATE_TRUSTED_ROOT: 'trusted_root.json' #if has_trusted_root
   QUORATE_SIGNING_CONFIG: 'signing_config.json' #if has_signing_config
 jobs:
   #each system
   build-__suffix__:
-    runs-on: nix-__system__
+    if: github.event_name == 'push'
+    runs-on: __runner__
     outputs:
       built: ${{ steps.build.outputs.built }}
     steps:
@@ -28,7 +36,7 @@ jobs:
           keep: build-__suffix__
   image-__suffix__:
     needs: build-__suffix__
-    runs-on: nix-__system__
+    runs-on: quorate
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
@@ -52,10 +60,11 @@ jobs:
   #end
   release:
     needs: [__image_jobs__]
-    runs-on: nix-__first_system__
+    if: success() || github.event_name == 'workflow_dispatch'
+    runs-on: quorate
     env:
-      CANDIDATE: '__repository__:git-${{ github.sha }}'
-      COMMIT: ${{ github.sha }}
+      CANDIDATE: __repository__:${{ github.event.inputs.release || format('git-{0}', github.sha) }}
+      COMMIT: ${{ github.event_name == 'push' && github.sha || 'any' }}
       QUORATE_POLICY: quorate.toml
       QUORATE_CREDS_ENV: LOGIN
       LOGIN: ${{ __registry_user__ }}:${{ secrets.REGISTRY_TOKEN }}
@@ -71,5 +80,8 @@ jobs:
         with:
           ref: ${{ github.event.repository.default_branch }}
           persist-credentials: false
-      - run: quorate assemble "$CANDIDATE" --from-tags "$CANDIDATE" --arch __suffixes__
-      - run: quorate promote "$CANDIDATE" --expect-commit "$COMMIT" --wait 30m
+      - if: github.event_name == 'push'
+        run: quorate assemble "$CANDIDATE" --from-tags "$CANDIDATE" --arch __suffixes__
+      - if: github.event_name == 'workflow_dispatch'
+        run: quorate verify "$CANDIDATE"
+      - run: quorate promote "$CANDIDATE" --expect-commit "$COMMIT" --wait 2h

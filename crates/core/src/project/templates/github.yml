@@ -4,9 +4,15 @@ on:
   push:
     tags:
       - __trigger__
+  workflow_dispatch:
+    inputs:
+      release:
+        description: After a withdrawal, the image tag of a valid release, such as __example_tag__. `latest` moves at once
+        required: true
 permissions: {}
 jobs:
   images:
+    if: github.event_name == 'push'
     uses: __images_workflow__
     permissions: { contents: read, packages: write, id-token: write }
     with:
@@ -26,6 +32,7 @@ jobs:
       REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }} #if registry
   release:
     needs: images
+    if: success() || github.event_name == 'workflow_dispatch'
     uses: __release_workflow__
     permissions: { contents: read, packages: write }
     with:
@@ -36,6 +43,8 @@ jobs:
       trusted-root: 'trusted_root.json' #if has_trusted_root
       signing-config: 'signing_config.json' #if has_signing_config
       adopt: __adopt__
+      wait: 2h # for the votes of other builders
+      release: ${{ inputs.release }}
       quorate: '${{ needs.images.outputs.quorate }}'
     secrets: #if registry
       REGISTRY_USERNAME: ${{ secrets.REGISTRY_USERNAME }} #if registry

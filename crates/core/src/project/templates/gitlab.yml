@@ -13,6 +13,14 @@ include:
       policy: 'quorate.toml'
       adopt: __adopt__
       promote-if: '$CI_COMMIT_TAG'
+# After a withdrawal, start this job with the variable RELEASE: the image tag of a valid release, such as __example_tag__.
+quorate:move-latest:
+  extends: quorate:promote
+  needs: []
+  rules:
+    - { if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH, when: manual, allow_failure: true }
+  variables:
+    QUORATE_JOB_MANUAL: 'true'
 variables: #if has_sigstore
   QUORATE_TRUSTED_ROOT: 'trusted_root.json' #if has_trusted_root
   QUORATE_SIGNING_CONFIG: 'signing_config.json' #if has_signing_config

@@ -1,25 +1,29 @@
 //! `init`: writes a policy and a workflow for a project that has none.
 
+mod builder_key;
+mod forge_settings;
+mod search;
+
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+pub(crate) use self::builder_key::BuilderKey;
+pub(crate) use self::forge_settings::ForgeApi;
+pub(crate) use self::search::{detect_forge, find_image_packages, find_old_jobs};
 use crate::ci::git;
 use crate::clock;
 use crate::error::Error;
 use crate::files;
 use crate::files::new_files;
-use crate::oci::Repository;
+use crate::oci::{ImageIndex, Platform, Repository};
 use crate::policy::Policy;
 use crate::project::{
-    BuildTool, Forge, Home, HomeError, Latest, NewFile, OldWorkflow, Package, Project, ReleaseTags,
-    SIGNING_CONFIG, TRUSTED_ROOT, image_package,
+    Home, HomeError, Latest, NewFile, Package, Project, ReleaseTags, SIGNING_CONFIG, TRUSTED_ROOT,
+    image_package,
 };
 use crate::registry::{Access, Registry};
 use crate::sigstore::signing_config::Services;
-
-/// A larger CI file is not searched.
-const MAX_WORKFLOW: usize = 1 << 20;
 
 /// A git checkout that the files are written for.
 #[derive(Debug, Clone)]
@@ -90,66 +94,24 @@ pub fn free(top: &Path, paths: &[&str]) -> Result<(), Error> {
     paths.iter().try_for_each(|path| new_files::free(top, Path::new(path)))
 }
 
-/// The forge of a checkout, if its CI files show that.
-pub(crate) fn forge(top: &Path) -> Option<Forge> {
-    [(".gitlab-ci.yml", Forge::GitLab), (".forgejo", Forge::Forgejo), (".gitea", Forge::Gitea)]
-        .into_iter()
-        .find_map(|(file, forge)| top.join(file).exists().then_some(forge))
-}
-
-/// Whether a checkout has a file that describes an image.
-pub(crate) fn has_dockerfile(top: &Path) -> bool {
-    ["Dockerfile", "Containerfile"].iter().any(|file| top.join(file).is_file())
-}
-
-/// The command that builds the `Dockerfile` or `Containerfile` of a checkout.
-pub(crate) fn dockerfile_build(top: &Path, forge: Forge) -> String {
-    let command = forge.dockerfile_build();
-    if top.join("Dockerfile").is_file() {
-        return command.to_owned();
-    }
-    // buildah finds a `Containerfile` by default, but buildx does not.
-    command.replace("buildx build", "buildx build --file Containerfile")
-}
-
-/// The command that builds the image with ko, if an old workflow uses ko. It needs only Go.
-pub(crate) fn ko_build(old: &[OldWorkflow]) -> Option<String> {
-    old.iter().find_map(|workflow| match &workflow.tool {
-        Some(BuildTool::Ko(package)) => Some(format!(
-            "go run github.com/google/ko@v0.18.0 build --push=false --sbom=none --platform \"linux/$(go env GOARCH)\" \
-             --oci-layout-path \"$RESULT\" {package}"
-        )),
+/// The image that the tag `latest` names, and its platforms if it is an index.
+pub(crate) async fn read_latest(registry: &Registry, repository: &Repository) -> (Latest, Vec<Platform>) {
+    let found = match ("latest".parse(), registry.announce(repository, Access::Pull)) {
+        (Ok(tag), Ok(())) => registry.manifest(&repository.at_tag(tag)).await.ok(),
         _ => None,
-    })
-}
-
-/// The CI workflows of a checkout that push images.
-pub(crate) fn old_workflows(top: &Path) -> Vec<OldWorkflow> {
-    let folders = [".github/workflows", ".forgejo/workflows", ".gitea/workflows"];
-    let listed = folders.iter().flat_map(|folder| {
-        let entries = std::fs::read_dir(top.join(folder)).into_iter().flatten().flatten();
-        entries.map(move |entry| format!("{folder}/{}", entry.file_name().to_string_lossy()))
-    });
-    let mut paths: Vec<String> = listed.chain([".gitlab-ci.yml".to_owned()]).collect();
-    paths.retain(|path| Path::new(path).extension().is_some_and(|end| end == "yml" || end == "yaml"));
-    paths.sort();
-    let workflow = |path: &String| {
-        let bytes = files::read(&top.join(path)).ok().filter(|bytes| bytes.len() <= MAX_WORKFLOW)?;
-        OldWorkflow::find(path, &String::from_utf8_lossy(&bytes))
     };
-    paths.iter().filter_map(workflow).collect()
-}
-
-/// The image that the tag `latest` names.
-pub(crate) async fn latest(registry: &Registry, repository: &Repository) -> Latest {
-    let Ok(tag) = "latest".parse() else { return Latest::Unknown };
-    if registry.announce(repository, Access::Pull).is_err() {
-        return Latest::Unknown;
-    }
-    match registry.digest_now(&repository.at_tag(tag)).await {
-        Ok(Some(digest)) => Latest::Names(digest),
-        Ok(None) => Latest::Absent,
-        Err(_) => Latest::Unknown,
+    match found {
+        None => (Latest::Unknown, Vec::new()),
+        Some(None) => (Latest::Absent, Vec::new()),
+        Some(Some(manifest)) => {
+            let children = ImageIndex::parse(manifest.bytes).map(|index| index.manifests).unwrap_or_default();
+            // BuildKit gives its attestations the platform `unknown/unknown`.
+            let platforms = children.into_iter().filter_map(|child| child.platform);
+            (
+                Latest::Names(manifest.digest),
+                platforms.filter(|platform| platform.os() != "unknown").collect(),
+            )
+        }
     }
 }
 

@@ -1,0 +1,54 @@
+//! The key that `init` creates for the CI jobs, if they cannot sign without a key and the user gives none.
+
+use std::path::PathBuf;
+
+use crate::attestation::PublicKey;
+use crate::credentials::Secret;
+use crate::error::Error;
+use crate::files;
+use crate::project::Home;
+use crate::sigstore::signer::{KeyPair, KeySource};
+
+/// A private key, and its file. The file is outside the checkout, so that no commit and no image can contain it.
+pub(crate) struct BuilderKey {
+    pub(crate) file: PathBuf,
+    pub(crate) public: PublicKey,
+    /// The key as PEM.
+    pub(crate) private: Secret,
+}
+
+impl BuilderKey {
+    /// The file for the key of a project. `None` without a home folder.
+    pub(crate) fn locate(home: &Home) -> Option<PathBuf> {
+        Some(files::state("keys")?.join(home.host()).join(home.path()).join("builder.key"))
+    }
+
+    /// The key of an earlier run, or else a new key. Nothing is written.
+    pub(crate) fn load_or_generate(file: PathBuf) -> Result<Self, Error> {
+        let (pair, pem) = if files::is_absent(&file) {
+            KeyPair::generate()?
+        } else {
+            let bytes = files::read(&file).map_err(|error| {
+                Error::request(format!("cannot read `{}`", file.display())).because(error)
+            })?;
+            let pair = KeyPair::load(&KeySource::File(file.clone()), "QUORATE_KEY_PASSPHRASE")?;
+            (pair, String::from_utf8_lossy(&bytes).into_owned())
+        };
+        Ok(Self { file, public: pair.public().clone(), private: Secret::new(pem) })
+    }
+
+    /// Writes a new key to its file, which only the user can read.
+    pub(crate) fn save(&self) -> Result<(), Error> {
+        if !files::is_absent(&self.file) {
+            return Ok(());
+        }
+        let created = self.file.parent().map_or(Ok(()), std::fs::create_dir_all);
+        created.and_then(|()| files::write_new(&self.file, self.private.expose().as_bytes(), true)).map_err(
+            |error| {
+                Error::request(format!("cannot write the key of the CI jobs to `{}`", self.file.display()))
+                    .because(error)
+                    .hint("create a key with `quorate key generate FILE`, and add `--public-key FILE.pub`")
+            },
+        )
+    }
+}

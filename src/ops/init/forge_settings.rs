@@ -1,0 +1,173 @@
+//! Stores the secrets of the jobs and protects the git tags of releases, through the API of Forgejo and Gitea.
+//!
+//! Existing secrets and rules never change.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use reqwest::Method;
+use serde_json::{Value, json};
+use url::Url;
+
+use crate::clock;
+use crate::credentials::Secret;
+use crate::error::Error;
+use crate::http::service::{Service, Trouble, refused};
+use crate::project::{BUILDER_KEY_SECRET, Home, Project, REGISTRY_TOKEN_SECRET};
+use crate::report::init::ForgeChanges;
+
+/// A repository with more pages of secrets is not changed.
+const MAX_SECRET_PAGES: usize = 20;
+
+/// The API of a repository on Forgejo or Gitea, with the login of an owner.
+pub(crate) struct ForgeApi {
+    service: Service,
+    /// The address of `api/v1`.
+    base: Url,
+    owner: String,
+    name: String,
+    user: String,
+    authorization: Secret,
+    /// The names of the repository's secrets.
+    existing_secrets: Vec<String>,
+}
+
+impl ForgeApi {
+    /// Checks that `login`, which is `user:password`, may change the settings of the repository.
+    pub(crate) async fn log_in(service: Service, home: &Home, login: &Secret) -> Result<Self, Error> {
+        let (user, _) = login.expose().split_once(':').ok_or_else(|| {
+            Error::request("the variable of `--forge-login-env` has no `:`").hint("set it to `user:password`")
+        })?;
+        // A forge can be below a path of its host.
+        let mut parts = home.url().rsplitn(3, '/').map(str::to_owned);
+        let [name, owner, forge] = [(); 3].map(|()| parts.next().unwrap_or_default());
+        let base = Url::parse(&format!("{forge}/api/v1")).map_err(|error| {
+            Error::request(format!("`{forge}` is not the address of a forge")).because(error)
+        })?;
+        let authorization = Secret::new(format!("Basic {}", STANDARD.encode(login.expose().trim())));
+        let user = user.trim().to_owned();
+        let mut api = Self { service, base, owner, name, user, authorization, existing_secrets: Vec::new() };
+        api.existing_secrets = api.list_secrets().await.map_err(|error| {
+            let message = format!("cannot read the settings of {}; nothing was written", home.url());
+            let hint = error.next().filter(|_| error.is_outage()).unwrap_or(
+                "use the login of an owner of the repository, or leave out `--forge-login-env` and follow the printed steps",
+            );
+            Error::new(error.kind(), message).hint(hint.to_owned()).because(error.with_causes())
+        })?;
+        Ok(api)
+    }
+
+    /// Makes the settings that the project needs. A setting that fails stays a step for the user.
+    pub(crate) async fn configure(&self, project: &Project, key: Option<&Secret>) -> ForgeChanges {
+        let mut changes = ForgeChanges::default();
+        let mut results = Vec::new();
+        if let Some(key) = key {
+            results.push((
+                BUILDER_KEY_SECRET,
+                self.store_secret(BUILDER_KEY_SECRET, async { Ok(key.clone()) }).await,
+            ));
+        }
+        if project.image().host() == project.home().host() {
+            let token = self.create_registry_token();
+            results.push((REGISTRY_TOKEN_SECRET, self.store_secret(REGISTRY_TOKEN_SECRET, token).await));
+        }
+        for (name, result) in results {
+            match result {
+                Ok(()) => changes.stored_secrets.push(name),
+                Err(error) => {
+                    changes.failures.push(format!("{name} was not stored: {}", error.with_causes()))
+                }
+            }
+        }
+        match self.protect_tags(&project.tags().tag("*")).await {
+            Ok(()) => changes.has_protected_tags = true,
+            Err(error) => {
+                changes.failures.push(format!("the git tags are not protected: {}", error.with_causes()))
+            }
+        }
+        changes
+    }
+
+    async fn list_secrets(&self) -> Result<Vec<String>, Error> {
+        let mut names = Vec::new();
+        for page in 1..=MAX_SECRET_PAGES {
+            let mut url = self.locate_in_repository(&["actions", "secrets"]);
+            url.set_query(Some(&format!("page={page}&limit=50")));
+            let listed = self.list_field(&url, "name").await?;
+            if listed.is_empty() {
+                return Ok(names);
+            }
+            names.extend(listed);
+        }
+        Err(Error::undecided("the repository has too many secrets"))
+    }
+
+    /// Stores a new secret. `value` is only computed if the secret does not exist.
+    async fn store_secret(
+        &self,
+        name: &str,
+        value: impl Future<Output = Result<Secret, Error>>,
+    ) -> Result<(), Error> {
+        if self.existing_secrets.iter().any(|existing| existing.eq_ignore_ascii_case(name)) {
+            return Err(Error::request("the secret exists already"));
+        }
+        let body = json!({ "data": value.await?.expose() });
+        self.call(Method::PUT, &self.locate_in_repository(&["actions", "secrets", name]), Some(&body))
+            .await
+            .map(drop)
+    }
+
+    /// Creates an access token of the user that can only write packages.
+    async fn create_registry_token(&self) -> Result<Secret, Error> {
+        // The names of a user's tokens must differ.
+        let name = format!("quorate {}/{} {}", self.owner, self.name, clock::now().as_second());
+        let body = json!({ "name": name, "scopes": ["write:package"] });
+        let created =
+            self.call(Method::POST, &self.locate(&["users", &self.user, "tokens"]), Some(&body)).await?;
+        let token =
+            created["sha1"].as_str().ok_or_else(|| Trouble::Malformed.with("the forge returned no token"))?;
+        Ok(Secret::new(token))
+    }
+
+    /// Lets only the user push these git tags, unless they have a rule already.
+    async fn protect_tags(&self, pattern: &str) -> Result<(), Error> {
+        let url = self.locate_in_repository(&["tag_protections"]);
+        if self.list_field(&url, "name_pattern").await?.iter().any(|existing| existing == pattern) {
+            return Ok(());
+        }
+        let rule = json!({ "name_pattern": pattern, "whitelist_usernames": [self.user] });
+        self.call(Method::POST, &url, Some(&rule)).await.map(drop)
+    }
+
+    /// One field of each object in a list.
+    async fn list_field(&self, url: &Url, field: &str) -> Result<Vec<String>, Error> {
+        let Value::Array(objects) = self.call(Method::GET, url, None).await? else {
+            return Err(Trouble::Malformed.with(format!("{url} returned no list")));
+        };
+        Ok(objects.iter().map(|object| object[field].as_str().unwrap_or_default().to_owned()).collect())
+    }
+
+    /// Sends a request. A response without JSON is `null`.
+    async fn call(&self, method: Method, url: &Url, body: Option<&Value>) -> Result<Value, Error> {
+        let answer = self.service.send_with_login(method, url, &self.authorization, body).await?;
+        match answer.status {
+            200..=299 => Ok(serde_json::from_slice(&answer.bytes).unwrap_or_default()),
+            401 | 403 => {
+                Err(Error::request(format!("{} refused the login with status {}", self.base, answer.status)))
+            }
+            // The response could repeat a secret.
+            status => Err(refused(url, status, &[])),
+        }
+    }
+
+    fn locate_in_repository(&self, path: &[&str]) -> Url {
+        self.locate(&[&["repos", &self.owner, &self.name], path].concat())
+    }
+
+    fn locate(&self, path: &[&str]) -> Url {
+        let mut url = self.base.clone();
+        if let Ok(mut segments) = url.path_segments_mut() {
+            segments.extend(path);
+        }
+        url
+    }
+}

@@ -1,0 +1,80 @@
+//! Reads the CI files and the Nix files of a checkout.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::files;
+use crate::project::{FlakeImage, Forge, Home, OldJobs, ReleaseTags, find_flake_images};
+use crate::text::unmarked;
+
+/// Larger files, and further files and folders, are not searched.
+const MAX_FILE_BYTES: usize = 256 << 10;
+const MAX_FILES: usize = 200;
+const MAX_FOLDERS: usize = 2000;
+/// The folders with CI files, and how many levels of subfolders are searched in each.
+const CI_FOLDERS: [(&str, usize); 4] =
+    [(".github/workflows", 0), (".forgejo/workflows", 0), (".gitea/workflows", 0), (".gitlab", 2)];
+/// How many levels of folders are searched for Nix files.
+const NIX_LEVELS: usize = 3;
+/// Folders with the code of other projects.
+const FOREIGN_FOLDERS: [&str; 5] = ["node_modules", "vendor", "target", "templates", "examples"];
+
+/// The forge of a checkout, if its CI files show that.
+pub(crate) fn detect_forge(top: &Path) -> Option<Forge> {
+    [(".gitlab-ci.yml", Forge::GitLab), (".forgejo", Forge::Forgejo), (".gitea", Forge::Gitea)]
+        .into_iter()
+        .find_map(|(file, forge)| top.join(file).exists().then_some(forge))
+}
+
+/// The CI jobs of a checkout that push images, except for the jobs of quorate.
+pub(crate) fn find_old_jobs(top: &Path, home: &Home, tags: &ReleaseTags) -> OldJobs {
+    let listed =
+        CI_FOLDERS.iter().flat_map(|(folder, levels)| list_files(top, folder, *levels, &["yml", "yaml"]));
+    let mut texts = read_texts(top, listed.chain([".gitlab-ci.yml".to_owned()]));
+    texts.retain(|path, text| {
+        let is_generated = path.ends_with("/release-images.yml") && text.contains("quorate");
+        !is_generated && !path.contains("/quorate")
+    });
+    OldJobs::find(texts, home, tags)
+}
+
+/// The image packages of the checkout's flake.
+pub(crate) fn find_image_packages(top: &Path) -> Vec<FlakeImage> {
+    if !top.join("flake.nix").is_file() {
+        return Vec::new();
+    }
+    find_flake_images(&read_texts(top, list_files(top, "", NIX_LEVELS, &["nix"])))
+}
+
+fn read_texts(top: &Path, paths: impl IntoIterator<Item = String>) -> BTreeMap<String, String> {
+    let read_text = |path: String| {
+        let file = Some(top.join(&path)).filter(|file| file.is_file())?;
+        let bytes = files::read(&file).ok().filter(|bytes| bytes.len() <= MAX_FILE_BYTES)?;
+        Some((path, String::from_utf8_lossy(&unmarked(bytes)).into_owned()))
+    };
+    paths.into_iter().filter_map(read_text).take(MAX_FILES).collect()
+}
+
+/// The paths of the files with one of these extensions, upper levels first. Links to folders are not followed.
+fn list_files(top: &Path, folder: &str, levels: usize, extensions: &[&str]) -> Vec<String> {
+    let (mut found, mut folders) = (Vec::new(), vec![folder.to_owned()]);
+    for _ in 0..=levels {
+        for folder in std::mem::take(&mut folders).into_iter().take(MAX_FOLDERS) {
+            let mut entries: Vec<_> =
+                std::fs::read_dir(top.join(".").join(&folder)).into_iter().flatten().flatten().collect();
+            entries.sort_by_key(std::fs::DirEntry::file_name);
+            for entry in entries {
+                let name = entry.file_name().to_string_lossy().into_owned();
+                let path = if folder.is_empty() { name.clone() } else { format!("{folder}/{name}") };
+                if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                    let is_own = !name.starts_with('.') && !FOREIGN_FOLDERS.contains(&name.as_str());
+                    folders.extend(is_own.then_some(path));
+                } else if name.rsplit_once('.').is_some_and(|(_, extension)| extensions.contains(&extension))
+                {
+                    found.push(path);
+                }
+            }
+        }
+    }
+    found
+}

@@ -1,0 +1,450 @@
+//! The text of `init` on stderr: the derived settings, the required steps, and then the optional ones.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use crate::attestation::summary::SUMMARY_V1;
+use crate::oci::System;
+use crate::project::{
+    BUILDER_KEY_SECRET, Derived, Forge, Latest, OldBuild, OldJobs, POLICY, Project, PushingLine,
+    SIGNING_CONFIG, SIGNING_RUNNER, TRUSTED_ROOT,
+};
+use crate::report::style::wrap_to_width;
+use crate::text::in_line;
+
+/// The most lines of old jobs that are listed.
+const MAX_LINES: usize = 30;
+
+/// A setting of the project as text, with its source.
+pub(crate) struct ShownSetting {
+    pub(crate) name: &'static str,
+    pub(crate) derived: Derived<String>,
+    /// The option that changes the setting, or the place in the files.
+    pub(crate) changed_by: &'static str,
+}
+
+/// The settings that `init` made on the forge.
+#[derive(Debug, Default)]
+pub(crate) struct ForgeChanges {
+    pub(crate) stored_secrets: Vec<&'static str>,
+    pub(crate) has_protected_tags: bool,
+    /// The settings that could not be made, each with the reason.
+    pub(crate) failures: Vec<String>,
+}
+
+/// Everything that the advice depends on.
+pub(crate) struct InitAdvice<'a> {
+    pub(crate) project: &'a Project,
+    pub(crate) settings: &'a [ShownSetting],
+    pub(crate) old: &'a OldJobs,
+    pub(crate) latest: Latest,
+    /// The private key that `init` created.
+    pub(crate) key_file: Option<&'a Path>,
+    pub(crate) forge_changes: &'a ForgeChanges,
+}
+
+/// A sentence that is wrapped, and lines below it that stay as they are, because the user copies them.
+struct Paragraph {
+    text: String,
+    lines: Vec<String>,
+}
+
+impl Paragraph {
+    fn new(text: impl Into<String>) -> Self {
+        Self { text: text.into(), lines: Vec::new() }
+    }
+
+    fn with_lines(mut self, lines: impl IntoIterator<Item = String>) -> Self {
+        self.lines.extend(lines);
+        self
+    }
+
+    fn write(&self, text: &mut String, label: &str, columns: usize) {
+        let indent = label.chars().count();
+        wrap_to_width(text, label, indent, &in_line(&self.text), columns);
+        for line in &self.lines {
+            let _ = writeln!(text, "{:indent$}  {}", "", in_line(line));
+        }
+    }
+}
+
+impl InitAdvice<'_> {
+    /// The whole advice, for a terminal with this width.
+    pub(crate) fn render(&self, columns: usize) -> String {
+        let mut text = "the new files have these settings:\n".to_owned();
+        for ShownSetting { name, derived, changed_by } in self.settings {
+            Paragraph::new(&derived.value).write(&mut text, &format!("  {name:<12}"), columns);
+            let is_given = derived.source.contains(changed_by);
+            let change = if is_given { String::new() } else { format!("; to change: {changed_by}") };
+            Paragraph::new(format!("({}{change})", derived.source)).write(
+                &mut text,
+                &" ".repeat(14),
+                columns,
+            );
+        }
+        Paragraph::new("To use another option, remove the new files and run `init` again.")
+            .write(&mut text, "  ", columns);
+        let sections = [("Done on the forge", self.describe_forge_changes())];
+        write_sections(&mut text, &sections, columns);
+        text = text + "\n" + &self.render_steps(columns);
+        let later = self.describe_second_builder().into_iter().chain([self.describe_withdrawal()]);
+        let optional = self
+            .describe_old_build()
+            .into_iter()
+            .chain(self.describe_way_back())
+            .chain(self.describe_readme());
+        write_sections(&mut text, &[("Later", later.collect()), ("Optional", optional.collect())], columns);
+        text.trim_end().to_owned()
+    }
+
+    /// The steps to the first release, numbered.
+    pub(super) fn render_steps(&self, columns: usize) -> String {
+        let steps =
+            self.list_doubts().into_iter().chain(self.list_ci_steps()).chain(self.describe_old_lines());
+        let mut text = "Next steps:\n".to_owned();
+        for (number, step) in steps.chain(self.list_release_steps()).enumerate() {
+            step.write(&mut text, &format!("{:>3}. ", number + 1), columns);
+        }
+        text
+    }
+
+    fn describe_forge_changes(&self) -> Vec<Paragraph> {
+        let ForgeChanges { stored_secrets, has_protected_tags, .. } = self.forge_changes;
+        let stored =
+            stored_secrets.iter().map(|name| match self.key_file.filter(|_| *name == BUILDER_KEY_SECRET) {
+                Some(file) => Paragraph::new(format!("stored the secret {name}. You can delete its copy:"))
+                    .with_lines([file.display().to_string()]),
+                None => Paragraph::new(format!(
+                    "stored the secret {name}, a new token of your account that can write packages"
+                )),
+            });
+        let protected = has_protected_tags.then(|| {
+            Paragraph::new(format!(
+                "protected the git tags `{}`. Add other maintainers here:",
+                self.project.tags().tag("*")
+            ))
+            .with_lines([format!("{}/settings/tags", self.project.home().url())])
+        });
+        stored.chain(protected).collect()
+    }
+
+    fn list_doubts(&self) -> Vec<Paragraph> {
+        let doubts = self.settings.iter().filter_map(|ShownSetting { name, derived, changed_by }| {
+            Some(Paragraph::new(format!("check the {name} ({changed_by}): {}", derived.doubt.as_ref()?)))
+        });
+        let unreadable = self.old.unreadable.iter().map(|(path, why)| {
+            Paragraph::new(format!(
+                "check whether {path} pushes images: `init` cannot read it as YAML ({why})"
+            ))
+        });
+        doubts.chain(unreadable).collect()
+    }
+
+    /// The steps that let the new jobs run.
+    fn list_ci_steps(&self) -> Vec<Paragraph> {
+        let (forge, image) = (self.project.forge(), self.project.image());
+        let mut steps = Vec::new();
+        if self.project.has_own_pieces() && forge == Forge::GitHub {
+            steps.push(
+                Paragraph::new(
+                    "make `quorate` available to the jobs: no public repository with its source is known. Use runners that \
+                     have `quorate`. Or push the source to github.com, remove the new files, and run:",
+                )
+                .with_lines(["quorate init --pieces github.com/OWNER/quorate@COMMIT".to_owned()]),
+            );
+        }
+        if forge == Forge::GitLab {
+            let workflow = forge.workflow();
+            steps.push(Paragraph::new(format!(
+                "add `include: {workflow}` to .gitlab-ci.yml, or `- {workflow}` to an existing list. If the file has \
+                 `stages`, they must include `build` and `deploy`"
+            )));
+        }
+        steps.extend(self.describe_secrets());
+        steps.extend(self.describe_runners());
+        if image.host() == "ghcr.io" && self.old.is_empty() && matches!(self.latest, Latest::Names(_)) {
+            steps.push(Paragraph::new(format!(
+                "let this repository write the package {image}: in the settings of the package, below \"Manage Actions \
+                 access\", add the repository with the role Write"
+            )));
+        }
+        steps
+    }
+
+    fn describe_secrets(&self) -> Option<Paragraph> {
+        let mut secrets = self.project.secrets();
+        secrets
+            .retain(|secret| !self.forge_changes.stored_secrets.iter().any(|name| secret.starts_with(name)));
+        let needs_key = secrets.first()?.starts_with(BUILDER_KEY_SECRET);
+        let page = match self.project.forge() {
+            Forge::GitHub => "settings/secrets/actions",
+            Forge::GitLab => "-/settings/ci_cd",
+            Forge::Forgejo | Forge::Gitea => "settings/actions/secrets",
+        };
+        let key =
+            self.key_file.filter(|_| needs_key).map(|file| format!("the private key: {}", file.display()));
+        let step = Paragraph::new(format!("add these secrets to the CI jobs: {}", secrets.join(", ")));
+        Some(step.with_lines([format!("{}/{page}", self.project.home().url())]).with_lines(key))
+    }
+
+    /// GitHub has hosted runners.
+    fn describe_runners(&self) -> Option<Paragraph> {
+        let project = self.project;
+        let labels = project.systems().iter().map(|system| format!("`{}`", project.runner_label(*system)));
+        let labels = labels.collect::<Vec<_>>().join(", ");
+        let programs = if project.build().is_some() { "the programs of the build" } else { "nix" };
+        Some(Paragraph::new(match project.forge() {
+            Forge::GitHub => return None,
+            Forge::GitLab => {
+                format!("provide a runner for each of these tags, or the jobs never start: {labels}")
+            }
+            Forge::Forgejo | Forge::Gitea => format!(
+                "provide a runner for each of these labels, or the jobs never start: {labels} (with {programs}), and \
+                 `{SIGNING_RUNNER}` (with quorate). All need git and node"
+            ),
+        }))
+    }
+
+    /// The step that stops the old jobs from moving the tags of releases.
+    fn describe_old_lines(&self) -> Option<Paragraph> {
+        const CAN_MISS: &str = "`init` can miss such lines, for example in scripts and in actions";
+        let found = self.old.select_release_jobs(Some(self.project.image())).list_pushing_lines();
+        if found.is_empty() {
+            let may_have_pushed = !self.old.is_empty()
+                || matches!(self.latest, Latest::Names(_))
+                || self.latest == Latest::Unknown && self.old.has_files();
+            let text =
+                format!("check that no old job pushes `latest` or a version: none was found, but {CAN_MISS}");
+            return may_have_pushed.then(|| Paragraph::new(text));
+        }
+        let lines = found.iter().take(MAX_LINES).map(|(line, kind)| match kind {
+            PushingLine::ReleaseTag => format!("{line}: {}", self.old.quote_line(line)),
+            PushingLine::ImplicitLatest => format!("{line}: adds `latest`; set `flavor: latest=false`"),
+            PushingLine::UnknownTag => format!("{line} (if it is such a tag): {}", self.old.quote_line(line)),
+            PushingLine::Script => format!("{line} (if it pushes images): {}", self.old.quote_line(line)),
+        });
+        let more = found
+            .len()
+            .checked_sub(MAX_LINES)
+            .filter(|more| *more > 0)
+            .map(|more| format!("and {more} more"));
+        let text = format!(
+            "remove the lines that push `latest` or a version: only the new jobs may move these tags. {CAN_MISS}"
+        );
+        Some(Paragraph::new(text).with_lines(lines).with_lines(more))
+    }
+
+    fn list_release_steps(&self) -> Vec<Paragraph> {
+        let project = self.project;
+        let (url, image, workflow) = (project.home().url(), project.image(), project.forge().workflow());
+        let (adopt, rule, page) = match project.forge() {
+            Forge::GitHub => ("`adopt: DIGEST` below `release:`, `with:`", "a tag ruleset", "settings/rules"),
+            Forge::GitLab => ("`adopt: DIGEST` below `inputs:`", "protected tags", "-/settings/repository"),
+            Forge::Forgejo | Forge::Gitea => {
+                ("`QUORATE_ADOPT: DIGEST` below `release:`, `env:`", "protected tags", "settings/tags")
+            }
+        };
+        let resolve = format!("quorate resolve {image}:latest");
+        let adoption = (self.latest == Latest::Unknown).then(|| {
+            let text = format!(
+                "if {image}:latest exists already, add {adopt} in {workflow}, so that the first release can replace it. This \
+                 prints the digest:"
+            );
+            Paragraph::new(text).with_lines([resolve.clone()])
+        });
+        let commit =
+            Paragraph::new("commit the files to the default branch: releases use the policy of this branch");
+        let protection = (!self.forge_changes.has_protected_tags).then(|| {
+            let tags = project.tags().tag("*");
+            let text =
+                format!("protect the tags `{tags}` with {rule}: with a quorum of one, everyone who can push such a tag can release");
+            Paragraph::new(text).with_lines([format!("{url}/{page}")])
+        });
+        let mut release = "release".to_owned();
+        if let Latest::Names(digest) = self.latest {
+            let _ = write!(release, ". `latest` then moves from {digest} to the release");
+            if !self.old.is_empty() {
+                let _ = write!(
+                    release,
+                    ". If the old jobs move it before, put the digest of `{resolve}` into {workflow}"
+                );
+            }
+        }
+        let tag = project.tags().next_tag();
+        let release =
+            Paragraph::new(release + ":").with_lines([format!("git tag {tag} && git push origin {tag}")]);
+        [adoption, Some(commit), protection, Some(release)].into_iter().flatten().collect()
+    }
+
+    fn describe_second_builder(&self) -> [Paragraph; 3] {
+        let project = self.project;
+        let systems: Vec<&str> = project.systems().iter().map(System::suffix).collect();
+        let mut rebuild = format!(
+            "quorate rebuild --policy {POLICY} --key home.key --system {} --every 10m",
+            systems.join(",")
+        );
+        let files = [("--trusted-root", TRUSTED_ROOT), ("--signing-config", SIGNING_CONFIG)];
+        for ((option, file), _) in
+            files.into_iter().zip(project.has_sigstore_files()).filter(|(_, is_used)| *is_used)
+        {
+            let _ = write!(rebuild, " {option} {file}");
+        }
+        let mut text = "its owner runs it, with a registry login that can push votes".to_owned();
+        match project.build() {
+            Some(build) if build.split_whitespace().any(|word| word == "docker") => {
+                rebuild.push_str(" --build COMMAND");
+                text.push_str(". COMMAND must build the same image as the CI jobs, without a Docker daemon");
+            }
+            Some(build) => rebuild = format!("{rebuild} --build '{}'", build.replace('\'', "'\\''")),
+            None => {}
+        }
+        let add_builder =
+            format!("quorate policy add-builder home --operator NAME --public-key home.key.pub >> {POLICY}");
+        [
+            Paragraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
+                .with_lines(["quorate key generate home.key".to_owned(), add_builder]),
+            Paragraph::new(text + ":").with_lines([rebuild]),
+            Paragraph::new("when it has voted for `latest`, set `quorum = 2` in the policy"),
+        ]
+    }
+
+    fn describe_withdrawal(&self) -> Paragraph {
+        let start = match self.project.forge() {
+            Forge::GitLab => "start the job `quorate:move-latest`",
+            Forge::GitHub | Forge::Forgejo | Forge::Gitea => "start the workflow by hand",
+        };
+        let image = format!("{}:{}", self.project.image(), self.project.image_tag("1.4.2"));
+        Paragraph::new(format!("to withdraw a release, commit this change of the policy, and {start}:"))
+            .with_lines([format!("quorate policy withdraw {image} >> {POLICY}")])
+    }
+
+    /// How to try the new jobs, and how to return to the old ones.
+    fn describe_way_back(&self) -> Vec<Paragraph> {
+        let (image, workflow) = (self.project.image(), self.project.forge().workflow());
+        let dry_run = match self.project.forge() {
+            Forge::GitHub => "`dry-run: true` below `release:`, `with:`",
+            Forge::GitLab => "`dry-run: true` below `inputs:`",
+            Forge::Forgejo | Forge::Gitea => "`--dry-run` to the command `quorate promote`",
+        };
+        let mut paragraphs = Vec::new();
+        if self.latest != Latest::Absent || !self.old.is_empty() {
+            let text = format!(
+                "to try the new jobs in addition to the old ones, add {dry_run} in {workflow}. Then no tag moves"
+            );
+            paragraphs.push(Paragraph::new(text));
+        }
+        if let Latest::Names(digest) = self.latest {
+            let text =
+                format!("to go back, restore the old workflow, remove {workflow}, and move `latest` back:");
+            let command = format!("docker buildx imagetools create --tag {image}:latest {image}@{digest}");
+            paragraphs.push(Paragraph::new(text).with_lines([command]));
+        }
+        paragraphs
+    }
+
+    /// How to sign in the old workflow, instead of replacing its build.
+    fn describe_old_build(&self) -> Option<Paragraph> {
+        let project = Some(self.project).filter(|project| project.forge() == Forge::GitHub)?;
+        let jobs = self.old.select_release_jobs(Some(project.image()));
+        let (path, name, output) = jobs.builds().find_map(|(line, build)| match build {
+            OldBuild::Dockerfile(_) if self.old.quote_line(line).contains("build-push-action") => Some((
+                &line.path,
+                "docker/build-push-action (with `id: build` and `provenance: false`)",
+                "build-metadata: ${{ steps.build.outputs.metadata }}",
+            )),
+            OldBuild::Ko(_) => Some((&line.path, "ko (with `--oci-layout-path result`)", "result: result")),
+            OldBuild::Jib => Some((
+                &line.path,
+                "jib (the code of the commit can then sign as this builder)",
+                "build-metadata: target/jib-image.id",
+            )),
+            _ => None,
+        })?;
+        let signer = if project.has_key() {
+            "Give `attest` the input `key: env:BUILDER_KEY` and this secret".to_owned()
+        } else {
+            let san = format!("{}/{path}@{}", project.home().url(), project.tags().refs());
+            format!("Give the job `id-token: write`, and set `san = \"{san}\"` in {POLICY}")
+        };
+        let arch = project.systems().iter().map(System::suffix).collect::<Vec<_>>().join(",");
+        let text = format!(
+            "to keep the build of {path}, add two steps after {name}, in one job for each platform. The build must push the tag \
+             in `image`. {signer}. Move the job `release` there, with your job in `needs:`, and `arch: {arch}` instead of \
+             `quorate:`. Run that workflow for git tags, and remove {}",
+            project.forge().workflow()
+        );
+        Some(Paragraph::new(text).with_lines([
+            format!("- uses: {}", project.action("setup")),
+            format!("- uses: {}", project.action("attest")),
+            "  with:".to_owned(),
+            format!("    image: {}:git-${{{{ github.sha }}}}-amd64", project.image()),
+            "    builder: github".to_owned(),
+            format!("    target: {}", project.target()),
+            "    system: x86_64-linux".to_owned(),
+            format!("    {output}"),
+        ]))
+    }
+
+    /// Lines for the README of the project, and the settings that they need.
+    fn describe_readme(&self) -> [Paragraph; 3] {
+        let project = self.project;
+        let (url, image, workflow) = (project.home().url(), project.image(), project.forge().workflow());
+        let (place, page, record) = match project.forge() {
+            Forge::GitHub => (
+                "releases",
+                "the input `page: FILE` and the secret `release-token`",
+                "the secret `record-key`",
+            ),
+            Forge::GitLab => ("-/artifacts", "the input `page: FILE`", "the input `record-key: env:NAME`"),
+            Forge::Forgejo | Forge::Gitea => (
+                "releases",
+                "a last step with the action `page` of quorate",
+                "`--record --key env:NAME` for `quorate promote`",
+            ),
+        };
+        let [has_root, _] = project.has_sigstore_files();
+        let root = if has_root { format!(" --trusted-root {TRUSTED_ROOT}") } else { String::new() };
+        [
+            Paragraph::new("tell users in your README how to check the image:").with_lines([
+                format!("- In a browser: [download the HTML page of a release]({url}/{place}) and open it."),
+                format!("- With quorate, in a clone: `quorate verify {image}:latest --policy {POLICY}{root}`"),
+                format!(
+                    "- With cosign, which trusts our release job instead of counting votes: `cosign verify-attestation \
+                     --type {SUMMARY_V1} --key record.key.pub{root} {image}:latest`"
+                ),
+            ]),
+            Paragraph::new(format!(
+                "for the browser, commit the empty page that `.ci/page build` creates in the source of quorate. In {workflow}, \
+                 add {page}"
+            )),
+            Paragraph::new(format!(
+                "for cosign, run `quorate key generate ../record.key`, and commit a copy of `record.key.pub`. In {workflow}, add \
+                 {record}"
+            )),
+        ]
+    }
+}
+
+/// Writes lists with their headings. An empty list is left out.
+fn write_sections(text: &mut String, sections: &[(&str, Vec<Paragraph>)], columns: usize) {
+    for (heading, paragraphs) in sections.iter().filter(|(_, paragraphs)| !paragraphs.is_empty()) {
+        let _ = writeln!(text, "\n{heading}:");
+        for paragraph in paragraphs {
+            paragraph.write(text, "  - ", columns);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sentences_are_wrapped_and_commands_stay_whole() {
+        let mut text = String::new();
+        let step =
+            Paragraph::new("push a git tag to release:").with_lines(["git push origin v1.0.0".to_owned()]);
+        step.write(&mut text, "  1. ", 20);
+        assert_eq!(text, "  1. push a git tag\n     to release:\n       git push origin v1.0.0\n");
+    }
+}
