@@ -12,7 +12,7 @@ use super::rules::Rules;
 use super::session::Session;
 use super::signing::{PASSPHRASE, secure};
 use super::timeouts;
-use super::typed::named;
+use super::typed::{List, members, named, parse_keys};
 use crate::attestation::LogKey;
 use crate::error::Error;
 #[cfg(feature = "anchor-evm")]
@@ -128,12 +128,12 @@ struct Signer {
     #[arg(
         long = "key",
         value_name = "FILE|env:NAME",
-        value_delimiter = ',',
         required = true,
+        value_parser = parse_keys,
         env = "QUORATE_ANCHOR",
         hide_env_values = true
     )]
-    keys: Vec<KeySource>,
+    keys: Vec<List<KeySource>>,
     /// Environment variable with the passphrase of an encrypted key
     #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = PASSPHRASE)]
     key_passphrase_env: String,
@@ -169,7 +169,7 @@ impl Command for Arguments {
                 let trusts = rules.trust.load_for(&policy, &registry, session).await?;
                 let mut all = report::Report::default();
                 for image in images {
-                    let keys = log_keys(&signer.keys, &signer.key_passphrase_env)?;
+                    let keys = log_keys(&members(&signer.keys), &signer.key_passphrase_env)?;
                     let anchoring = anchoring(keys, &policy.anchors_of(&image.repository), session)?;
                     // Each image has its own time limit.
                     let registry = registry.with_deadline(session.timeout_or(timeouts::ANCHOR));
@@ -187,7 +187,7 @@ impl Command for Arguments {
             Action::Renew { signer, rules } => {
                 let policy = rules.policy_at_hand(session)?;
                 let registry = begun(session, &policy, Access::Push)?;
-                let keys = log_keys(&signer.keys, &signer.key_passphrase_env)?;
+                let keys = log_keys(&members(&signer.keys), &signer.key_passphrase_env)?;
                 let all: Vec<&Anchor> = policy.anchors().iter().collect();
                 let anchoring = anchoring(keys, &all, session)?;
                 let done = renew(&registry, &policy, &anchoring).await?;
@@ -300,7 +300,7 @@ pub(super) fn anchoring(
         let url = super::signing::address(url).map_err(|why| {
             Error::request(format!("the URL of the witness `{}` is invalid: {why}", known.witness))
         })?;
-        secure(&url, &session.options.plain_http)?;
+        secure(&url, &session.plain_http_hosts())?;
     }
     if anchors.iter().any(|anchor| anchor.log.witnesses().iter().all(|known| known.url.is_none())) {
         return Err(Error::request("the log file has no URL of a witness")

@@ -17,7 +17,7 @@ use super::service::ServiceArguments;
 use super::session::Session;
 use super::signing::secure;
 use super::timeouts;
-use super::typed::{named, time};
+use super::typed::{List, NAMES, PATHS, list_of, members, named, parse_path, time};
 use crate::attestation::Observed;
 use crate::error::Error;
 use crate::files;
@@ -55,14 +55,14 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "ENTRY", env = "QUORATE_MONITOR_FROM")]
     from: Option<u64>,
     /// File with the signatures of the builders' owners: output of `attest -o json`, or digests. May be repeated
-    #[arg(long, value_name = "FILE", value_delimiter = ',', env = "QUORATE_MONITOR_RECORD")]
-    record: Vec<PathBuf>,
+    #[arg(long, value_name = "FILE", value_parser = list_of(PATHS, parse_path), env = "QUORATE_MONITOR_RECORD")]
+    record: Vec<List<PathBuf>>,
     /// Checkpoint of a log, from another place. The log must contain it. May be repeated
-    #[arg(long, value_name = "FILE", value_delimiter = ',', env = "QUORATE_CHECKPOINT")]
-    checkpoint: Vec<PathBuf>,
+    #[arg(long, value_name = "FILE", value_parser = list_of(PATHS, parse_path), env = "QUORATE_CHECKPOINT")]
+    checkpoint: Vec<List<PathBuf>>,
     /// Also search this repository, if the policy only has a path with `/*`. May be repeated
-    #[arg(long, value_name = "REPOSITORY", value_delimiter = ',', value_parser = named::<Repository>, env = "QUORATE_REPOSITORY")]
-    repository: Vec<Repository>,
+    #[arg(long, value_name = "REPOSITORY", value_parser = list_of(NAMES, named::<Repository>), env = "QUORATE_REPOSITORY")]
+    repository: Vec<List<Repository>>,
     /// How long to wait for the votes of other operators
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "1h", env = "QUORATE_AGREE_WITHIN")]
     agree_within: Duration,
@@ -70,8 +70,8 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "1m", env = "QUORATE_SETTLE")]
     settle: Duration,
     /// Name of a log, and the URL from which to read it, if it is not in the trusted root. May be repeated
-    #[arg(long, value_name = "LOG=URL", value_parser = address, env = "QUORATE_LOG_URL", value_delimiter = ',')]
-    log_url: Vec<(String, Url)>,
+    #[arg(long, value_name = "LOG=URL", value_parser = list_of(NAMES, address), env = "QUORATE_LOG_URL")]
+    log_url: Vec<List<(String, Url)>>,
 }
 
 fn address(text: &str) -> Result<(String, Url), String> {
@@ -113,23 +113,23 @@ impl Arguments {
                 .hint("use `transparency = \"rekor\"` in the policy"));
         }
         if let Some((name, _)) =
-            self.log_url.iter().find(|(name, _)| logs.iter().all(|log| log.name() != name))
+            members(&self.log_url).iter().find(|(name, _)| logs.iter().all(|log| log.name() != name))
         {
             let known: Vec<&str> = logs.iter().map(Observed::name).collect();
             return Err(Error::request(format!("`--log-url`: the policy has no log `{name}`"))
                 .hint(format!("use one of: {}", known.join(", "))));
         }
         let also = self.rules.evidence_from(&registry)?;
-        for (_, url) in &self.log_url {
-            secure(url, &session.options.plain_http)?;
+        for (_, url) in &members(&self.log_url) {
+            secure(url, &session.plain_http_hosts())?;
         }
         let request = Request {
             state: state(&self.state)?,
             from: self.from,
-            addresses: self.log_url.iter().cloned().collect(),
+            addresses: members(&self.log_url).into_iter().collect(),
             record: self.records()?,
             checkpoints: self.checkpoints(&logs)?,
-            places: self.repository.clone(),
+            places: members(&self.repository),
             patience: SignedDuration::try_from(self.agree_within).unwrap_or(SignedDuration::MAX),
             settle: self.settle,
             first: self.first,
@@ -166,7 +166,7 @@ impl Arguments {
 
     fn records(&self) -> Result<Record, Error> {
         let mut record = Record::default();
-        for path in &self.record {
+        for path in &members(&self.record) {
             record.add(&text(path)?).map_err(|why| refused(path, &why))?;
         }
         Ok(record)
@@ -175,7 +175,7 @@ impl Arguments {
     /// The given checkpoints. Each must belong to a log of the policy.
     fn checkpoints(&self, logs: &[Observed<'_>]) -> Result<Vec<String>, Error> {
         let mut all = Vec::new();
-        for path in &self.checkpoint {
+        for path in &members(&self.checkpoint) {
             for given in gossip::checkpoints(&text(path)?).map_err(|why| refused(path, &why))? {
                 let why: Vec<String> = logs.iter().filter_map(|log| log.head(&given).err()).collect();
                 if why.len() == logs.len() {

@@ -18,7 +18,7 @@ use super::rules::Judgement;
 use super::session::Session;
 use super::signing::{PASSPHRASE, SigningArguments};
 use super::timeouts;
-use super::typed::{List, members, named, time, web_address};
+use super::typed::{List, members, named, parse_keys, time, web_address};
 use crate::attestation::{Trust, Verifier};
 use crate::ci::git;
 use crate::error::Error;
@@ -116,11 +116,11 @@ pub(super) struct Arguments {
     #[arg(
         long,
         value_name = "FILE|env:NAME",
-        value_delimiter = ',',
+        value_parser = parse_keys,
         env = "QUORATE_ANCHOR",
         hide_env_values = true
     )]
-    anchor: Vec<KeySource>,
+    anchor: Vec<List<KeySource>>,
     /// Write each step to this file. After an interrupted run, the same command continues from it
     #[arg(long, value_name = "FILE", env = "QUORATE_JOURNAL")]
     journal: Option<PathBuf>,
@@ -176,7 +176,7 @@ impl Command for Arguments {
         let anchoring = if self.anchor.is_empty() {
             None
         } else {
-            let keys = log_keys(&self.anchor, &self.key_passphrase_env)?;
+            let keys = log_keys(&members(&self.anchor), &self.key_passphrase_env)?;
             Some(anchoring(keys, &policy.anchors_of(place), session)?)
         };
         let request = PromoteRequest {

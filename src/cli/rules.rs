@@ -9,7 +9,7 @@ use clap::Args;
 use super::option_files::shown;
 use super::session::Session;
 use super::trust::TrustArguments;
-use super::typed::named;
+use super::typed::{List, NAMES, list_of, members, named};
 use crate::attestation::Commit;
 use crate::error::Error;
 use crate::files;
@@ -31,8 +31,8 @@ pub(super) struct Rules {
     #[command(flatten)]
     pub(super) trust: TrustArguments,
     /// Also read votes from this repository, where `attest --attach-to` stored them. May be repeated
-    #[arg(long, value_name = "REPOSITORY", value_delimiter = ',', value_parser = named::<Repository>, env = "QUORATE_EVIDENCE_FROM")]
-    pub(super) evidence_from: Vec<Repository>,
+    #[arg(long, value_name = "REPOSITORY", value_parser = list_of(NAMES, named::<Repository>), env = "QUORATE_EVIDENCE_FROM")]
+    pub(super) evidence_from: Vec<List<Repository>>,
 }
 
 /// Options of commands that approve images.
@@ -113,11 +113,12 @@ impl Rules {
 
     /// The further repositories with votes.
     pub(super) fn evidence_from(&self, registry: &Registry) -> Result<Vec<Repository>, Error> {
-        check_evidence_from(&self.evidence_from)?;
-        for place in &self.evidence_from {
+        let places = members(&self.evidence_from);
+        check_evidence_from(&places)?;
+        for place in &places {
             registry.announce(place, Access::Pull)?;
         }
-        Ok(self.evidence_from.clone())
+        Ok(places)
     }
 }
 

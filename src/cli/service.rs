@@ -59,7 +59,7 @@ impl ServiceArguments {
         mut once: impl AsyncFnMut() -> Result<(Finished, String), Error>,
         ended: impl FnOnce() -> Value,
     ) -> Result<Finished, Error> {
-        self.notify_url.iter().try_for_each(|url| secure(url, &session.options.plain_http))?;
+        self.notify_url.iter().try_for_each(|url| secure(url, &session.plain_http_hosts()))?;
         let Some(every) = self.every else { return Ok(once().await?.0) };
         let last = Arc::new(Mutex::new(LastRun::default()));
         if let Some(address) = self.status {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum, value_parser};
 
+use super::typed::{List, PATHS, list_of, members};
 use crate::ci;
 use crate::credentials::{Credentials, Source};
 use crate::error::Error;
@@ -36,22 +37,23 @@ pub(super) struct GlobalOptions {
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN", env = "QUORATE_COLOR")]
     pub(super) color: Color,
     /// Use plain http for this registry host. This is the default for loopback hosts
-    #[arg(long, global = true, value_name = "HOST", value_delimiter = ',', env = "QUORATE_PLAIN_HTTP")]
-    pub(super) plain_http: Vec<String>,
+    #[arg(long, global = true, value_name = "HOST", env = "QUORATE_PLAIN_HTTP")]
+    pub(super) plain_http: Vec<List<String>>,
     /// Use TLS for this registry host, even if it is a loopback host or in --plain-http
-    #[arg(long, global = true, value_name = "HOST", value_delimiter = ',', env = "QUORATE_TLS")]
-    pub(super) tls: Vec<String>,
+    #[arg(long, global = true, value_name = "HOST", env = "QUORATE_TLS")]
+    pub(super) tls: Vec<List<String>>,
     /// Trust the certificate authorities in this file (PEM), in addition to those of the system
     #[arg(long, global = true, value_name = "FILE", env = "QUORATE_CA_FILE")]
     pub(super) ca_file: Option<PathBuf>,
     /// Trust this host as a token service. By default, it must be on the site of the registry
-    #[arg(long, global = true, value_name = "HOST", value_delimiter = ',', env = "QUORATE_TOKEN_REALM")]
-    pub(super) token_realm: Vec<String>,
+    #[arg(long, global = true, value_name = "HOST", env = "QUORATE_TOKEN_REALM")]
+    pub(super) token_realm: Vec<List<String>>,
     /// Read the registry login from this environment variable
     ///
     /// The value is `user:password`, or `:TOKEN` for an identity token. With several registries, HOST is required.
-    #[arg(long, global = true, value_name = "[HOST=]VAR", value_delimiter = ',', env = "QUORATE_CREDS_ENV")]
-    pub(super) creds_env: Vec<String>,
+    // A password that is given by mistake must not split at its spaces, because errors name each member.
+    #[arg(long, global = true, value_name = "[HOST=]VAR", value_parser = list_of(PATHS, str::parse::<String>), env = "QUORATE_CREDS_ENV")]
+    pub(super) creds_env: Vec<List<String>>,
     /// Get the registry login from gcloud or 1Password
     ///
     /// Use `gcp` for gcloud, and `op://VAULT/ITEM` or `op://USER,op://PASSWORD` for 1Password. By default, quorate uses
@@ -93,6 +95,11 @@ impl Session {
         self.printer.talk(&format!("warning: {text}"));
     }
 
+    /// The hosts of `--plain-http`.
+    pub(super) fn plain_http_hosts(&self) -> Vec<String> {
+        members(&self.options.plain_http)
+    }
+
     /// The style of text on stdout.
     pub(super) fn style(&self) -> Style {
         Style { color: self.printer.colors() }
@@ -110,8 +117,8 @@ impl Session {
 
     fn http_with(&self, seconds: u64, ca_file: Option<PathBuf>) -> Result<HttpClient, Error> {
         Ok(HttpClient::new(HttpOptions {
-            plain_http: self.options.plain_http.clone(),
-            tls: self.options.tls.clone(),
+            plain_http: self.plain_http_hosts(),
+            tls: members(&self.options.tls),
             ca_file,
             time_limit: self.timeout_or(seconds),
             request_timeout: REQUEST_TIMEOUT,
@@ -130,7 +137,7 @@ impl Session {
         mut credentials: Credentials,
         ca_file: Option<PathBuf>,
     ) -> Result<Registry, Error> {
-        for variable in &self.options.creds_env {
+        for variable in &members(&self.options.creds_env) {
             let source = Source::variable(variable).map_err(|why| {
                 Error::request(format!("`--creds-env`: {why}"))
                     .hint("export the variable with `user:password`, or `:TOKEN` for an identity token")
@@ -141,6 +148,6 @@ impl Session {
             credentials = credentials.with_source(source.clone());
         }
         let http = self.http_with(seconds, ca_file)?;
-        Ok(Registry::with_client(http, credentials, self.options.token_realm.clone()))
+        Ok(Registry::with_client(http, credentials, members(&self.options.token_realm)))
     }
 }

@@ -114,7 +114,7 @@ impl TrustArguments {
         Ok(match (&self.trusted_root, &self.tuf_url, &self.tuf_root) {
             (Some(path), ..) => TrustSource::File(path.clone()),
             (_, Some(url), Some(root)) => {
-                secure(url, &session.options.plain_http)?;
+                secure(url, &session.plain_http_hosts())?;
                 let root = files::read(root).map_err(|error| {
                     Error::request(format!("cannot read the TUF root `{}`", root.display())).because(error)
                 })?;
@@ -138,7 +138,7 @@ impl TrustArguments {
                         Error::request(format!("`tuf` in [trust.{name}] of the policy is not a URL: `{url}`"))
                             .because(error)
                     })?;
-                    secure(&url, &session.options.plain_http)?;
+                    secure(&url, &session.plain_http_hosts())?;
                     TrustSource::Tuf { url, root: root.clone() }
                 }
             });
@@ -204,7 +204,7 @@ impl TrustArguments {
         let services = signing.services(
             self.instance(),
             published.as_deref(),
-            &session.options.plain_http,
+            &session.plain_http_hosts(),
             session.printer,
         )?;
         Ok((trust.for_signing(), services))

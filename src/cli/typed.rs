@@ -1,5 +1,8 @@
 //! Arguments in every usual form: lists, image names and platforms.
 
+use std::convert::Infallible;
+use std::ffi::OsString;
+use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -8,20 +11,57 @@ use jiff::SignedDuration;
 use crate::oci::Platform;
 use crate::oci::place::{Archive, LAYOUT_SCHEME};
 use crate::oci::platform::PlatformError;
+use crate::sigstore::signer::KeySource;
 
-/// A list that is separated by commas, spaces or line ends.
+/// The separators of a list of names, such as hosts, tags and platforms.
+pub(super) const NAMES: &str = ", \t\r\n";
+/// The separators of a list of paths, which can contain spaces.
+pub(super) const PATHS: &str = ",\r\n";
+
+/// The value of an option that takes a list. By default, its separators are [`NAMES`].
 #[derive(Debug, Clone)]
 pub(super) struct List<T>(Vec<T>);
+
+impl<T> List<T> {
+    /// Spaces around a member, and empty members, are left out.
+    fn parse<E>(
+        text: &str,
+        separators: &str,
+        parse_member: impl Fn(&str) -> Result<T, E>,
+    ) -> Result<Self, E> {
+        let members =
+            text.split(|c| separators.contains(c)).map(str::trim).filter(|member| !member.is_empty());
+        let members: Vec<T> = members.map(&parse_member).collect::<Result<_, _>>()?;
+        // An empty list comes from a variable that was not set. It must be as valid as a single member.
+        Ok(Self(if members.is_empty() { vec![parse_member(text.trim())?] } else { members }))
+    }
+}
 
 impl<T: FromStr> FromStr for List<T> {
     type Err = T::Err;
 
     fn from_str(text: &str) -> Result<Self, T::Err> {
-        let members = text.split(|c: char| c == ',' || c.is_whitespace()).filter(|member| !member.is_empty());
-        let members: Vec<T> = members.map(str::parse).collect::<Result<_, _>>()?;
-        // An empty list comes from a variable that was not set. It must be as valid as a single member.
-        Ok(Self(if members.is_empty() { vec![text.trim().parse()?] } else { members }))
+        Self::parse(text, NAMES, str::parse)
     }
+}
+
+/// The parser of a list with other separators, or with another parser for its members.
+pub(super) fn list_of<T, E>(
+    separators: &'static str,
+    parse_member: fn(&str) -> Result<T, E>,
+) -> impl Fn(&str) -> Result<List<T>, E> + Clone + Send + Sync {
+    move |text| List::parse(text, separators, parse_member)
+}
+
+/// Reads a list of keys. Only commas separate them: a private key that is given by mistake must stay whole, so that it is
+/// recognised.
+pub(super) fn parse_keys(text: &str) -> Result<List<KeySource>, Infallible> {
+    List::parse(text, ",", |text| Ok(KeySource::from(OsString::from(text))))
+}
+
+/// Reads a member of a list of paths.
+pub(super) fn parse_path(text: &str) -> Result<PathBuf, &'static str> {
+    if text.is_empty() { Err("the path is empty") } else { Ok(PathBuf::from(text)) }
 }
 
 /// The members of all lists of an option.
@@ -100,6 +140,16 @@ mod tests {
         for bad in ["", " ", ",", "latest;1.0.0", "latest,-1"] {
             assert!(bad.parse::<List<Tag>>().is_err(), "{bad:?}");
         }
+    }
+
+    #[test]
+    fn a_path_keeps_its_inner_spaces() {
+        let parse = list_of(PATHS, parse_path);
+        assert_eq!(
+            members(&[parse("my votes, b.json,\nc\n").unwrap()]),
+            ["my votes", "b.json", "c"].map(PathBuf::from)
+        );
+        assert!(parse(" ").is_err());
     }
 
     #[test]

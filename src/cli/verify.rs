@@ -11,7 +11,7 @@ use super::help::{HelpPage, POLICY_REQUIRED};
 use super::rules::Judgement;
 use super::session::Session;
 use super::timeouts;
-use super::typed::{AnyPlatform, List, members, named};
+use super::typed::{AnyPlatform, List, PATHS, list_of, members, named, parse_path};
 use crate::error::Error;
 use crate::files::{self, Bundles};
 use crate::oci::{Reference, Repository};
@@ -60,8 +60,8 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FOLDER", conflicts_with = "evidence_from", env = "QUORATE_LAYOUT")]
     layout: Option<PathBuf>,
     /// Also read this vote (a Sigstore bundle), or a folder of votes (`*.json`)
-    #[arg(long, value_name = "FILE|FOLDER", value_delimiter = ',', env = "QUORATE_BUNDLE")]
-    bundle: Vec<PathBuf>,
+    #[arg(long, value_name = "FILE|FOLDER", value_parser = list_of(PATHS, parse_path), env = "QUORATE_BUNDLE")]
+    bundle: Vec<List<PathBuf>>,
     /// If a builder got another image, show which field, layer or file differs
     #[arg(
         long, value_parser = BoolishValueParser::new(), conflicts_with_all = ["pack", "layout"],
@@ -99,7 +99,7 @@ impl Command for Arguments {
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let policy = self.judgement.rules.policy()?;
         let source = self.source()?;
-        let bundles = files::bundles(&self.bundle)?;
+        let bundles = files::bundles(&members(&self.bundle))?;
         let registry = session.registry(timeouts::CHECK)?;
         let evidence_from = self.judgement.rules.evidence_from(&registry)?;
         let trust = &self.judgement.rules.trust;

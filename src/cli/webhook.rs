@@ -13,7 +13,7 @@ use super::option_files::shown;
 use super::rules::{Rules, check_evidence_from};
 use super::session::{DAY, Session};
 use super::signing::{address, secure};
-use super::typed::{List, members, named};
+use super::typed::{List, NAMES, list_of, members, named};
 use crate::admission::certificate;
 use crate::admission::install::{DEFAULT_PORT, InstallPlan, InstallRequest, plan_install};
 use crate::admission::reload::CertificateFiles;
@@ -114,8 +114,8 @@ struct Manifests {
     #[arg(long, value_name = "FILE", env = "QUORATE_TUF_ROOT", requires = "tuf_url")]
     tuf_root: Option<PathBuf>,
     /// Further repository from which the webhook reads votes. May be repeated
-    #[arg(long, value_name = "REPOSITORY", value_delimiter = ',', value_parser = named::<Repository>, env = "QUORATE_EVIDENCE_FROM")]
-    evidence_from: Vec<Repository>,
+    #[arg(long, value_name = "REPOSITORY", value_parser = list_of(NAMES, named::<Repository>), env = "QUORATE_EVIDENCE_FROM")]
+    evidence_from: Vec<List<Repository>>,
     /// Certificate authority of the webhook (PEM) [default: the cert-manager Certificate `quorate-webhook`]
     #[arg(long, value_name = "FILE", env = "QUORATE_AUTHORITY")]
     authority: Option<PathBuf>,
@@ -204,14 +204,14 @@ impl Certificate {
 impl Manifests {
     fn run(&self, session: &Session) -> Result<Finished, Error> {
         refuse_unused_options(session)?;
-        check_evidence_from(&self.evidence_from)?;
+        check_evidence_from(&members(&self.evidence_from))?;
         let InstallPlan { installation, warning } = plan_install(InstallRequest {
             image: &self.image,
             policy: &self.policy,
             cluster: self.cluster.as_deref(),
             trusted_root: self.trusted_root.as_deref(),
             tuf: self.tuf(session)?,
-            evidence_from: &self.evidence_from,
+            evidence_from: &members(&self.evidence_from),
             authority: self.authority.as_deref(),
             namespace: &self.namespace,
             left_out: members(&self.leave_out),
@@ -220,9 +220,9 @@ impl Manifests {
             has_audit: self.audit,
             refuses_only_pods: self.refuse_only_pods,
             ca_file: session.options.ca_file.as_deref(),
-            plain_http: &session.options.plain_http,
-            tls: &session.options.tls,
-            token_realm: &session.options.token_realm,
+            plain_http: &session.plain_http_hosts(),
+            tls: &members(&session.options.tls),
+            token_realm: &members(&session.options.token_realm),
         })?;
         if let Some(warning) = warning {
             session.warn(&warning);
@@ -235,7 +235,7 @@ impl Manifests {
     fn tuf(&self, session: &Session) -> Result<Option<(&Url, &Path)>, Error> {
         let (Some(url), Some(root)) = (&self.tuf_url, &self.tuf_root) else { return Ok(None) };
         if self.trusted_root.is_none() {
-            secure(url, &session.options.plain_http)?;
+            secure(url, &session.plain_http_hosts())?;
             return Ok(Some((url, root)));
         }
         if std::env::var_os("QUORATE_TUF_URL").is_some() {

@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 
 use super::secrets::{Secrets, find_signing_secret};
-use crate::cli::typed::time;
+use crate::cli::typed::{List, PATHS, list_of, members, parse_path, time};
 use crate::credentials::{Credentials, Login};
 use crate::error::Error;
 use crate::ops::rebuild::Project;
@@ -33,17 +33,17 @@ pub(super) struct MachineArguments {
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NETWORK")]
     network: bool,
     /// Let the command read this path, such as a toolchain. May be repeated
-    #[arg(long, value_name = "PATH", value_delimiter = ',', env = "QUORATE_MOUNT")]
-    mount: Vec<PathBuf>,
+    #[arg(long, value_name = "PATH", value_parser = list_of(PATHS, parse_path), env = "QUORATE_MOUNT")]
+    mount: Vec<List<PathBuf>>,
     /// Pass this environment variable to the command. May be repeated
-    #[arg(long, value_name = "NAME", value_delimiter = ',', env = "QUORATE_PASS_ENV")]
-    pass_env: Vec<String>,
+    #[arg(long, value_name = "NAME", env = "QUORATE_PASS_ENV")]
+    pass_env: Vec<List<String>>,
     /// Binary cache that Nix may use, or `none`. Leave out the project's cache. May be repeated
-    #[arg(long, value_name = "URL", value_delimiter = ',', default_value = NIXOS_CACHE, env = "QUORATE_REBUILD_CACHE")]
-    cache: Vec<String>,
+    #[arg(long, value_name = "URL", default_value = NIXOS_CACHE, env = "QUORATE_REBUILD_CACHE")]
+    cache: Vec<List<String>>,
     /// Public key of another cache than cache.nixos.org, or of a remote builder. May be repeated
-    #[arg(long, value_name = "KEY", value_delimiter = ',', env = "QUORATE_REBUILD_CACHE_KEY")]
-    cache_key: Vec<String>,
+    #[arg(long, value_name = "KEY", env = "QUORATE_REBUILD_CACHE_KEY")]
+    cache_key: Vec<List<String>>,
     /// Stop a build after this time
     #[arg(long, value_name = "TIME", value_parser = time, default_value = "6h", env = "QUORATE_BUILD_TIMEOUT")]
     build_timeout: Duration,
@@ -59,12 +59,14 @@ impl MachineArguments {
 
     /// The binary caches of a flake's build.
     pub(super) fn caches(&self) -> Option<Vec<String>> {
-        self.build.is_none().then(|| self.cache.iter().filter(|cache| *cache != "none").cloned().collect())
+        self.build
+            .is_none()
+            .then(|| members(&self.cache).into_iter().filter(|cache| cache != "none").collect())
     }
 
     /// A machine that keeps its builds away from the secrets.
     pub(super) fn isolated(&self, secrets: Secrets) -> Result<Machine, Error> {
-        if let Some(name) = self.pass_env.iter().find(|name| secrets.has_variable(name)) {
+        if let Some(name) = members(&self.pass_env).iter().find(|name| secrets.has_variable(name)) {
             return Err(Error::request(format!(
                 "`--pass-env {name}` would give the build a key, a login or an identity"
             ))
@@ -85,8 +87,8 @@ impl MachineArguments {
         };
         Ok(self.machine(Some(Sandbox {
             network: self.network,
-            mounts: self.mount.iter().map(absolute).collect::<Result<_, _>>()?,
-            variables: self.pass_env.clone(),
+            mounts: members(&self.mount).iter().map(absolute).collect::<Result<_, _>>()?,
+            variables: members(&self.pass_env),
             secrets: [secrets.files, Credentials::from_environment().files()].concat(),
         })))
     }
@@ -109,7 +111,7 @@ impl MachineArguments {
 
     fn machine(&self, sandbox: Option<Sandbox>) -> Machine {
         let flake = || {
-            let (caches, mut cache_keys) = (self.caches().unwrap_or_default(), self.cache_key.clone());
+            let (caches, mut cache_keys) = (self.caches().unwrap_or_default(), members(&self.cache_key));
             if caches.iter().any(|cache| cache.trim_end_matches('/') == NIXOS_CACHE.trim_end_matches('/')) {
                 cache_keys.push(NIXOS_CACHE_KEY.to_owned());
             }

@@ -19,7 +19,7 @@ use super::service::ServiceArguments;
 use super::session::Session;
 use super::signing::{PASSPHRASE, SigningArguments};
 use super::timeouts;
-use super::typed::named;
+use super::typed::{members, named};
 use crate::attestation::{PublicKey, Remarks, Trust};
 use crate::error::Error;
 use crate::http::service::Service;
@@ -295,7 +295,9 @@ impl Arguments {
         let mut secrets =
             Secrets { files: vec![state.to_owned()], variables: vec![self.key_passphrase_env.clone()] };
         secrets.variables.extend(
-            session.options.creds_env.iter().filter_map(|named| named.rsplit('=').next().map(str::to_owned)),
+            members(&session.options.creds_env)
+                .iter()
+                .filter_map(|named| named.rsplit('=').next().map(str::to_owned)),
         );
         for source in self.key.iter().chain(&self.signing.identity_token) {
             match source {

@@ -7,7 +7,7 @@ use clap::Args;
 use jiff::{SignedDuration, Span, SpanRelativeTo};
 
 use crate::attestation::source::source_uri;
-use crate::cli::typed::plain;
+use crate::cli::typed::{List, NAMES, list_of, members, plain};
 use crate::error::Error;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{Reference, Repository, System};
@@ -30,13 +30,13 @@ pub(super) struct ScopeArguments {
     #[arg(long, value_name = "NAME", env = "QUORATE_TARGET")]
     target: Option<String>,
     /// Build for this system. May be repeated [default: of this machine]
-    #[arg(long, value_name = "SYSTEM", value_delimiter = ',', value_parser = System::called, env = "QUORATE_SYSTEM")]
-    system: Vec<System>,
+    #[arg(long, value_name = "SYSTEM", value_parser = list_of(NAMES, System::called), env = "QUORATE_SYSTEM")]
+    system: Vec<List<System>>,
     /// Build only these branches and tags, such as `refs/tags/v*`. May be repeated [default: `refs` of the policy]
     ///
     /// A pattern that begins with `refs/` only matches full names. Other patterns, such as `v*`, match branches and tags.
-    #[arg(long = "ref", value_name = "PATTERN", value_delimiter = ',', env = "QUORATE_REBUILD_REF")]
-    refs: Vec<String>,
+    #[arg(long = "ref", value_name = "PATTERN", env = "QUORATE_REBUILD_REF")]
+    refs: Vec<List<String>>,
     /// Leave out older tags. `any` sets no limit
     #[arg(long, value_name = "TIME", default_value = "30d", value_parser = age, env = "QUORATE_SINCE")]
     since: SignedDuration,
@@ -127,7 +127,7 @@ impl ScopeArguments {
             projects,
             systems: self.systems(builder)?,
             target: self.target.clone(),
-            refs: self.refs.iter().map(|pattern| Glob::new(pattern.trim())).collect(),
+            refs: members(&self.refs).iter().map(|pattern| Glob::new(pattern)).collect(),
             since: self.since,
             newest: self.newest,
             share: self.share,
@@ -173,7 +173,7 @@ impl ScopeArguments {
     }
 
     fn systems(&self, builder: Option<&Builder>) -> Result<Vec<System>, Error> {
-        let mut systems: BTreeSet<System> = self.system.iter().copied().collect();
+        let mut systems: BTreeSet<System> = members(&self.system).into_iter().collect();
         if systems.is_empty() {
             let own = System::called(std::env::consts::ARCH);
             systems.insert(own.map_err(|_| {
