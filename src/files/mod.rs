@@ -110,6 +110,7 @@ fn parsed(path: &Path, more: &str, mut seen: impl FnMut(&str, &[u8])) -> Result<
     })?;
     let text = String::from_utf8(bytes)
         .map_err(|error| Error::request(format!("the policy `{shown}` is not UTF-8")).because(error))?;
+    let own_lines = text.lines().count();
     let text = text + more;
     let folder = path.parent().unwrap_or(Path::new(""));
     let read = |name: &str| {
@@ -117,7 +118,11 @@ fn parsed(path: &Path, more: &str, mut seen: impl FnMut(&str, &[u8])) -> Result<
         seen(name, &bytes);
         Ok(bytes)
     };
-    Policy::parse(&text, read).map_err(|error| {
+    Policy::parse(&text, read).map_err(|mut error| {
+        // The added lines are not in the user's file.
+        if let PolicyError::Rule { line, .. } = &mut error {
+            *line = line.filter(|line| *line <= own_lines);
+        }
         let hint = policy_hint(&error.to_string());
         Error::request(format!("the policy `{shown}` is refused")).because(error).hint(hint)
     })

@@ -327,7 +327,7 @@ pub(crate) fn signs_for_contracts(
 /// # Errors
 /// If the name is not a valid slot.
 pub fn slot_of(builder: &str) -> Result<Slot, Error> {
-    builder.parse().map_err(|error: crate::oci::slot::SlotError| {
+    Slot::from_builder_name(builder).map_err(|error| {
         Error::request(format!("the builder's name `{builder}` cannot be a slot"))
             .because(error)
             .hint("name the slot that the policy has for the builder: `--slot SLOT`")

@@ -62,6 +62,7 @@ mod round_trips;
 mod same_image;
 mod schemas;
 mod signed_vectors;
+mod spellings;
 mod tags;
 mod tls;
 mod trust;

@@ -246,7 +246,8 @@ fn weak_spots_are_shown_and_refused_only_with_strict() {
 
     env.write("quorate.toml", env.policy(4));
     let refused = env.quorate(&["policy", "check", "quorate.toml"]).exits(2);
-    refused.says("line 3: [[image]]");
+    let line = env.policy(4).lines().position(|line| line == "quorum = 4").unwrap() + 1;
+    refused.says(&format!("line {line}: [[image]]"));
     env.write("quorate.toml", env.policy(2));
     let (ours, other) = (env.repository(), format!("{}/acme/other", env.host()));
     env.quorate(&["policy", "check", "quorate.toml", "--image", &ours]).exits(0);

@@ -244,19 +244,21 @@ fn policies_of_a_wrong_shape_are_refused() {
         good.replace("name = \"a\"", "name = \"a\"\ntrust = \"t\"")
             + "[trust.t]\ntransparency = \"timestamp\"\n",
         format!("{good}[trust.default]\nlogs = 2\n"),
+        image("since = { arm64 = 1 }"),
+        good.replace("name = \"a\"", "name = \"GitHub Actions\""),
+        image("optional = [\"linux/aarch64\"]"),
+        platforms("\"linux/x86_64\""),
     ] {
         accepted(&text).unwrap_or_else(|why| panic!("{why}\n{text}"));
         assert!(loads(&text), "{text}");
     }
     for bad in [
-        platforms("\"linux/x86_64\""),
         platforms("\"linux/amd64/v2\""),
         platforms("\"linux/arm/v5\""),
         platforms("\"darwin/arm64\""),
         platforms("\"Linux/amd64\""),
-        image("optional = [\"linux/aarch64\"]"),
         image("verify = \"production\""),
-        good.replace("name = \"a\"", "name = \"GitHub Actions\""),
+        good.replace("name = \"a\"", "name = \"Büro\""),
         builder("systems = [\"aarch64-darwin\"]"),
         builder(&format!(
             "{job}\nidentities = [{{ issuer = \"https://a.example\", san = \"https://a.example/b\" }}]"
@@ -289,7 +291,6 @@ fn policies_of_a_wrong_shape_are_refused() {
         image("required_fields = [\"flake\"]"),
         image("since = [\"linux/arm64\"]"),
         image("since = { \"linux/arm64\" = -1 }"),
-        image("since = { arm64 = 1 }"),
         image("single = \"yes\""),
         image("types = [\"https://slsa.dev/provenance/v1\"]"),
         image("types = [\"https://spdx.dev/Document\"]\nunbound = true"),

@@ -40,7 +40,11 @@ pub fn source_uri(url: &str) -> Option<String> {
 /// The normal form of a source in a policy or a statement, for comparison. A text without a normal form stays
 /// unchanged, so that equal texts are always equal sources.
 pub(crate) fn source(text: &str) -> Cow<'_, str> {
-    source_uri(text).map_or(Cow::Borrowed(text), Cow::Owned)
+    // `github.com/acme/app`. `source_uri` does not accept this form, because git reads it as a local path.
+    let host = text.split_once('/').map_or("", |(host, _)| host);
+    let is_host = host.contains('.') && !host.starts_with('.') && !host.contains(['@', ':']);
+    let with_scheme = || is_host.then(|| source_uri(&format!("https://{text}"))).flatten();
+    source_uri(text).or_else(with_scheme).map_or(Cow::Borrowed(text), Cow::Owned)
 }
 
 #[cfg(test)]
@@ -62,6 +66,7 @@ mod tests {
         ] {
             assert_eq!(source_uri(url).as_deref(), Some("git+https://github.com/acme/app"), "{url}");
         }
+        assert_eq!(source("github.com/acme/app.git"), "git+https://github.com/acme/app");
         let with_port = source_uri("http://forge.example:3000/acme/app");
         assert_eq!(with_port.as_deref(), Some("git+http://forge.example:3000/acme/app"));
         for url in [

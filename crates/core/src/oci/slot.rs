@@ -14,6 +14,12 @@ pub struct Slot(String);
 pub struct SlotError(String);
 
 impl Slot {
+    /// The default slot of a builder: its name in lower case, with `-` for `_`, `.` and spaces.
+    #[doc(hidden)]
+    pub fn from_builder_name(name: &str) -> Result<Self, SlotError> {
+        name.to_ascii_lowercase().replace(['_', '.', ' '], "-").parse()
+    }
+
     /// The slot as text.
     pub fn as_str(&self) -> &str {
         &self.0

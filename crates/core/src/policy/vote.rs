@@ -334,7 +334,9 @@ fn check_subject(fields: &StatedFields<'_>, rule: &ImageRule, repository: &Repos
         None if !fields.type_names_source => {}
         None => return Err((Reason::SourceMissing, "the statement has no `sourceUri`".to_owned())),
         Some(named) if !rule.sources.contains(source(named).as_ref()) => {
-            return Err((Reason::SourceNotAllowed, format!("`sourceUri` is {named:?}")));
+            let allowed: Vec<&str> = rule.sources.iter().map(String::as_str).collect();
+            let detail = format!("`sourceUri` is {named:?}, and the policy allows {}", allowed.join(", "));
+            return Err((Reason::SourceNotAllowed, detail));
         }
         Some(_) => {}
     }

@@ -8,6 +8,7 @@ use unicode_security::skeleton;
 use super::builder::{Builder, Claims, Domain};
 use super::model::{ImageRule, Policy};
 use crate::attestation::{CertificateClaim, Matcher, MaySign, Transparency};
+use crate::glob::Glob;
 use crate::reason::WeakSpotCode;
 
 /// Something that a policy allows, but that its owner may not intend.
@@ -119,6 +120,7 @@ pub fn weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
         weak_monitoring(policy, builder, &mut weak);
     }
     spots.extend(weak_logs(policy, rule));
+    spots.extend(find_unmatchable_values(rule));
     spots
 }
 
@@ -152,6 +154,47 @@ fn weak_monitoring(policy: &Policy, builder: &Builder, weak: &mut impl FnMut(Wea
             format!("{name}: its signatures need not be in a log, so they cannot be monitored"),
         );
     }
+}
+
+/// Finds the sources, targets and git refs that no vote of a CI job or of `rebuild` can have.
+fn find_unmatchable_values(rule: &ImageRule) -> Vec<WeakSpot> {
+    let feeds = || rule.tag_rules().iter().map(|tag| &tag.feed);
+    let sources = rule.sources.iter().map(|source| {
+        let why = if source.contains('*') {
+            Some("`*` is not a pattern here; list each repository")
+        } else if source.contains(['?', '#']) || source.contains("/-/") || source.contains("@refs/") {
+            Some("a source is the address of a repository, without a branch, page or query")
+        } else {
+            let is_address = source.contains(':') || source.starts_with('/');
+            (!is_address).then_some("write the whole address, such as `https://github.com/acme/app`")
+        };
+        ("sources", source.as_str(), why)
+    });
+    let targets = rule.targets.iter().chain(feeds().flat_map(|feed| &feed.targets)).map(|target| {
+        (
+            "targets",
+            target.as_str(),
+            target.contains('*').then_some("`*` is not a pattern here; list each target"),
+        )
+    });
+    let refs =
+        rule.refs.iter().map(String::as_str).chain(feeds().flat_map(|feed| &feed.refs).map(Glob::as_str));
+    // A short form is checked by its full name.
+    let refs = refs.filter(|name| name.starts_with("refs/") || name.starts_with('*')).map(|name| {
+        let misspelled = ["refs/head/", "refs/tag/", "refs/branches/", "refs/remotes/", "refs/heads/origin/"];
+        let why = if name.contains(['[', '?', '^', '~', ':', '\\', ' ']) || name.ends_with('/') {
+            Some("git does not allow this name, and only `*` is a pattern")
+        } else {
+            let is_misspelled = misspelled.iter().any(|start| name.starts_with(start));
+            is_misspelled.then_some("a branch is `refs/heads/NAME`, and a git tag is `refs/tags/NAME`")
+        };
+        ("refs", name, why)
+    });
+    let found = sources.chain(targets).chain(refs);
+    let details: BTreeSet<String> = found
+        .filter_map(|(field, value, why)| Some(format!("no vote matches {value:?} in `{field}`: {}", why?)))
+        .collect();
+    details.into_iter().map(|detail| WeakSpot::new(WeakSpotCode::NeverMatches, detail)).collect()
 }
 
 /// Finds the weak spots of the release logs that apply to `rule`.

@@ -675,6 +675,9 @@ codes! {
                 meaning: "Tag rules have `refs`, but the image has none. The image of a branch gets no such tag, but can \
                     run by its digest.",
                 fix: "set `refs` in `[[image]]`";
+            NeverMatches = "never-matches",
+                meaning: "A value of `sources`, `targets` or `refs` has a form that no vote has.",
+                fix: "correct the value as `quorate policy check` describes";
             OneDomain = "one-domain",
                 meaning: "All builders have one organisation, jurisdiction, infrastructure or issuer.",
                 fix: "add a builder from another one";

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::error::{PolicyError, name, rule, text};
 use crate::attestation::signer::SanPattern;
 use crate::attestation::{CertificateClaim, Matcher, MaySign, PublicKey, Trusts};
-use crate::oci::Slot;
+use crate::oci::{Slot, System};
 use crate::policy::builder::{Builder, Claims, Credential, Domain, Revocation, Window};
 use crate::policy::moment::Moment;
 
@@ -157,7 +157,7 @@ impl FileBuilder {
                 return Err(rule(place, "systems: the list is empty, so the builder could never vote"));
             }
             systems => systems
-                .map(|systems| systems.iter().map(|system| system.parse()).collect::<Result<_, _>>())
+                .map(|systems| systems.iter().map(|system| System::called(system)).collect::<Result<_, _>>())
                 .transpose()
                 .map_err(|e: crate::oci::platform::PlatformError| rule(place, format!("systems: {e}")))?,
         };
@@ -178,15 +178,7 @@ impl FileBuilder {
             Some(one) => (issuers.len() == 1).then(|| (*one).to_owned()),
         };
         domains.extend(issuer.map(|issuer| (Domain::Issuer, issuer)));
-        // By default the slot has the name of the builder.
-        let slots = if self.slots.is_empty() { vec![self.name.clone()] } else { self.slots };
-        let slots = slots
-            .iter()
-            .map(|slot| {
-                slot.parse()
-                    .map_err(|error: crate::oci::slot::SlotError| rule(place, format!("slots: {error}")))
-            })
-            .collect::<Result<_, _>>()?;
+        let slots = read_slots(place, &self.name, &self.slots)?;
         Ok(Builder {
             name: self.name,
             operator: self.operator,
@@ -198,6 +190,16 @@ impl FileBuilder {
             domains,
         })
     }
+}
+
+/// The slots of a builder. By default, it has one slot that is named after it.
+fn read_slots(place: &str, name: &str, slots: &[String]) -> Result<Vec<Slot>, PolicyError> {
+    if slots.is_empty() {
+        let why = "name: it becomes a part of registry tags, so use at most 32 ASCII letters, digits, spaces and `._-`, or \
+                   add a line such as `slots = [\"home\"]`";
+        return Ok(vec![Slot::from_builder_name(name).map_err(|_| rule(place, why))?]);
+    }
+    slots.iter().map(|slot| slot.parse().map_err(|error| rule(place, format!("slots: {error}")))).collect()
 }
 
 impl From<Option<FileRevoked>> for Revocation {

@@ -11,7 +11,7 @@ pub enum PolicyError {
     /// A table with an invalid or contradictory value.
     #[error("{}{place}: {why}", .line.map(|line| format!("line {line}: ")).unwrap_or_default())]
     Rule {
-        /// The line on which the table begins. The first line is 1.
+        /// The line of the field, or else the line on which its table begins. The first line is 1.
         line: Option<usize>,
         /// The table, such as `[[builder]] garnix`.
         place: String,
@@ -37,11 +37,27 @@ impl PolicyError {
             toml @ Self::Toml(_) => toml,
         }
     }
+
+    /// Moves the line of the error from its table to the field that its message begins with, if the table has the field.
+    pub(super) fn point_at_field(self, policy: &str) -> Self {
+        let Self::Rule { line: Some(table), why, .. } = &self else { return self };
+        let field = why.trim_start_matches('`').split([':', '`', ' ']).next().unwrap_or_default();
+        let lines = (1..).zip(policy.lines().map(str::trim_start)).skip(*table);
+        let mut lines = lines.take_while(|(_, line)| !line.starts_with('['));
+        let found = lines.find(|(_, line)| line.split_once('=').is_some_and(|(key, _)| key.trim() == field));
+        let line = found.map_or(*table, |(number, _)| number);
+        self.on(Some(line))
+    }
 }
 
 /// Checks a name for output: it must be short, printable and not empty.
 pub(super) fn name(place: &str, what: &str, name: &str) -> Result<(), PolicyError> {
     text(place, what, name, 100)
+}
+
+/// Checks the sources, targets or git refs of a rule. They can be as long as in a vote.
+pub(super) fn check_vote_values(place: &str, field: &str, values: &[String]) -> Result<(), PolicyError> {
+    values.iter().try_for_each(|value| text(place, field, value, 1024))
 }
 
 /// Checks a text for output: it must be printable, not empty, and have at most `max_bytes`.

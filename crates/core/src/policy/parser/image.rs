@@ -5,7 +5,8 @@ use std::num::NonZeroU32;
 
 use serde::Deserialize;
 
-use super::error::{PolicyError, name, rule};
+use super::error::{PolicyError, check_vote_values, name, rule};
+use super::git_refs::add_full_names;
 use super::tag::{self, FileTag, FileWithdrawn};
 use crate::attestation::Provenance;
 use crate::attestation::source::source;
@@ -106,18 +107,20 @@ fn max_votes(
 /// Parses platforms, each with the Nix system that builds for it. `seen` has the platforms of earlier lists.
 fn platforms(
     place: &str,
+    field: &str,
     list: &[String],
     seen: &mut BTreeSet<Platform>,
 ) -> Result<BTreeMap<Platform, System>, PolicyError> {
     let mut map = BTreeMap::new();
+    let mut spellings = BTreeSet::new();
     for text in list {
-        let platform: Platform = text
-            .parse()
-            .map_err(|e: crate::oci::platform::PlatformError| rule(place, format!("platforms: {e}")))?;
+        let platform = Platform::called(text).map_err(|error| rule(place, format!("{field}: {error}")))?;
         let system = System::for_platform(&platform)
-            .ok_or_else(|| rule(place, format!("platforms: no Nix system builds for {platform}")))?;
-        if !seen.insert(platform.clone()) {
-            return Err(rule(place, format!("platforms: {platform} is listed twice")));
+            .ok_or_else(|| rule(place, format!("{field}: no Nix system builds for {platform}")))?;
+        // Two names of a platform in one list are one entry. A repeated name is a copy that was not edited.
+        let is_other_name = spellings.insert(text) && map.contains_key(&platform);
+        if !seen.insert(platform.clone()) && !is_other_name {
+            return Err(rule(place, format!("{field}: {platform} is listed twice")));
         }
         map.insert(platform, system);
     }
@@ -147,11 +150,11 @@ impl FileImage {
             return Err(rule(place, "names: only allowed for a single repository, not for a path with `*`"));
         }
         let mut seen = BTreeSet::new();
-        let required = platforms(place, &self.platforms, &mut seen)?;
-        let mut optional = platforms(place, &self.optional, &mut seen)?;
+        let required = platforms(place, "platforms", &self.platforms, &mut seen)?;
+        let mut optional = platforms(place, "optional", &self.optional, &mut seen)?;
         let mut since = BTreeMap::new();
         for (text, sequence) in &self.since {
-            let named = platforms(place, std::slice::from_ref(text), &mut seen)?;
+            let named = platforms(place, "since", std::slice::from_ref(text), &mut seen)?;
             since.extend(named.keys().map(|platform| (platform.clone(), *sequence)));
             optional.extend(named);
         }
@@ -191,16 +194,15 @@ impl FileImage {
             }
         }
         for (what, list) in [("sources", &self.sources), ("targets", &self.targets), ("refs", &self.refs)] {
-            list.iter().try_for_each(|text| name(place, what, text))?;
+            check_vote_values(place, what, list)?;
         }
+        let refs = add_full_names(&self.refs);
         let git_tags = tag::git_tags(place, self.git_tags.as_deref())?;
         let withdrawn = self.withdrawn.into_iter().map(|one| one.read(place)).collect::<Result<_, _>>()?;
         let tags = match self.tag {
             None if before.iter().any(|other| other.pattern == pattern) => Vec::new(),
             None => default_rules(&strictest, &git_tags),
-            Some(tags) => {
-                tag::rules(place, tags, |name| bar("tag", name), &git_tags, &self.targets, &self.refs)?
-            }
+            Some(tags) => tag::rules(place, tags, |name| bar("tag", name), &git_tags, &self.targets, &refs)?,
         };
         Ok(ImageRule {
             pattern,
@@ -217,7 +219,7 @@ impl FileImage {
             voices: fewest,
             sources: self.sources.iter().map(|named| source(named).into_owned()).collect(),
             targets: self.targets.into_iter().collect(),
-            refs: self.refs.into_iter().collect(),
+            refs: refs.into_iter().collect(),
             required_fields: self.required_fields,
             max_age: self.max_age.map(|age| age.0),
             verify_max_age: self.verify_max_age.map(|age| age.0),

@@ -4,6 +4,7 @@ mod anchor;
 mod builder;
 mod contract;
 pub(crate) mod error;
+mod git_refs;
 mod image;
 mod shared;
 mod tag;
@@ -59,7 +60,11 @@ impl Policy {
     ///
     /// # Errors
     /// Any part of the policy that could have less effect than it seems to have.
-    pub fn parse(
+    pub fn parse(text: &str, read: impl FnMut(&str) -> Result<Vec<u8>, String>) -> Result<Self, PolicyError> {
+        Self::parse_tables(text, read).map_err(|error| error.point_at_field(text))
+    }
+
+    fn parse_tables(
         text: &str,
         mut read: impl FnMut(&str) -> Result<Vec<u8>, String>,
     ) -> Result<Self, PolicyError> {
@@ -286,14 +291,14 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_line_of_the_table() {
+    fn errors_name_the_line_of_the_field() {
         let line = |text: &str, of: &str| text.lines().position(|line| line == of).unwrap() + 1;
         let image = text().replace("quorum = 2", "quorum = 3");
         let says = parse(&image).unwrap_err().to_string();
-        assert!(says.starts_with(&format!("line {}: ", line(&image, "[[image]]"))), "{says}");
+        assert!(says.starts_with(&format!("line {}: ", line(&image, "quorum = 3"))), "{says}");
         let builder = text().replace("name = \"a\"", "name = \"\"");
         let says = parse(&builder).unwrap_err().to_string();
-        assert!(says.starts_with(&format!("line {}: ", line(&builder, "[[builder]]"))), "{says}");
+        assert!(says.starts_with(&format!("line {}: ", line(&builder, "name = \"\""))), "{says}");
         let unknown = text().replace("quorum = 2", "quorum = 2\nquorom = 3");
         let says = parse(&unknown).unwrap_err().to_string();
         assert!(says.contains(&format!("line {}", line(&unknown, "quorom = 3"))), "{says}");
@@ -346,7 +351,7 @@ mod tests {
             (good.replace("name = \"b\"", "name = \"a\""), "also belongs to"),
             (good.replace("name = \"b\"", "name = \"b\"\nids = [\"a\"]"), "also belongs to"),
             (good.replace("name = \"b\"", "name = \"b\"\nslots = [\"a\"]"), "also belongs to"),
-            (good.replace("name = \"b\"", "name = \"B b\""), "slot"),
+            (good.replace("name = \"b\"", "name = \"Bü\""), "name: it becomes"),
             (good.replace("name = \"b\"", "name = \"\""), "name"),
             (good.replace(&pem(2), &pem(1)), "also belongs to"),
             (good.replace(&pem(2), "x.pub"), "x.pub"),
@@ -354,7 +359,7 @@ mod tests {
             (good.replace("linux/amd64", "linux"), "platform"),
             (good.replace("linux/amd64", "plan9/amd64"), "platform"),
             (good.replace("[\"linux/amd64\"]", "[]"), "platform"),
-            (good.replace("[\"linux/amd64\"]", "[\"linux/amd64\", \"linux/amd64/v1\"]"), "twice"),
+            (good.replace("[\"linux/amd64\"]", "[\"linux/amd64\", \"linux/amd64\"]"), "twice"),
             (good.replace("ghcr.io/acme/app", "acme/app"), "host"),
             (good.replace("ghcr.io/acme/app", "ghcr.io/*/app"), "repository"),
             (again, "two rules"),
@@ -389,7 +394,7 @@ mod tests {
             (with_image("min_sequence = -1"), "min_sequence"),
             (with_image("required_fields = [\"flake\"]"), "flake"),
             (with_builder("systems = []"), "systems"),
-            (with_builder("systems = [\"x86_64\"]"), "systems"),
+            (with_builder("systems = [\"x86_64-darwin\"]"), "systems"),
             (with_builder("systems = [\"aarch64-linux\"]"), "linux/amd64 has builders of 1 operator"),
             (with_builder("revoked = \"compromised\""), "linux/amd64 has builders of 1 operator"),
             (with_builder("revoked = \"yes\""), "yes"),

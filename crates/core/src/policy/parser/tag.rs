@@ -2,7 +2,8 @@
 
 use serde::Deserialize;
 
-use super::error::{PolicyError, name, rule};
+use super::error::{PolicyError, check_vote_values, name, rule};
+use super::git_refs::add_full_names;
 use crate::attestation::Commit;
 use crate::oci::Digest;
 use crate::policy::model::Withdrawn;
@@ -129,13 +130,13 @@ impl FileTag {
             return Err(rule(place, "tag: prereleases: only allowed with `rule = \"newest\"`"));
         }
         for (what, list) in [("tag: targets", &self.targets), ("tag: refs", &self.refs)] {
-            list.iter().try_for_each(|text| name(place, what, text))?;
+            check_vote_values(place, what, list)?;
         }
         let versions = self.versions.map(|range| {
             let bad = |why| rule(place, format!("tag: versions: {range:?} is not a version range: {why}"));
             range.parse().map_err(|why: semver::Error| bad(why))
         });
-        let refs = self.refs.iter().map(|git_ref| Glob::new(git_ref)).collect();
+        let refs = add_full_names(&self.refs).iter().map(|git_ref| Glob::new(git_ref)).collect();
         let (versions, git_tags) = (versions.transpose()?, git_tags.clone());
         let targets = self.targets.into_iter().collect();
         let feed = Feed { targets, refs, versions, git_tags, prereleases: self.prereleases };

@@ -1,0 +1,87 @@
+//! Policies and lists in the forms that people type.
+
+use quorate_support::{AMD64, ARM64, Run, SOURCE, TestEnv};
+
+/// Writes the policy with further lines in its `[[image]]`.
+fn write_policy(env: &TestEnv, lines: &str) {
+    env.write("quorate.toml", env.policy(1).replace("quorum = 1\n", &format!("quorum = 1\n{lines}\n")));
+}
+
+/// Releases an image with the votes of one builder, and verifies it.
+fn attest_and_verify(env: &TestEnv, name: &str, builder: &str, git_ref: &str) -> Run {
+    let release = env.release(name, name);
+    for (_, system) in [AMD64, ARM64] {
+        env.attest(&release, builder, system, &["--ref", git_ref, "--source-uri", SOURCE]).exits(0);
+    }
+    env.quorate(&["verify", &release.reference])
+}
+
+#[test]
+fn short_forms_of_refs_and_sources_match() {
+    let env = TestEnv::open();
+    let source = SOURCE.trim_start_matches("git+https://");
+    let long = format!("https://git.example/{}app", "group/".repeat(30));
+    write_policy(&env, &format!("sources = [\"{source}\", \"{long}\"]\nrefs = [\"main\", \"v*\"]"));
+    attest_and_verify(&env, "git-1", "github", "refs/tags/v1.0.0").exits(0);
+    attest_and_verify(&env, "git-2", "github", "refs/heads/main").exits(0);
+    // A project may protect only its tags `v*` and its branch `main`.
+    for (name, git_ref) in [("git-3", "refs/heads/v1"), ("git-4", "refs/tags/main")] {
+        let refused = attest_and_verify(&env, name, "github", git_ref).exits(1);
+        assert!(refused.stdout.contains("ref-not-allowed"), "{}", refused.stdout);
+    }
+}
+
+#[test]
+fn values_that_never_match_are_weak_spots() {
+    let env = TestEnv::open();
+    for (line, never_matches) in [
+        ("sources = [\"acme/app\"]", true),
+        ("sources = [\"https://github.com/acme/*\"]", true),
+        ("sources = [\"git+https://github.com/acme/app?ref=main\"]", true),
+        ("targets = [\"*-image\"]", true),
+        ("refs = [\"v[0-9]*\"]", true),
+        ("refs = [\"refs/tag/v*\"]", true),
+        ("refs = [\"origin/main\"]", true),
+        ("sources = [\"git@github.com:acme/app.git\"]\nrefs = [\"refs/*\", \"release/*\"]", false),
+    ] {
+        write_policy(&env, line);
+        let checked = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
+        let spots = checked["images"][0]["weak"].as_array().unwrap();
+        let found = spots.iter().filter(|spot| spot["code"] == "never-matches").count();
+        assert_eq!(found, usize::from(never_matches), "{line}: {checked}");
+    }
+}
+
+#[test]
+fn platforms_and_builder_names_have_several_spellings() {
+    let env = TestEnv::open();
+    let policy =
+        env.policy(1).replace("linux/amd64", "x86_64\", \"amd64").replace("linux/arm64", "linux/aarch64");
+    env.write(
+        "quorate.toml",
+        policy.replace("name = \"github\"", "name = \"Git_Hub\"\nsystems = [\"amd64\", \"linux/arm64\"]"),
+    );
+    std::fs::copy(env.path("github.key"), env.path("Git_Hub.key")).unwrap();
+    attest_and_verify(&env, "git-1", "Git_Hub", "refs/heads/main").exits(0);
+
+    // The lines that `add-builder` checks are not in the file.
+    env.quorate(&["key", "generate", "home.key"]).exits(0);
+    let add = |name: &str| {
+        env.quorate(&["policy", "add-builder", name, "--operator", "Home", "--public-key", "home.key.pub"])
+    };
+    add("HomeLab").exits(0);
+    let refused = add("Büro").exits(2).says("name: ");
+    assert!(!refused.stderr.contains("caused by: line"), "{}", refused.stderr);
+}
+
+#[test]
+fn a_list_can_have_spaces_and_line_ends() {
+    let env = TestEnv::open();
+    let image = env.release("git-1", "one").reference;
+    let resolve = |hosts: &str| env.quorate(&["resolve", &image, "--timeout=5", "--tls", hosts]);
+    resolve("a.example, b.example").exits(0);
+    // The registry has no TLS.
+    for separator in [", ", "\n"] {
+        resolve(&format!("a.example{separator}{},", env.host())).exits(3);
+    }
+}
