@@ -214,12 +214,16 @@ impl Registry {
         if self.host(repository)?.lacks_referrers(repository.path()) {
             return Ok(Collected::default());
         }
+        match self.collect_tagged(repository, subject, slots, predicate_types).await {
+            Err(Error::Denied { .. }) => {}
+            collected => return collected,
+        }
+        // Artifactory returns 403 for an absent tag with some logins. That is only the cause if the login still works.
+        self.referrers(repository, subject).await?;
         let slots: BTreeSet<&Slot> = slots.iter().collect();
         let tagged = try_join_all(slots.into_iter().map(async |slot| {
             let tags = SlotTags { registry: self, repository, subject, slot };
             match tags.read(1).await {
-                // Artifactory returns 403 for an absent tag with some logins. The referrers API has answered
-                // already.
                 Err(Error::Denied { .. }) => Ok(Vec::new()),
                 found => found,
             }

@@ -1,16 +1,15 @@
 //! Histories that are written by hand: the test of the test, and the faults that random histories found.
 
-use super::faults::Fault;
+use super::faults::{Failure, Fault, Requests, Trigger};
 use super::find_program;
 use super::fixtures::Fixtures;
-use super::generator::generate_history;
 use super::git::{Commit, GitRef};
 use super::model::TagRules;
 use super::player::play_history;
 use super::promises::Promise;
 use super::steps::{
-    Action, BUILDERS, Build, Checker, Content, History, Place, PromoteOption, Promotion, PushMethod,
-    RegistryEdit, Setup, Step, Tool,
+    Action, BUILDERS, Build, Checker, Content, History, PLATFORMS, Place, PromoteOption, Promotion,
+    PushMethod, RegistryEdit, Setup, Step, Tool,
 };
 use quorate_bed::StoreKind;
 
@@ -23,10 +22,10 @@ fn simple_setup() -> Setup {
     Setup {
         tag_rules: TagRules::Init,
         quorum: 1,
+        platforms: &PLATFORMS[..1],
         registry: StoreKind::WithReferrers,
         has_release_log: false,
         needs_transparency: false,
-        ..generate_history(0).setup
     }
 }
 
@@ -96,5 +95,19 @@ fn a_mirror_counts_a_vote_that_its_origin_does_not_list_yet() {
     let verify = Action::Check { checker: Checker::Verify, place: Place::Mirror, tag };
     let mut steps = run_jobs(build, [vote, copy, verify]);
     steps[2].fault = Some(Fault::LateListing);
+    assert_keeps_all_promises(&History { setup: simple_setup(), steps });
+}
+
+/// The list of referrers is the last request that the login may send. Missing votes are then no reason to refuse.
+#[test]
+fn a_denied_read_of_a_vote_tag_is_no_refusal() {
+    let build = build_of(0, "refs/tags/v1.5.0", 'A');
+    let vote = Action::Vote { builder: BUILDERS[0], stated: build, tool: Tool::Quorate };
+    let verify =
+        Action::Check { checker: Checker::Verify, place: Place::Origin, tag: build.commit.candidate_tag() };
+    let mut steps = run_jobs(build, [vote, verify]);
+    let trigger = Trigger { requests: Requests::Votes, skip: 1 };
+    steps[2].fault = Some(Fault::LateListing);
+    steps[3].fault = Some(Fault::Failure { trigger, failure: Failure::Denied, attempts: usize::MAX });
     assert_keeps_all_promises(&History { setup: simple_setup(), steps });
 }
