@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use super::{Fit, Model, TagRules, Vote};
+use super::{Fit, Model, Position, TagRules, Vote};
 use crate::histories::git::{Commit, GitRef, Version};
 use crate::histories::steps::Place;
 
@@ -158,6 +158,16 @@ impl Image {
     /// How a tag fits the image: the best commit decides.
     pub fn fit_tag(&self, tag: &str) -> Fit {
         self.fit_tag_by(tag, None)
+    }
+
+    /// How new the image is for a tag that names it. A pre-release counts as a build without a version.
+    pub fn fit_as_holder(&self, tag: &str) -> Fit {
+        match (self.fit_tag(tag), self.commits.last()) {
+            (Fit::Prerelease, Some(newest)) => {
+                Fit::Accepted(Position { version: None, commit: newest.commit })
+            }
+            (fit, _) => fit,
+        }
     }
 
     /// How a tag fits the selected commits.

@@ -87,9 +87,9 @@ impl<'a> Request<'a> {
         let (place, kind) = (self.promotion.target, model.classify(tag));
         let current = model.find_image(place, tag);
         let is_newer = |image: &Image| {
-            !self.has(PromoteOption::AllowRollback)
-                && image.is_approved()
-                && image.fit_tag(tag) > release.fit_tag(tag)
+            let has_tag = current.as_ref().is_some_and(|current| current.digest == image.digest);
+            let fit = if has_tag { image.fit_as_holder(tag) } else { image.fit_tag(tag) };
+            !self.has(PromoteOption::AllowRollback) && image.is_approved() && fit > release.fit_tag(tag)
         };
         let prospect = match &current {
             Some(image) if image.digest == release.digest => Prospect::NamesTheRelease,
@@ -187,7 +187,9 @@ pub fn check_success(before: &Model, after: &Model, request: &Request<'_>, outco
         let named = after.find_image(place, &tag);
         let is_right = named.as_ref().is_some_and(|image| {
             image.digest == release.digest
-                || after.classify(&tag).is_mutable() && image.is_approved() && image.fit_tag(&tag) >= fit
+                || after.classify(&tag).is_mutable()
+                    && image.is_approved()
+                    && image.fit_as_holder(&tag) >= fit
         });
         let named = named.map_or("nothing".to_owned(), |image| image.to_string());
         require!(is_right, TagsAfterSuccess, "{release} was promoted, and `{tag}` names {named}");
@@ -211,11 +213,9 @@ pub fn check_newest_tags(before: &Model, after: &Model, request: &Request<'_>, o
         else {
             continue;
         };
-        // A build without a version replaces another such build without a search. A pre-release that was tagged by hand
-        // counts as one.
-        let has_no_version = |image: &Image| {
-            matches!(image.fit_tag(tag), Fit::Prerelease | Fit::Accepted(Position { version: None, .. }))
-        };
+        // A build without a version replaces another such build without a search.
+        let has_no_version =
+            |image: &Image| matches!(image.fit_as_holder(tag), Fit::Accepted(Position { version: None, .. }));
         let previous = write.seen.as_ref().and_then(|digest| before.find_image(place, digest));
         if has_no_version(&image) && previous.as_ref().is_some_and(has_no_version) {
             continue;
