@@ -54,6 +54,14 @@ fn command_with_tuf(env: &TestEnv, name: &str, tuf: &Tuf) -> Command {
     command
 }
 
+/// Asserts that a replica logs the address of `tuf` first, and then exits because it has no trusted root.
+#[track_caller]
+fn assert_start_fails(env: &TestEnv, name: &str, tuf: &Tuf) {
+    let Run { code, stderr, .. } = Run::of(&mut command_with_tuf(env, name, tuf));
+    assert!(stderr.starts_with(&format!("fetching the trusted root from {}", tuf.url())), "{stderr}");
+    assert!(code == 3 && stderr.contains("error: cannot get the trusted root"), "{code}: {stderr}");
+}
+
 #[test]
 fn the_webhook_starts_and_reloads_while_sigstore_is_down() {
     let env = open_env();
@@ -65,10 +73,7 @@ fn the_webhook_starts_and_reloads_while_sigstore_is_down() {
     tuf.fault(Fault::status(503));
     let replica = start();
     assert_eq!([replica.answer(&good.reference), replica.answer(&short.reference)], ["met", "refused"]);
-    Run::of(&mut command_with_tuf(&env, "new", &tuf))
-        .exits(3)
-        .says(&format!("fetching the trusted root from {}", tuf.url()))
-        .says("cannot get the trusted root");
+    assert_start_fails(&env, "new", &tuf);
 
     // A reload needs neither the repository nor its cache.
     fs::remove_dir_all(env.path("known-cache")).unwrap();
@@ -102,5 +107,5 @@ fn the_webhook_does_not_start_from_an_expired_root() {
     assert_eq!(fs::read_dir(env.path("old-cache/quorate/tuf")).unwrap().count(), 1);
     tuf.fault(Fault::status(503));
     poll_until("the expiry", || Timestamp::now() > expiry);
-    Run::of(&mut command_with_tuf(&env, "old", &tuf)).exits(3).says("cannot get the trusted root");
+    assert_start_fails(&env, "old", &tuf);
 }

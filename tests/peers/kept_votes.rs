@@ -6,7 +6,6 @@ use std::{fs, io, thread};
 
 use libtest_mimic::Trial;
 use quorate_bed::Tuf;
-use quorate_support::Run;
 use quorate_support::peers::Peers;
 use quorate_support::waiting::poll_until;
 use serde_json::{Value, json};
@@ -103,7 +102,7 @@ fn ask_replica(cluster: &Cluster, replica: &str, image: &str) -> String {
         "curl --silent --show-error --cacert webhook/ca.crt --connect-to quorate.quorate.svc:443:{replica} \
          --json @review.json https://quorate.quorate.svc/validate"
     );
-    let response = Run::of(&mut cluster.script(&curl)).exits(0).json();
+    let response: Value = serde_json::from_str(&cluster.run_script(&curl)).unwrap();
     response["response"]["auditAnnotations"]["answer"].as_str().unwrap().to_owned()
 }
 

@@ -1,5 +1,6 @@
 //! The entries in which replicas of the webhook keep votes, in a real API server.
 
+use std::fs;
 use std::process::Command;
 
 use serde_json::{Value, json};
@@ -19,7 +20,8 @@ impl<'a> VoteStore<'a> {
         drop(cluster.install(env));
         cluster.does(&["wait", "--for=condition=Established", "crd/cacheentries.quorate.dev"]);
         let token = cluster.does(&["create", "token", "quorate", "--namespace=quorate", "--duration=2h"]);
-        let authority = cluster.folder.path().join("certificates/apiserver.crt");
+        let authority = env.path("apiserver.crt");
+        fs::copy(cluster.folder.path().join("certificates/apiserver.crt"), &authority).unwrap();
         let server =
             json!({ "server": format!("https://{}", cluster.server), "certificate-authority": authority });
         let config = json!({
