@@ -1,7 +1,45 @@
 //! The released functions of `report` that today's reports replace.
 
+pub(crate) mod audit {
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use serde_json::Value;
+
+    use crate::report::Render as _;
+    use crate::report::audit::{Audit, ExemptReport, Image};
+    use crate::report::style::Style;
+
+    impl Audit {
+        /// The released name of [`Audit::most_severe`].
+        #[doc(hidden)]
+        pub fn gravest(&self) -> Option<&Image> {
+            self.most_severe()
+        }
+    }
+
+    /// The exemptions for a cluster file, as text and as JSON: the repositories, each with the namespaces that use it. With
+    /// `whole`, the text is a new file.
+    pub fn exemptions(repositories: &BTreeMap<String, BTreeSet<String>>, whole: bool) -> (String, Value) {
+        let report = ExemptReport { repositories: repositories.clone(), is_new_file: whole };
+        (report.text(Style { color: false }), report.json())
+    }
+}
+
 pub(crate) mod html {
     pub use crate::report::promote::render_html as promote;
+}
+
+pub(crate) mod init {
+    use crate::project::{Latest, OldJobs, Project};
+    use crate::report::init::{ForgeChanges, InitAdvice};
+
+    /// The next steps of a project that released no images before.
+    pub fn next(project: &Project) -> String {
+        let (old, forge_changes) = (&OldJobs::default(), &ForgeChanges::default());
+        let advice =
+            InitAdvice { project, settings: &[], old, latest: Latest::Absent, key_file: None, forge_changes };
+        advice.render_steps(usize::MAX).trim_end().to_owned()
+    }
 }
 
 pub(crate) mod node {
@@ -72,4 +110,29 @@ pub(crate) mod verdict {
     pub use crate::report::text::{render_list as list, render_verdict as text, render_verified as verified};
     pub use crate::report::verdict::most_severe as gravest;
     pub use crate::report::verify::{json, list_json};
+}
+
+pub(crate) mod webhook {
+    use jiff::Timestamp;
+    use serde_json::Value;
+
+    use crate::report::Render as _;
+    use crate::report::style::Style;
+    use crate::report::webhook::CertificateReport;
+
+    /// A new certificate, and the command that stores it in the cluster.
+    pub fn certificate(
+        folder: &str,
+        namespace: &str,
+        until: &Timestamp,
+        new_authority: bool,
+    ) -> (String, Value) {
+        let report = CertificateReport {
+            folder: folder.to_owned(),
+            namespace: namespace.to_owned(),
+            until: *until,
+            is_new_authority: new_authority,
+        };
+        (report.text(Style { color: false }), report.json())
+    }
 }

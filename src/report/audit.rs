@@ -14,6 +14,7 @@ use super::style::{Headline, Mark, Style, count, shortened, wrap};
 use super::verdict::Verified;
 use super::verify::{VerifyResultJson, result_json};
 use crate::cluster::{Answer, Running, Use, Workload};
+pub use crate::compat::report::audit::*;
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
 use crate::text::in_line;
@@ -114,12 +115,6 @@ impl Audit {
     /// The most severe answer, or `None` without any image.
     pub fn most_severe(&self) -> Option<&Image> {
         self.images.iter().rev().max_by_key(|image| image.answer.gravity())
-    }
-
-    /// The released name of [`Audit::most_severe`].
-    #[doc(hidden)]
-    pub fn gravest(&self) -> Option<&Image> {
-        self.most_severe()
     }
 
     /// Each use of an image, with its answer.
@@ -450,13 +445,6 @@ pub fn page(audit: &Audit) -> String {
             page.verified(verified);
         }
     })
-}
-
-/// The exemptions for a cluster file, as text and as JSON: the repositories, each with the namespaces that use it. With
-/// `whole`, the text is a new file.
-pub fn exemptions(repositories: &BTreeMap<String, BTreeSet<String>>, whole: bool) -> (String, Value) {
-    let report = ExemptReport { repositories: repositories.clone(), is_new_file: whole };
-    (report.text(Style { color: false }), report.json())
 }
 
 /// The result of `audit --exempt`.

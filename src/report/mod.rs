@@ -45,7 +45,9 @@ use serde_json::Value;
 #[cfg(test)]
 pub(crate) use self::json::schemas::generate_schemas;
 use self::json::{NoAnswer, NoFields, NoPromotion, NoVerdict, UndecidedJson, document};
-pub(crate) use self::render::{Render, ServiceEnded, to_pretty_json};
+pub(crate) use self::render::Render;
+#[cfg(feature = "cli")]
+pub(crate) use self::render::{ServiceEnded, to_pretty_json};
 use crate::error::Error;
 use crate::oci::Tag;
 

@@ -8,6 +8,7 @@ use super::render::Render;
 use super::style::Style;
 use crate::cluster::install::{CERTIFICATE, NAME};
 use crate::cluster::yaml;
+pub use crate::compat::report::webhook::*;
 use crate::error::Error;
 use crate::text::in_line;
 
@@ -20,17 +21,6 @@ json_types! {
     }
     pub(super) struct WebhookEndedJson { ended: bool as True }
     struct ObjectsJson<'a> { api_version: &'static str, kind: &'static str, items: &'a [Value] }
-}
-
-/// A new certificate, and the command that stores it in the cluster.
-pub fn certificate(folder: &str, namespace: &str, until: &Timestamp, new_authority: bool) -> (String, Value) {
-    let report = CertificateReport {
-        folder: folder.to_owned(),
-        namespace: namespace.to_owned(),
-        until: *until,
-        is_new_authority: new_authority,
-    };
-    (report.text(Style { color: false }), report.json())
 }
 
 /// The result of `webhook certificate`. The text has the command that stores the certificate in the cluster.

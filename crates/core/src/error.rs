@@ -172,3 +172,17 @@ impl StdError for Error {
         self.source.as_deref().map(|source| source as _)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_clone_has_the_kind_the_hint_and_each_cause() {
+        let error = Error::request("outer").because(Error::outage("middle").because("inner")).hint("next");
+        let clone = error.clone();
+        assert_eq!((clone.kind(), clone.next(), clone.is_outage()), (Kind::Request, Some("next"), true));
+        assert_eq!(clone.to_string(), error.to_string());
+        assert_eq!(clone.causes(), ["middle", "inner"]);
+    }
+}

@@ -98,7 +98,7 @@ impl InitAdvice<'_> {
     }
 
     /// The steps to the first release, numbered.
-    pub(super) fn render_steps(&self, columns: usize) -> String {
+    pub(crate) fn render_steps(&self, columns: usize) -> String {
         let steps =
             self.list_doubts().into_iter().chain(self.list_ci_steps()).chain(self.describe_old_lines());
         let mut text = "Next steps:\n".to_owned();

@@ -7,11 +7,14 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-pub(crate) use self::advice::{ForgeChanges, InitAdvice, ShownSetting};
+#[cfg(feature = "cli")]
+pub(crate) use self::advice::ShownSetting;
+pub(crate) use self::advice::{ForgeChanges, InitAdvice};
 use super::json::{document, json_types};
 use super::render::Render;
 use super::style::Style;
-use crate::project::{Latest, NewFile, OldJobs, Project};
+pub use crate::compat::report::init::*;
+use crate::project::NewFile;
 
 /// The media type of `init`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.init.v1+json";
@@ -56,14 +59,6 @@ pub fn shown(files: &[NewFile]) -> String {
         text.push('\n');
     }
     text.trim_end().to_owned()
-}
-
-/// The next steps of a project that released no images before.
-pub fn next(project: &Project) -> String {
-    let (old, forge_changes) = (&OldJobs::default(), &ForgeChanges::default());
-    let advice =
-        InitAdvice { project, settings: &[], old, latest: Latest::Absent, key_file: None, forge_changes };
-    advice.render_steps(usize::MAX).trim_end().to_owned()
 }
 
 /// The result of `init`.
