@@ -153,6 +153,7 @@ impl Command for Arguments {
             let what = if audit.unchecked.is_empty() { "uses an image" } else { "was checked" };
             notes.push(format!("no object {what}"));
         }
+        notes.extend(explain_old_replica_sets(&audit));
         if let Some(pods) = pods.filter(|_| self.pods.events) {
             notes.extend(pods.write_events(&audit).await);
         }
@@ -351,6 +352,22 @@ fn by_owner(
         grouped.entry(owner.map_or(repository, |owner| owner + "*")).or_default().extend(namespaces);
     }
     grouped
+}
+
+/// The note for a list such as `kubectl get all`, if only `ReplicaSet`s use an image that would not run.
+fn explain_old_replica_sets(audit: &Audit) -> Option<String> {
+    let used_by = |is_replica_set: bool| -> BTreeSet<usize> {
+        let workloads =
+            audit.workloads.iter().filter(|(one, _)| (one.kind == "ReplicaSet") == is_replica_set);
+        workloads.flat_map(|(_, images)| images.iter().copied()).collect()
+    };
+    let would_not_run =
+        |number: &usize| audit.images.get(*number).is_some_and(|image| !image.answer.is_yes());
+    used_by(true).difference(&used_by(false)).any(would_not_run).then(|| {
+        "only ReplicaSets use some of these images. A Deployment keeps its old ReplicaSets, scaled to zero. Without a \
+         file, `quorate audit` checks only the Pods"
+            .to_owned()
+    })
 }
 
 /// The error if an image would not run.

@@ -442,3 +442,16 @@ fn a_failed_or_malformed_list_of_pods_is_not_an_empty_list() {
     audit(Fault::status(500)).exits(3).says("status 500");
     audit(Fault::status(200)).exits(3).says("malformed");
 }
+
+#[test]
+fn a_note_explains_images_that_only_replica_sets_use() {
+    let env = TestEnv::open();
+    let has_note = |kinds: &[&str]| {
+        let spec = json!({ "template": pod("web", "nginx:1.25", "") });
+        let items = kinds.iter().map(|kind| json!({ "apiVersion": "apps/v1", "kind": kind, "spec": spec }));
+        let list = json!({ "kind": "List", "items": items.collect::<Vec<_>>() });
+        piped(&env, &list.to_string(), &[]).exits(1).stderr.contains("scaled to zero")
+    };
+    assert!(has_note(&["ReplicaSet"]));
+    assert!(!has_note(&["ReplicaSet", "Deployment"]));
+}
