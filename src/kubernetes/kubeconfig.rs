@@ -15,8 +15,25 @@ use crate::files;
 use crate::oci::reference::is_loopback;
 use crate::text::unmarked;
 
+impl ApiLogin {
+    /// The login that the environment provides.
+    pub(crate) async fn detect() -> Result<Self, Error> {
+        Self::select(None, None).await
+    }
+
+    /// The login that `kubectl` would use with `--kubeconfig` and `--context`. Without any kubeconfig, it is the
+    /// service account of the Pod.
+    pub(crate) async fn select(kubeconfig: Option<&Path>, context: Option<&str>) -> Result<Self, Error> {
+        let paths = kubeconfig.map_or_else(find_kubeconfigs, |path| vec![path.to_owned()]);
+        if paths.is_empty() && context.is_none() {
+            return Self::from_service_account();
+        }
+        read_login(&paths, context).await
+    }
+}
+
 /// The existing files that `kubectl` would read: those in `KUBECONFIG`, or else `~/.kube/config`.
-pub(super) fn find_kubeconfigs() -> Vec<PathBuf> {
+fn find_kubeconfigs() -> Vec<PathBuf> {
     let mut paths: Vec<PathBuf> = match env::var_os("KUBECONFIG").filter(|paths| !paths.is_empty()) {
         Some(paths) => env::split_paths(&paths).collect(),
         None => files::home().map(|home| home.join(".kube/config")).into_iter().collect(),
@@ -26,7 +43,7 @@ pub(super) fn find_kubeconfigs() -> Vec<PathBuf> {
 }
 
 /// The login of the context with this name, or of the current context.
-pub(super) async fn read_login(paths: &[PathBuf], context: Option<&str>) -> Result<ApiLogin, Error> {
+async fn read_login(paths: &[PathBuf], context: Option<&str>) -> Result<ApiLogin, Error> {
     let files = paths.iter().map(|path| read_kubeconfig(path)).collect::<Result<Vec<_>, _>>()?;
     let KubeContext { cluster, user } = select_context(&files, context).map_err(explain_error)?;
     let server = parse_url("server", &cluster.server)?;

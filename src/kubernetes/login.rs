@@ -12,7 +12,6 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore};
 use url::Url;
 
-use super::kubeconfig::{find_kubeconfigs, read_login};
 use crate::error::Error;
 use crate::files;
 use crate::http::tls::verify_handshakes_with_provider;
@@ -62,23 +61,8 @@ impl ApiToken {
 }
 
 impl ApiLogin {
-    /// The login that the environment provides.
-    pub(crate) async fn detect() -> Result<Self, Error> {
-        Self::select(None, None).await
-    }
-
-    /// The login that `kubectl` would use with `--kubeconfig` and `--context`. Without any kubeconfig, it is the
-    /// service account of the Pod.
-    pub(crate) async fn select(kubeconfig: Option<&Path>, context: Option<&str>) -> Result<Self, Error> {
-        let paths = kubeconfig.map_or_else(find_kubeconfigs, |path| vec![path.to_owned()]);
-        if paths.is_empty() && context.is_none() {
-            return Self::from_service_account();
-        }
-        read_login(&paths, context).await
-    }
-
     /// The login of the Pod in which this program runs.
-    fn from_service_account() -> Result<Self, Error> {
+    pub(super) fn from_service_account() -> Result<Self, Error> {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         let address = variable("KUBERNETES_SERVICE_HOST").zip(variable("KUBERNETES_SERVICE_PORT"));
         let (host, port) = address.ok_or_else(|| {

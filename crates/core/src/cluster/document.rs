@@ -6,8 +6,6 @@ use std::rc::Rc;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
-use super::yaml_reader;
-
 /// The keys that are parsed. Skipping all other keys saves memory for large lists of Pods.
 const PARSED_KEYS: [&str; 33] = [
     "apiVersion",
@@ -116,21 +114,6 @@ pub(super) fn is_kept(key: &str) -> bool {
 
 pub(super) fn has(entries: &Entries, key: &str) -> bool {
     entries.iter().any(|(known, _)| known == key)
-}
-
-/// The documents in a text: YAML, or JSON documents one after another.
-///
-/// # Errors
-/// When the text cannot be read, is nested deeper than 100 levels, or `kubectl` would read other objects.
-pub(super) fn documents(text: &str) -> Result<Vec<Rc<Node>>, DocumentError> {
-    if text.trim_start().starts_with(['{', '[']) {
-        let json = serde_json::Deserializer::from_str(text).into_iter::<Node>();
-        if let Ok(all) = json.map(|node| node.map(Rc::new)).collect() {
-            return Ok(all);
-        }
-    }
-    // Flow-style YAML also starts with a bracket.
-    yaml_reader::documents(text)
 }
 
 impl<'de> Deserialize<'de> for Node {

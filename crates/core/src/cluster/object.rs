@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::rc::Rc;
 
-use super::document::{DocumentError, Node, documents};
+use super::document::{DocumentError, Node};
 use super::json_with_comments::without_comments;
 use super::name::{NameError, written_out};
 use super::yaml_reader;
@@ -200,6 +200,21 @@ pub fn read(text: &str, in_place: bool) -> Result<(Objects, Vec<usize>), ObjectE
         }
     }
     Ok((reader.found, skipped))
+}
+
+/// The documents in a text: YAML, or JSON documents one after another.
+///
+/// # Errors
+/// When the text cannot be read, is nested deeper than 100 levels, or `kubectl` would read other objects.
+fn documents(text: &str) -> Result<Vec<Rc<Node>>, DocumentError> {
+    if text.trim_start().starts_with(['{', '[']) {
+        let json = serde_json::Deserializer::from_str(text).into_iter::<Node>();
+        if let Ok(all) = json.map(|node| node.map(Rc::new)).collect() {
+            return Ok(all);
+        }
+    }
+    // Flow-style YAML also starts with a bracket.
+    yaml_reader::documents(text)
 }
 
 /// Whether `kubectl` can find a `kind` in a text that cannot be read here.
