@@ -12,38 +12,25 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::log_cache::{InCluster, LogCache};
+use super::rules::Rules;
 use super::vote_cache::{Completeness, Generation, ImageVotes, VoteCache};
 use super::vote_import::{SharedVotes, import_votes};
 use super::vote_store::Folder;
-use crate::attestation::Trusts;
 use crate::clock;
 use crate::cluster::review::Answered;
-use crate::cluster::{Answer, Cluster, Pulled, Use, Workload, standing};
+use crate::cluster::{Answer, Pulled, Use, Workload, standing};
 use crate::error::{Error, Kind};
-use crate::oci::{Reference, Repository, Target};
+use crate::oci::{Reference, Target};
 use crate::ops::answer::{failed, judged, unjudged};
 use crate::ops::log_check::check_logs;
 #[cfg(feature = "anchor-evm")]
 use crate::policy::Contract;
-use crate::policy::{Policy, Verdict};
+use crate::policy::Verdict;
 use crate::registry::Registry;
 use crate::report::verdict::Note;
 
 /// The size limit of a page of cached votes for another replica, in bytes.
 pub const MAX_SHARED: usize = 32 << 20;
-
-/// The settings by which a cluster judges images.
-#[derive(Debug)]
-pub struct Rules {
-    /// The policy.
-    pub policy: Policy,
-    /// The `cluster.toml`, if there is one.
-    pub cluster: Option<Cluster>,
-    /// The trusted roots of the policy.
-    pub trusts: Trusts,
-    /// Repositories in which votes are read, too.
-    pub evidence_from: Vec<Repository>,
-}
 
 /// The answer for one image.
 pub(crate) struct ImageAnswer {
@@ -66,10 +53,10 @@ impl ImageAnswer {
 pub struct Guard {
     generation: RwLock<Arc<Generation>>,
     pub(super) votes: Arc<VoteCache>,
-    pub(super) logs: LogCache,
+    logs: LogCache,
     /// Contracts that have counted the votes on an image.
     #[cfg(feature = "anchor-evm")]
-    pub(super) counted: Mutex<BTreeSet<(Contract, Reference)>>,
+    counted: Mutex<BTreeSet<(Contract, Reference)>>,
 }
 
 impl Guard {
@@ -208,7 +195,16 @@ impl Guard {
         // While the registry is down, a tag keeps the digest that the logs allowed before.
         let is_known = *is_late && self.votes.named(generation, name) == Some(verdict.digest);
         let kept = is_late.then_some(&image.proofs);
-        let logs = InCluster { guard: self, generation, namespace, until, kept };
+        let logs = InCluster {
+            votes: &self.votes,
+            logs: &self.logs,
+            #[cfg(feature = "anchor-evm")]
+            counted: &self.counted,
+            generation,
+            namespace,
+            until,
+            kept,
+        };
         let check = check_logs(&logs, policy, tag.filter(|_| !is_known), verdict);
         let too_late = "the checks of `[[anchor]]` in the policy took too long; the next request may succeed";
         let Ok(checked) = tokio::time::timeout_at(until, check).await else {

@@ -1,24 +1,22 @@
 //! The release logs that a cluster reads. The last log that was read serves while its registry is down.
 
+#[cfg(feature = "anchor-evm")]
+use std::collections::BTreeSet;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use super::admit::Guard;
 use super::shared_read::SharedRead;
-use super::vote_cache::{Generation, READ_TIMEOUT, REGISTRY_RETRY_AFTER};
+use super::vote_cache::{Generation, READ_TIMEOUT, REGISTRY_RETRY_AFTER, VoteCache};
 use crate::anchor::Log;
-use crate::anchor::log::proven;
 use crate::cluster::Cluster;
 use crate::cluster::file::STALE;
 use crate::error::{Error, Kind};
-use crate::oci::media_type::LOG_PROOF;
-use crate::oci::pack::{Part, Parts};
 use crate::oci::{Reference, Tag};
-use crate::ops::log_check::{LogProblem, ReleaseLogSource, log_proofs, names, proofs_in, read};
+use crate::ops::log_check::{LogProblem, ReleaseLogSource, read};
+use crate::policy::{Anchor, Verdict};
 #[cfg(feature = "anchor-evm")]
-use crate::policy::Contract;
-use crate::policy::{Anchor, Policy, Verdict};
+use crate::policy::{Contract, Policy};
 use crate::registry::Registry;
 use crate::sync::lock;
 use crate::tlog::Proof;
@@ -106,46 +104,13 @@ fn begin(registry: Registry, anchor: &Anchor, cached: Arc<Mutex<Cached>>) -> Sha
     SharedRead::start(task, || LogProblem::Unavailable(Error::undecided("reading the log was interrupted")))
 }
 
-/// The log proofs among the parts of an image.
-pub(super) fn proofs(parts: &Parts) -> impl Iterator<Item = &Part> {
-    parts.children.values().filter(|part| part.media_type == LOG_PROOF)
-}
-
-/// Adds log proofs for an image to its parts: the attached ones, or else new ones from the logs. A mirror often lacks the
-/// attachments.
-///
-/// Nothing is read if the parts already prove the image for each log of the policy. Only valid proofs
-/// are added, because they are kept and never expire.
-pub(super) async fn add_proofs(registry: &Registry, policy: &Policy, verdict: &Verdict, parts: &mut Parts) {
-    let repository = &verdict.repository;
-    let (names, known) = (names(policy, verdict), log_proofs(parts));
-    let proves = |proof: &Proof, anchor: &Anchor| proven(proof, verdict.digest, &names, anchor).is_ok();
-    let mut anchors = policy.anchors_of(repository);
-    anchors.retain(|anchor| !known.iter().any(|proof| proves(proof, anchor)));
-    if anchors.is_empty() {
-        return;
-    }
-    // If a read fails, the proofs are read again when they are needed.
-    let attached = registry.proofs(repository, parts.digest()).await.ok().flatten();
-    let attached = attached.map(proofs_in).unwrap_or_default();
-    for anchor in anchors {
-        let mut text = attached.iter().find(|proof| proves(proof, anchor)).map(ToString::to_string);
-        if text.is_none()
-            && verdict.approval().is_some()
-            && let Ok(log) = read(registry, anchor).await
-        {
-            let proof = log.place(verdict.digest, &names).and_then(|index| log.proof(index as u64));
-            text = proof.filter(|proof| proves(proof, anchor)).map(|proof| proof.to_string());
-        }
-        if let Some(text) = text {
-            parts.add_child(Part { media_type: LOG_PROOF.to_owned(), bytes: text.into_bytes() });
-        }
-    }
-}
-
 /// Data for the release log check of a request from a cluster.
 pub(super) struct InCluster<'a> {
-    pub(super) guard: &'a Guard,
+    pub(super) votes: &'a Arc<VoteCache>,
+    pub(super) logs: &'a LogCache,
+    /// Contracts that have counted the votes on an image.
+    #[cfg(feature = "anchor-evm")]
+    pub(super) counted: &'a Mutex<BTreeSet<(Contract, Reference)>>,
     pub(super) generation: &'a Arc<Generation>,
     pub(super) namespace: &'a str,
     pub(super) until: tokio::time::Instant,
@@ -162,7 +127,7 @@ impl ReleaseLogSource for InCluster<'_> {
                 Error::outage(why).hint("try again when the registry answers"),
             ));
         }
-        let registry = self.guard.votes.registry().with_deadline(READ_TIMEOUT);
+        let registry = self.votes.registry().with_deadline(READ_TIMEOUT);
         let stale = self.generation.rules.cluster.as_ref().map_or(STALE, Cluster::stale);
         let limits = Limits {
             max_age: if lacks_release { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
@@ -170,19 +135,19 @@ impl ReleaseLogSource for InCluster<'_> {
             // Afterwards there is time to read the proofs that are attached to the image.
             wait: self.until.saturating_duration_since(tokio::time::Instant::now()) / 2,
         };
-        self.guard.logs.log(registry, anchor, limits).await
+        self.logs.log(registry, anchor, limits).await
     }
 
     async fn proofs(&self, image: &Reference) -> Result<Vec<Proof>, Error> {
         if let Some(kept) = self.kept {
             return Ok(kept.clone());
         }
-        let found = self.guard.votes.find(self.generation, image, self.namespace, self.until).await;
+        let found = self.votes.find(self.generation, image, self.namespace, self.until).await;
         Ok(found.map(|found| found.image.proofs.clone()).unwrap_or_default())
     }
 
     async fn verdict_on_leaving(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
-        match self.guard.votes.find(self.generation, image, self.namespace, self.until).await {
+        match self.votes.find(self.generation, image, self.namespace, self.until).await {
             Ok(found) => Ok(Some(found.image.verdict_on_leaving(&self.generation.rules, tag))),
             // The registry has no such image.
             Err(error) if error.kind() == Kind::Request => Ok(None),
@@ -198,15 +163,15 @@ impl ReleaseLogSource for InCluster<'_> {
         verdict: &Verdict,
     ) -> Result<Result<bool, LogProblem>, Error> {
         let known = (contract.clone(), verdict.repository.at_digest(verdict.digest));
-        if lock(&self.guard.counted).contains(&known) {
+        if lock(self.counted).contains(&known) {
             return Ok(Ok(true));
         }
         let time = self.until.saturating_duration_since(tokio::time::Instant::now());
-        let registry = self.guard.votes.registry().with_deadline(time);
+        let registry = self.votes.registry().with_deadline(time);
         let has = crate::ops::contract_votes::has(&registry, policy, contract, verdict).await?;
         if matches!(has, Ok(true)) {
             // A contract never removes a release.
-            lock(&self.guard.counted).insert(known);
+            lock(self.counted).insert(known);
         }
         Ok(has)
     }
@@ -220,6 +185,7 @@ mod tests {
 
     use super::*;
     use crate::oci::Digest;
+    use crate::policy::Policy;
     use crate::registry::Options;
 
     /// A verifier key (C2SP signed-note) of this name.

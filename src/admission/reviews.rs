@@ -9,7 +9,7 @@ use hyper::StatusCode;
 use serde_json::json;
 
 use super::Webhook;
-use super::admit::Rules;
+use super::rules::Rules;
 use super::server::Reply;
 use crate::clock;
 use crate::cluster::review::{AdmissionRequest, Answered, Effect, Response, Subject};

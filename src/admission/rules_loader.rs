@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
-use super::admit::Rules;
+use super::rules::Rules;
 use super::tuf_archive::TufArchive;
 use crate::cluster::Cluster;
 use crate::error::Error;

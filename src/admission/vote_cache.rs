@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use jiff::{SignedDuration, Timestamp};
 use tokio::sync::Semaphore;
 
-use super::admit::Rules;
-use super::log_cache;
+use super::kept_proofs;
+use super::rules::Rules;
 use super::shared_read::SharedRead;
 use super::vote_store::{FileRevision, Folder, NewVotes, VoteOrigin};
 use super::votes_to_keep::{has_dissent, to_keep};
@@ -475,7 +475,7 @@ impl VoteCache {
         let (mut kept, mut answered_before) = (BTreeMap::new(), None);
         let mut revision = self.folder.revision(&by_digest);
         if let Some(Kept { about, parts: earlier }) = self.folder.votes(&by_digest)? {
-            log_cache::proofs(&earlier).for_each(|part| parts.add_child(part.clone()));
+            kept_proofs::proofs(&earlier).for_each(|part| parts.add_child(part.clone()));
             (kept, answered_before) = (earlier.bundles, Some(about.answered));
         }
         let file: BTreeSet<Digest> = kept.keys().copied().collect();
@@ -487,7 +487,7 @@ impl VoteCache {
             Some(_) => Completeness::Partial,
         };
         let Judged { gathered, verdict, .. } = judged;
-        log_cache::add_proofs(&registry, policy, &verdict, &mut parts).await;
+        kept_proofs::add_proofs(&registry, policy, &verdict, &mut parts).await;
         let now = clock::now();
         let answered = answered_before.filter(|_| completeness == Completeness::Partial).unwrap_or(now);
         let tags = match &image.target {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::admit::Rules;
+use super::rules::Rules;
 use super::vote_store::{Folder, NewVotes, VoteOrigin};
 use super::votes_to_keep::{has_dissent, to_keep};
 use crate::clock;

@@ -15,8 +15,9 @@ use super::rules::Rules;
 use super::session::Session;
 use super::timeouts;
 use super::trust::TrustArguments;
-use crate::admission::admit::{self, Guard, ImageAnswer};
+use crate::admission::admit::{Guard, ImageAnswer};
 use crate::admission::containerd::{self, HostSettings};
+use crate::admission::rules;
 use crate::admission::syslog;
 use crate::admission::vote_store::Folder;
 use crate::clock;
@@ -247,7 +248,7 @@ impl Verify {
         let trust = self.settings.trust().kept(self.keep.join("tuf"), TRUSTED_ROOT_REFRESH_AFTER);
         let trusts = trust.load_for(&policy, &registry.with_deadline(TRUSTED_ROOT_TIMEOUT), session).await?;
         let evidence_from = self.settings.rules.evidence_from(&registry)?;
-        let rules = admit::Rules { policy, cluster, trusts, evidence_from };
+        let rules = rules::Rules { policy, cluster, trusts, evidence_from };
         Ok((Guard::new(rules, registry, Folder::open(&self.keep.join("heard"))?), pulled))
     }
 

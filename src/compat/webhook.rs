@@ -4,7 +4,8 @@ pub use crate::admission::{HEARD, Log, Webhook};
 
 /// Decides whether an image may run.
 pub mod admit {
-    pub use crate::admission::admit::{Guard, MAX_SHARED, Rules};
+    pub use crate::admission::admit::{Guard, MAX_SHARED};
+    pub use crate::admission::rules::Rules;
 }
 
 /// The TLS certificate of the webhook.

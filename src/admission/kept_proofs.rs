@@ -1,0 +1,46 @@
+//! The proofs from release logs that a cluster keeps together with the votes on an image.
+
+use crate::anchor::log::proven;
+use crate::oci::media_type::LOG_PROOF;
+use crate::oci::pack::{Part, Parts};
+use crate::ops::log_check::{log_proofs, names, proofs_in, read};
+use crate::policy::{Anchor, Policy, Verdict};
+use crate::registry::Registry;
+use crate::tlog::Proof;
+
+/// The log proofs among the parts of an image.
+pub(super) fn proofs(parts: &Parts) -> impl Iterator<Item = &Part> {
+    parts.children.values().filter(|part| part.media_type == LOG_PROOF)
+}
+
+/// Adds log proofs for an image to its parts: the attached ones, or else new ones from the logs. A mirror often lacks the
+/// attachments.
+///
+/// Nothing is read if the parts already prove the image for each log of the policy. Only valid proofs
+/// are added, because they are kept and never expire.
+pub(super) async fn add_proofs(registry: &Registry, policy: &Policy, verdict: &Verdict, parts: &mut Parts) {
+    let repository = &verdict.repository;
+    let (names, known) = (names(policy, verdict), log_proofs(parts));
+    let proves = |proof: &Proof, anchor: &Anchor| proven(proof, verdict.digest, &names, anchor).is_ok();
+    let mut anchors = policy.anchors_of(repository);
+    anchors.retain(|anchor| !known.iter().any(|proof| proves(proof, anchor)));
+    if anchors.is_empty() {
+        return;
+    }
+    // If a read fails, the proofs are read again when they are needed.
+    let attached = registry.proofs(repository, parts.digest()).await.ok().flatten();
+    let attached = attached.map(proofs_in).unwrap_or_default();
+    for anchor in anchors {
+        let mut text = attached.iter().find(|proof| proves(proof, anchor)).map(ToString::to_string);
+        if text.is_none()
+            && verdict.approval().is_some()
+            && let Ok(log) = read(registry, anchor).await
+        {
+            let proof = log.place(verdict.digest, &names).and_then(|index| log.proof(index as u64));
+            text = proof.filter(|proof| proves(proof, anchor)).map(|proof| proof.to_string());
+        }
+        if let Some(text) = text {
+            parts.add_child(Part { media_type: LOG_PROOF.to_owned(), bytes: text.into_bytes() });
+        }
+    }
+}

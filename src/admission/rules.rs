@@ -1,0 +1,19 @@
+//! The settings of a cluster, which the webhook and nodes share.
+
+use crate::attestation::Trusts;
+use crate::cluster::Cluster;
+use crate::oci::Repository;
+use crate::policy::Policy;
+
+/// The settings by which a cluster judges images.
+#[derive(Debug)]
+pub struct Rules {
+    /// The policy.
+    pub policy: Policy,
+    /// The `cluster.toml`, if there is one.
+    pub cluster: Option<Cluster>,
+    /// The trusted roots of the policy.
+    pub trusts: Trusts,
+    /// Repositories in which votes are read, too.
+    pub evidence_from: Vec<Repository>,
+}
