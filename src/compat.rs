@@ -1,8 +1,8 @@
-//! The released paths and signatures. CONTRIBUTING.md states what they promise.
+//! The released paths and signatures. CONTRIBUTING.md states what they promise. The program uses nothing from here.
 //!
-//! `edge` and `webhook` list the released items of private modules, and `http` and `kept_votes` add functions to them.
-//! Each other module here completes the public module of the same path, which imports it with one line.
-//! The program itself uses nothing from here.
+//! - `edge` and `webhook` list the released items of private modules. `http`, `kept_votes` and `wrappers` have their
+//!   functions that today's code no longer needs.
+//! - `ops` and `report` complete the public modules of these names, which import each part with one line.
 
 #[cfg(feature = "cli")]
 pub mod edge;
@@ -12,8 +12,8 @@ mod http;
 mod kept_votes;
 #[cfg(feature = "cli")]
 pub(crate) mod ops;
-#[cfg(feature = "cli")]
-pub(crate) mod ops_promote;
 pub(crate) mod report;
 #[cfg(feature = "cli")]
 pub mod webhook;
+#[cfg(feature = "cli")]
+mod wrappers;

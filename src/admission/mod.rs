@@ -73,13 +73,8 @@ pub struct Webhook {
 }
 
 impl Webhook {
-    /// Creates a webhook that decides with `guard` and reports to `log`.
-    pub fn new(guard: Arc<Guard>, log: Log) -> Arc<Self> {
-        Self::with_scope(guard, log, false)
-    }
-
     /// Like [`Webhook::new`]. With `refuses_only_pods`, objects that create Pods only get warnings.
-    fn with_scope(guard: Arc<Guard>, log: Log, refuses_only_pods: bool) -> Arc<Self> {
+    pub(crate) fn with_scope(guard: Arc<Guard>, log: Log, refuses_only_pods: bool) -> Arc<Self> {
         Arc::new(Self {
             guard,
             metrics: Metrics::default(),

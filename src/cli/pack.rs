@@ -16,7 +16,7 @@ use super::timeouts;
 use super::typed::{named, web_address};
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
-use crate::ops::pack::{Request, run_with_notes};
+use crate::ops::pack::{Request, pack_image};
 use crate::page::data::{Base64, EmptyPage, PageData};
 use crate::policy::{Policy, Purpose};
 use crate::registry::Access;
@@ -96,7 +96,7 @@ impl Command for Arguments {
             }
         };
         let note = |note: Note| session.note(note.text());
-        let report = Box::pin(run_with_notes(&registry, &policy, &trusts, &request, keep, note)).await?;
+        let report = Box::pin(pack_image(&registry, &policy, &trusts, &request, keep, note)).await?;
         Ok(match refusal(&report.verdict) {
             None => Finished::success(report).with_notes(notes),
             error => Finished::new(report, error),

@@ -140,9 +140,9 @@ pub mod registry {
 
     /// Writes tags.
     pub mod tag_writer {
+        pub use crate::compat::wrappers::write_candidates;
         pub use crate::registry::tag_writer::{
             CandidateTag, Restore, Restored, is_of_evidence, remove_candidate, write_approved,
-            write_candidates,
         };
     }
 }
@@ -161,7 +161,8 @@ pub mod sigstore {
 
     /// Writes to Rekor.
     pub mod log {
-        pub use crate::sigstore::log::{By, Log, Version, hashedrekord, submit};
+        pub use crate::compat::wrappers::{hashedrekord, submit};
+        pub use crate::sigstore::log::{By, Log, Version};
     }
 
     /// OIDC tokens.

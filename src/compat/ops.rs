@@ -1,5 +1,56 @@
 //! The released paths and signatures of `ops`.
 
-pub use super::webhook::admit;
-#[cfg(feature = "anchor-evm")]
-pub use crate::ops::contract_votes as counted;
+pub(crate) mod promote;
+
+pub(crate) mod root {
+    pub use crate::compat::webhook::admit;
+    #[cfg(feature = "anchor-evm")]
+    pub use crate::ops::contract_votes as counted;
+}
+
+pub(crate) mod pack {
+    use crate::attestation::Trusts;
+    use crate::error::Error;
+    use crate::ops::pack::{Request, pack_image};
+    use crate::policy::Policy;
+    use crate::registry::Registry;
+    use crate::report::pack::Report;
+
+    /// Makes an offline bundle, if the votes in it meet the quorum. `keep` gets its content before
+    /// anything is written to the registry.
+    ///
+    /// # Errors
+    /// If nothing was decided, or the offline bundle is too large or could not be stored.
+    pub async fn run(
+        registry: &Registry,
+        policy: &Policy,
+        trusts: &Trusts,
+        request: &Request,
+        keep: impl FnOnce(&[u8]) -> Result<(), Error>,
+    ) -> Result<Report, Error> {
+        pack_image(registry, policy, trusts, request, keep, |_| {}).await
+    }
+}
+
+pub(crate) mod verify {
+    use crate::attestation::Trusts;
+    use crate::error::Error;
+    use crate::ops::log_check::Logs;
+    use crate::ops::verify::{Request, verify_current};
+    use crate::policy::Policy;
+    use crate::registry::Registry;
+    use crate::report::verdict::Verified;
+
+    /// Judges an image.
+    ///
+    /// # Errors
+    /// If nothing could be decided. A refusal is a verdict, not an error.
+    pub async fn run(
+        registry: &Registry,
+        policy: &Policy,
+        trusts: &Trusts,
+        request: &Request,
+    ) -> Result<Verified, Error> {
+        verify_current(registry, policy, trusts, request, &Logs::default()).await
+    }
+}

@@ -136,3 +136,14 @@ pub(crate) mod webhook {
         (report.text(Style { color: false }), report.json())
     }
 }
+
+pub(crate) mod split {
+    use serde_json::Value;
+
+    use crate::report::split::{Split, split_json};
+
+    /// The differences as JSON.
+    pub fn json(splits: &[Split]) -> Value {
+        serde_json::to_value(Vec::from_iter(splits.iter().map(split_json))).unwrap_or_default()
+    }
+}

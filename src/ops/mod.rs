@@ -41,4 +41,4 @@ pub mod withdraw;
 pub(crate) use answer::failed;
 pub(crate) use gather::resolve;
 
-pub use crate::compat::ops::*;
+pub use crate::compat::ops::root::*;

@@ -8,6 +8,7 @@ use super::expected::{expected, not_lowered};
 use super::gather::{prove, resolve};
 use super::log_check::{LogCheck, Logs, Online, check_logs};
 use crate::attestation::{Commit, Trusts};
+pub use crate::compat::ops::pack::*;
 use crate::error::Error;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::pack::Part;
@@ -33,23 +34,12 @@ pub struct Request {
     pub attach: bool,
 }
 
-/// Makes an offline bundle, if the votes in it meet the quorum. `keep` gets its content before
-/// anything is written to the registry.
+/// Makes an offline bundle, if the votes in it meet the quorum. `keep` gets its content before anything is written to the
+/// registry. `note` receives the limits of the check.
 ///
 /// # Errors
 /// If nothing was decided, or the offline bundle is too large or could not be stored.
-pub async fn run(
-    registry: &Registry,
-    policy: &Policy,
-    trusts: &Trusts,
-    request: &Request,
-    keep: impl FnOnce(&[u8]) -> Result<(), Error>,
-) -> Result<Report, Error> {
-    run_with_notes(registry, policy, trusts, request, keep, |_| {}).await
-}
-
-/// Like [`run`]. `note` receives the limits of the check.
-pub(crate) async fn run_with_notes(
+pub(crate) async fn pack_image(
     registry: &Registry,
     policy: &Policy,
     trusts: &Trusts,

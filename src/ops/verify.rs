@@ -15,6 +15,7 @@ use super::gather::{assess, fetch_content, resolve};
 use super::log_check::{Logs, Online, check_logs};
 use crate::attestation::{Commit, Trusts};
 use crate::clock;
+pub use crate::compat::ops::verify::*;
 use crate::error::Error;
 use crate::files::Bundles;
 use crate::image::images::{self, absent};
@@ -93,22 +94,9 @@ pub async fn several(
     results
 }
 
-/// Judges an image.
-///
-/// # Errors
-/// If nothing could be decided. A refusal is a verdict, not an error.
-pub async fn run(
-    registry: &Registry,
-    policy: &Policy,
-    trusts: &Trusts,
-    request: &Request,
-) -> Result<Verified, Error> {
-    verify_current(registry, policy, trusts, request, &Logs::default()).await
-}
-
 /// Judges an image with release logs that may have been read already. If the tag has moved in the
 /// meantime, the image is judged again.
-async fn verify_current(
+pub(crate) async fn verify_current(
     registry: &Registry,
     policy: &Policy,
     trusts: &Trusts,

@@ -76,17 +76,8 @@ pub fn is_of_evidence(tag: &Tag) -> bool {
 ///
 /// All tags are written in one request if the registry supports that. Registries with immutable tags also
 /// refuse to write the same image again; a tag that already names the image counts as written.
-pub async fn write_candidates(
-    registry: &Registry,
-    repository: &Repository,
-    tags: &[CandidateTag],
-    media_type: &str,
-    bytes: &[u8],
-) -> Vec<Result<(), Error>> {
-    name_candidates(registry, repository, tags, media_type, bytes).await.0
-}
-
-/// Like [`write_candidates`], and also returns the new version tags, which no quorum has approved. If a
+///
+/// It also returns the new version tags, which no quorum has approved. If a
 /// version tag names another image, no tag is written.
 pub(crate) async fn name_candidates(
     registry: &Registry,

@@ -2,9 +2,8 @@
 
 use std::fmt::Write as _;
 
-use serde_json::Value;
-
-use super::json::{json_types, value};
+use super::json::json_types;
+pub use crate::compat::report::split::*;
 use crate::oci::difference::{Cause, Difference};
 use crate::oci::{Digest, Platform};
 use crate::text::in_line;
@@ -63,7 +62,7 @@ pub(super) fn differences(all: &[Difference], [one, other]: [&str; 2]) -> String
 }
 
 json_types! {
-    pub(super) struct SplitJson<'a> {
+    pub(crate) struct SplitJson<'a> {
         platform: String as Platform,
         builders: &'a [String],
         cause: &'static str as Reason,
@@ -75,7 +74,7 @@ json_types! {
     struct DifferenceJson<'a> { cause: &'static str as Reason, at: &'a str, ours: &'a str, theirs: &'a str }
 }
 
-pub(super) fn split_json(split: &Split) -> SplitJson<'_> {
+pub(crate) fn split_json(split: &Split) -> SplitJson<'_> {
     let differences = split.differences.iter();
     let differences = differences.map(|Difference { cause, at, ours, theirs }| DifferenceJson {
         cause: cause.code(),
@@ -91,9 +90,4 @@ pub(super) fn split_json(split: &Split) -> SplitJson<'_> {
         config_digest: SidesJson { ours: split.ours.to_string(), theirs: split.theirs.to_string() },
         differences: differences.collect(),
     }
-}
-
-/// The differences as JSON.
-pub fn json(splits: &[Split]) -> Value {
-    splits.iter().map(split_json).map(value).collect()
 }

@@ -62,28 +62,10 @@ pub(crate) enum Logged {
     Known(Option<u64>),
 }
 
-/// Logs an envelope, and returns the entry with its inclusion proof.
-///
-/// Returns `None` if a Rekor v2 already has the entry, for example after a lost response. A new signature
-/// then creates a new entry.
-///
-/// The entry is verified later, with the complete bundle.
+/// Logs an envelope, and returns the entry with its inclusion proof. It is verified later, with the complete bundle.
 ///
 /// # Errors
 /// When the log is unreachable, refuses the entry, or returns an invalid response.
-pub async fn submit(
-    service: &Service,
-    log: &Log,
-    by: By<'_>,
-    envelope: &DsseEnvelope,
-) -> Result<Option<TransparencyLogEntry>, Error> {
-    log_envelope(service, log, by, envelope).await.map(Logged::entry)
-}
-
-/// Like [`submit`], but returns the index of an entry that the log already has.
-///
-/// # Errors
-/// See [`submit`].
 pub(crate) async fn log_envelope(
     service: &Service,
     log: &Log,
@@ -97,15 +79,6 @@ pub(crate) async fn log_envelope(
         Version::V2 => {
             let signature = envelope.signature.sig.as_bytes();
             log_message(service, &log.url, by, &envelope.pae(), signature).await
-        }
-    }
-}
-
-impl Logged {
-    fn entry(self) -> Option<TransparencyLogEntry> {
-        match self {
-            Self::Entry(entry) => Some(*entry),
-            Self::Known(_) => None,
         }
     }
 }
@@ -162,21 +135,8 @@ pub(crate) async fn find(
     Err(odd("no checkpoint includes the entry"))
 }
 
-/// Logs a signature over `message` in a Rekor v2, as [`submit`] does.
-///
-/// # Errors
-/// See [`submit`].
-pub async fn hashedrekord(
-    service: &Service,
-    base: &Url,
-    by: By<'_>,
-    message: &[u8],
-    signature: &[u8],
-) -> Result<Option<TransparencyLogEntry>, Error> {
-    log_message(service, base, by, message, signature).await.map(Logged::entry)
-}
-
-async fn log_message(
+/// Logs a signature over `message` in a Rekor v2.
+pub(crate) async fn log_message(
     service: &Service,
     base: &Url,
     by: By<'_>,

@@ -76,14 +76,6 @@ enum Audience {
 }
 
 impl Tokens {
-    /// Gets a token for the audience `sigstore` that is valid for at least five more seconds.
-    ///
-    /// # Errors
-    /// When there is no token, or it has expired or has another audience.
-    pub async fn get(&self, service: &Service) -> Result<Token, Error> {
-        self.get_for(service, AUDIENCE).await
-    }
-
     /// Like [`get`](Self::get), for another audience.
     ///
     /// # Errors

@@ -16,14 +16,6 @@ const EXIT_CODE_UNDECIDED: i32 = 3;
 const EXIT_CODE_INTERRUPTED: i32 = 130;
 
 impl Interrupt {
-    /// Handles signals on a thread of its own, so that a busy or blocked process can still be ended.
-    ///
-    /// # Errors
-    /// When the thread cannot be started.
-    pub fn listen(self: &Arc<Self>, printer: Printer) -> io::Result<()> {
-        self.listen_until(printer, None)
-    }
-
     /// Handles signals, and ends the run after `limit`.
     ///
     /// Requests to registries have their own timeouts. This limit is for files and pipes, which can block a

@@ -25,7 +25,7 @@ use serde_json::json;
 
 pub(crate) use request::PromoteRequest;
 
-pub use crate::compat::ops_promote::*;
+pub use crate::compat::ops::promote::*;
 
 use self::request::Progress;
 use self::wait::Wait;

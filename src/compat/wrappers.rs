@@ -1,0 +1,99 @@
+//! Released functions that call today's function with fewer arguments, or return a part of its result.
+
+use std::io;
+use std::sync::Arc;
+
+use sigstore_types::{DsseEnvelope, TransparencyLogEntry};
+use url::Url;
+
+use crate::admission::admit::Guard;
+use crate::admission::{self, Webhook};
+use crate::error::Error;
+use crate::http::service::Service;
+use crate::interrupt::Interrupt;
+use crate::oci::Repository;
+use crate::registry::Registry;
+use crate::registry::tag_writer::{CandidateTag, name_candidates};
+use crate::sigstore::log::{By, Log, Logged, log_envelope, log_message};
+use crate::sigstore::oidc::{AUDIENCE, Token, Tokens};
+use crate::terminal::Printer;
+
+/// Logs an envelope, and returns the entry with its inclusion proof.
+///
+/// Returns `None` if a Rekor v2 already has the entry, for example after a lost response. A new signature
+/// then creates a new entry.
+///
+/// The entry is verified later, with the complete bundle.
+///
+/// # Errors
+/// When the log is unreachable, refuses the entry, or returns an invalid response.
+pub async fn submit(
+    service: &Service,
+    log: &Log,
+    by: By<'_>,
+    envelope: &DsseEnvelope,
+) -> Result<Option<TransparencyLogEntry>, Error> {
+    log_envelope(service, log, by, envelope).await.map(into_new_entry)
+}
+
+/// Logs a signature over `message` in a Rekor v2, as [`submit`] does.
+///
+/// # Errors
+/// See [`submit`].
+pub async fn hashedrekord(
+    service: &Service,
+    base: &Url,
+    by: By<'_>,
+    message: &[u8],
+    signature: &[u8],
+) -> Result<Option<TransparencyLogEntry>, Error> {
+    log_message(service, base, by, message, signature).await.map(into_new_entry)
+}
+
+fn into_new_entry(logged: Logged) -> Option<TransparencyLogEntry> {
+    match logged {
+        Logged::Entry(entry) => Some(*entry),
+        Logged::Known(_) => None,
+    }
+}
+
+/// Adds candidate tags to a new image or index. The results are in the order of the tags.
+///
+/// All tags are written in one request if the registry supports that. Registries with immutable tags also
+/// refuse to write the same image again; a tag that already names the image counts as written.
+pub async fn write_candidates(
+    registry: &Registry,
+    repository: &Repository,
+    tags: &[CandidateTag],
+    media_type: &str,
+    bytes: &[u8],
+) -> Vec<Result<(), Error>> {
+    name_candidates(registry, repository, tags, media_type, bytes).await.0
+}
+
+impl Tokens {
+    /// Gets a token for the audience `sigstore` that is valid for at least five more seconds.
+    ///
+    /// # Errors
+    /// When there is no token, or it has expired or has another audience.
+    pub async fn get(&self, service: &Service) -> Result<Token, Error> {
+        self.get_for(service, AUDIENCE).await
+    }
+}
+
+impl Interrupt {
+    /// Handles signals on a thread of its own, so that a busy or blocked process can still be ended.
+    ///
+    /// # Errors
+    /// When the thread cannot be started.
+    pub fn listen(self: &Arc<Self>, printer: Printer) -> io::Result<()> {
+        self.listen_until(printer, None)
+    }
+}
+
+impl Webhook {
+    /// Creates a webhook that decides with `guard` and reports to `log`.
+    pub fn new(guard: Arc<Guard>, log: admission::Log) -> Arc<Self> {
+        Self::with_scope(guard, log, false)
+    }
+}
