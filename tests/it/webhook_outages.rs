@@ -73,6 +73,9 @@ fn the_webhook_starts_and_reloads_while_sigstore_is_down() {
     tuf.fault(Fault::status(503));
     let replica = start();
     assert_eq!([replica.answer(&good.reference), replica.answer(&short.reference)], ["met", "refused"]);
+    // Without a cache, the webhook would retry status 503 for a minute.
+    tuf.clear_faults();
+    tuf.fault(Fault::status(403));
     assert_start_fails(&env, "new", &tuf);
 
     // A reload needs neither the repository nor its cache.

@@ -29,7 +29,9 @@ impl WebhookReplica {
     /// Runs a command of [`Self::command`], which names the same `certificate`.
     pub fn start(env: &TestEnv, certificate: &str, command: &mut Command) -> Self {
         let authority = env.path(certificate).join("ca.crt");
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        // The worker answers the pings of the server between requests.
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         Self { client: WebhookClient::of(WebhookProcess::of(command), &authority), runtime }
     }
 
