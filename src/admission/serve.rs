@@ -133,7 +133,7 @@ impl StoreSyncTask {
     async fn start(mut sync: StoreSync, printer: Printer) -> Self {
         match sync.import_at_startup().await {
             Ok(images) => {
-                printer.talk(&format!("read the votes for {images} images from the Kubernetes API"))
+                printer.talk(&format!("read the votes for {images} images from the Kubernetes API"));
             }
             Err(error) => printer.error(&error),
         }

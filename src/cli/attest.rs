@@ -243,7 +243,7 @@ impl Arguments {
             policy: policy.as_ref(),
             slot: self.slot.clone(),
         };
-        attach_signed(registry, &request, |text| session.warn(text)).await
+        Box::pin(attach_signed(registry, &request, |text| session.warn(text))).await
     }
 
     /// Requests access to the repositories.

@@ -204,7 +204,7 @@ impl Arguments {
         // Existing files are an error before the first question.
         match free(top, &[POLICY, forge.workflow()]) {
             Err(taken) if self.dry_run => {
-                session.note(&format!("{taken}; without `--dry-run` this is an error"))
+                session.note(&format!("{taken}; without `--dry-run` this is an error"));
             }
             free => free?,
         }

@@ -144,6 +144,6 @@ pub(crate) mod split {
 
     /// The differences as JSON.
     pub fn json(splits: &[Split]) -> Value {
-        serde_json::to_value(Vec::from_iter(splits.iter().map(split_json))).unwrap_or_default()
+        serde_json::to_value(splits.iter().map(split_json).collect::<Vec<_>>()).unwrap_or_default()
     }
 }

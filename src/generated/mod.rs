@@ -1,6 +1,8 @@
 //! The files of the repository that are generated from the code. The test fails if one of them is stale, and
 //! `UPDATE_GENERATED=1 cargo test --lib generated` writes them again.
 
+#![allow(clippy::unwrap_used, reason = "this module is a test")]
+
 mod limits;
 mod reasons;
 

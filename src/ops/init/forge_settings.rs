@@ -74,14 +74,14 @@ impl ForgeApi {
             match result {
                 Ok(()) => changes.stored_secrets.push(name),
                 Err(error) => {
-                    changes.failures.push(format!("{name} was not stored: {}", error.with_causes()))
+                    changes.failures.push(format!("{name} was not stored: {}", error.with_causes()));
                 }
             }
         }
         match self.protect_tags(&project.tags().tag("*")).await {
             Ok(()) => changes.has_protected_tags = true,
             Err(error) => {
-                changes.failures.push(format!("the git tags are not protected: {}", error.with_causes()))
+                changes.failures.push(format!("the git tags are not protected: {}", error.with_causes()));
             }
         }
         changes

@@ -114,7 +114,7 @@ impl Search<'_> {
         let mut rivals = VecDeque::from(approval.rivals(tag, listed, scope));
         rivals.retain(|rival| !is_of_evidence(rival) && !self.ignored.contains(rival));
         while let Some(rival) = rivals.pop_front() {
-            match self.read_rival(context, &rival, &mut known).await? {
+            match Box::pin(self.read_rival(context, &rival, &mut known)).await? {
                 RivalImage::Irrelevant => continue,
                 RivalImage::Unapproved => unapproved.push(rival),
                 RivalImage::Release(release) => {

@@ -76,7 +76,7 @@ impl Form<'_> {
                 Form::Words(&codes).apply(field);
             }
             Self::Verdict => {
-                Self::Words(&["refused", "equivocation", "dissent", "short", "met"]).apply(field)
+                Self::Words(&["refused", "equivocation", "dissent", "short", "met"]).apply(field);
             }
             Self::Answer => Self::Words(&["met", "exempt", "undecided", "uncovered", "refused"]).apply(field),
             Self::Word(word) => replace_values(field, json!({ "const": word })),

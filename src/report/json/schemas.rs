@@ -98,10 +98,12 @@ impl SchemaFile {
                 ("const", Value::String(word)) if word == OWN_MEDIA_TYPE => word.clone_from(&self.media_type),
                 ("description", Value::String(text)) => *text = text.replace('\n', " "),
                 ("properties", Value::Object(parts)) => {
-                    parts.values_mut().for_each(|part| *part = self.finish(part.take()))
+                    parts.values_mut().for_each(|part| *part = self.finish(part.take()));
                 }
                 ("anyOf" | "oneOf", Value::Array(parts)) => {
-                    parts.iter_mut().for_each(|part| *part = self.finish(part.take()))
+                    for part in parts {
+                        *part = self.finish(part.take());
+                    }
                 }
                 ("items" | "additionalProperties", Value::Object(_)) => *value = self.finish(value.take()),
                 _ => {}

@@ -13,6 +13,7 @@ pub struct Upstream {
 
 impl Upstream {
     /// The policy requires two votes for `linux/amd64`, from one source and for the target `app`.
+    #[expect(clippy::new_without_default, reason = "it starts servers")]
     pub fn new() -> Self {
         let env = TestEnv::open();
         git(env.folder(), &["init", "--quiet", "--initial-branch", "main", "origin"]);
