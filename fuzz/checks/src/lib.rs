@@ -26,6 +26,7 @@ use quorate_core::oci::handover::{self, DockerMetadata, Plan, Pushed};
 use quorate_core::oci::layer::Programs;
 use quorate_core::oci::{Config, Digest, ImageIndex, Manifest, Repository, Tag};
 use quorate_core::policy::Policy;
+use quorate_core::project::{Home, OldJobs, ReleaseTags, find_flake_images};
 use quorate_core::tlog::{LogPolicy, Note, Proof, tiles};
 
 const KEY: &str = include_str!("../../data/builder.pub");
@@ -191,8 +192,9 @@ pub fn objects(bytes: &[u8]) -> bool {
     !before.workloads.is_empty()
 }
 
-/// A policy, or the configuration of containerd; every file that a policy names holds a key of its own. No rule that is taken asks for more
-/// voices than there are.
+/// A file that people write: a policy, the configuration of containerd, or a workflow or flake that `init` reads.
+///
+/// Each file that a policy names has a key of its own. No accepted rule needs more operators than the policy has.
 pub fn policy(bytes: &[u8]) -> bool {
     let Ok(text) = std::str::from_utf8(bytes) else { return false };
     let key = |path: &str| {
@@ -200,6 +202,10 @@ pub fn policy(bytes: &[u8]) -> bool {
         key.map(|key| key.to_pem().into_bytes()).map_err(|error| error.to_string())
     };
     let _ = Containerd::parse(text);
+    let file = |path: &str| BTreeMap::from([(path.to_owned(), text.to_owned())]);
+    let home: Home = "https://github.com/acme/app".parse().unwrap();
+    let _ = OldJobs::find(file(".github/workflows/release.yml"), &home, &ReleaseTags::default());
+    let _ = find_flake_images(&file("flake.nix"));
     let Ok(policy) = Policy::parse(text, key) else { return false };
     for rule in policy.images() {
         let quorum = rule.bar(&quorate_core::policy::Purpose::Verify).quorum.get() as usize;
