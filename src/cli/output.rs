@@ -9,7 +9,7 @@ use super::session::{OutputFormat, Session};
 use crate::ci::Ci;
 use crate::error::Error;
 use crate::files;
-use crate::report::{Render, html, markdown, to_pretty_json};
+use crate::report::{Render, html, markdown};
 
 /// The places that get the report of this run.
 pub(super) struct Outputs<'a> {
@@ -66,7 +66,7 @@ impl<'a> Outputs<'a> {
     fn print(&self, report: &dyn Render) -> Result<(), Error> {
         let printer = self.session.printer;
         let printed = if self.session.options.output == OutputFormat::Json {
-            printer.data(&to_pretty_json(&report.json()))
+            printer.data(&report.json_text())
         } else if let Some(bytes) = report.bytes() {
             printer.bytes(&bytes)
         } else {

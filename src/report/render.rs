@@ -22,6 +22,11 @@ pub(crate) trait Render {
     /// The document for `--output json`.
     fn json(&self) -> Value;
 
+    /// The JSON document as it is printed.
+    fn json_text(&self) -> String {
+        to_pretty_json(&self.json())
+    }
+
     /// The summary of a CI job.
     fn markdown(&self) -> Option<String> {
         None
@@ -49,6 +54,11 @@ pub(crate) struct ServiceEnded(pub(crate) Value);
 impl Render for ServiceEnded {
     fn json(&self) -> Value {
         self.0.clone()
+    }
+
+    /// One line, like the documents before it.
+    fn json_text(&self) -> String {
+        self.0.to_string()
     }
 }
 

@@ -442,8 +442,8 @@ fn it_runs_until_it_is_terminated() {
     assert!(Command::new("kill").arg(running.id().to_string()).status().unwrap().success());
     lines.extend(printed);
     Run::finished(running).exits(0);
-    let (runs, last) = lines.split_at(lines.iter().position(|line| line == "{").unwrap());
-    assert!(last.concat().contains("\"ended\""), "{last:?}");
+    let (last, runs) = lines.split_last().unwrap();
+    assert_eq!(serde_json::from_str::<Value>(last).unwrap()["outcome"], "ended", "{last}");
     for run in runs {
         assert_eq!(serde_json::from_str::<Value>(run).unwrap()["outcome"], "clear", "{run}");
     }
