@@ -80,6 +80,7 @@ fn release_on_gitea([gitea, modules, runner, node, bwrap, cosign, skopeo]: [&Pat
     project.assert_tags([("latest", "1.0.1"), ("1", "1.0.1"), ("1.0", "1.0.1")]);
     assert_contains(&project.verify("1.1.0").exits(1).stdout, "withdrawn");
 
+    project.protect_release_of_older_program("1.0.1");
     project.remove_candidates();
     project.pull_releases(skopeo);
     let verdict = project.verify("latest").exits(0).json();
@@ -324,6 +325,19 @@ impl<'a> ForgeProject<'a> {
             tags.extend(listed.iter().map(|package| package["version"].as_str().unwrap().to_owned()));
         }
         tags
+    }
+
+    /// Older versions of `quorate` stored no image by its digest. One more promotion does that, although no tag moves.
+    fn protect_release_of_older_program(&self, version: &str) {
+        for platform in self.verify(version).exits(0).json()["platforms"].as_array().unwrap() {
+            let copy =
+                format!("packages/{ORGANISATION}/container/app/{}", platform["digest"].as_str().unwrap());
+            self.gitea.call("DELETE", &copy, &Value::Null);
+        }
+        let mut promote = self.quorate(&["promote", &self.image(version), "--output=json"]);
+        promote.args(["--policy=quorate.toml", "--trusted-root=trusted_root.json"]);
+        let report = Run::of(promote.env("HOME", self.home.path().join(SECOND_BUILDER))).exits(0).json();
+        assert_eq!(report["outcome"], "unchanged");
     }
 
     /// Adds a clean-up rule for the tags `git-*`, and has Gitea apply it.

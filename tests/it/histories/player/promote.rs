@@ -85,7 +85,7 @@ impl Player<'_> {
         self.check_writes(request, &outcome);
         let after = self.read_model();
         self.note(check_newest_tags(before, &after, request, &outcome));
-        self.remember_release(before, &after, request, &outcome);
+        self.remember_release(before, request, &outcome);
         self.attempt_promotion(request, None);
     }
 
@@ -106,7 +106,7 @@ impl Player<'_> {
         self.note(check_result(before, request, &outcome));
         self.note(check_success(before, &after, request, &outcome));
         self.note(check_newest_tags(before, &after, request, &outcome));
-        self.remember_release(before, &after, request, &outcome);
+        self.remember_release(before, request, &outcome);
         Attempt { outcome, after }
     }
 
@@ -117,15 +117,12 @@ impl Player<'_> {
         }
     }
 
-    /// From now on, the promoted image must not depend on its candidate tags.
-    fn remember_release(&mut self, before: &Model, after: &Model, request: &Request<'_>, outcome: &Outcome) {
+    /// An image that got a tag must no longer depend on its candidate tags. If no tag moves, `promote` only writes to a
+    /// registry that it recognises as Gitea: `tests/peers/forge.rs` checks that.
+    fn remember_release(&mut self, before: &Model, request: &Request<'_>, outcome: &Outcome) {
         let Some(release) = request.find_release(before) else { return };
         let place = request.promotion.target;
-        let is_written = outcome.tag_writes.iter().any(|write| write.digest == release.digest);
-        let names_release = |tag: &String| after.repository(place).tags.get(tag) == Some(&release.digest);
-        if is_written
-            || outcome.is_success() && request.list_required_tags(&release).iter().any(names_release)
-        {
+        if outcome.tag_writes.iter().any(|write| write.digest == release.digest) {
             self.releases.insert((place, release.digest));
         }
     }

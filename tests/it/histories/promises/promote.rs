@@ -56,7 +56,7 @@ impl<'a> Request<'a> {
     }
 
     /// The tags that the promotion must handle. Of several versions of one commit, only the highest needs tags.
-    pub fn list_required_tags(&self, release: &Image) -> BTreeSet<String> {
+    fn list_required_tags(&self, release: &Image) -> BTreeSet<String> {
         let commits = release.select_commits(self.expected_commit());
         let refs = commits.flat_map(|commit| {
             [GitRef::Main].into_iter().chain(commit.list_versions().max().map(GitRef::Tag))
