@@ -215,7 +215,8 @@ mod tests {
 
     #[tokio::test]
     async fn limits_end_a_program() {
-        let endless = ProgramRun::new(&mut shell("exec yes"), LONG_ENOUGH).capture_output(10).await;
+        let endless =
+            ProgramRun::new(&mut shell("while :; do echo y; done"), LONG_ENOUGH).capture_output(10).await;
         assert!(matches!(endless, Err(ProgramError::TooMuchOutput(10))), "{endless:?}");
         let slow = ProgramRun::new(&mut shell("exec sleep 600"), Duration::ZERO).wait_for_exit().await;
         assert!(matches!(slow, Err(ProgramError::Timeout(_))), "{slow:?}");

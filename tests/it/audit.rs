@@ -422,7 +422,9 @@ fn a_login_that_fails_names_the_cause_and_no_secret() {
         .exits(2)
         .says("ask the platform team");
     audit(&plugin("command: sh, args: [-c, 'echo expired >&2; exit 1']"), &[]).exits(3).mentions("expired");
-    audit(&plugin("command: echo, args: [hunter2]"), &[]).exits(3).says("printed no `ExecCredential`");
+    audit(&plugin("command: sh, args: [-c, 'echo hunter2']"), &[])
+        .exits(3)
+        .says("printed no `ExecCredential`");
     // The registry of the test is not an API server.
     audit("{ token: hunter2 }", &[]).exits(3).says("cannot list the Pods of https://");
 }
