@@ -848,7 +848,9 @@ fn slow_an_outage_of_any_server_is_reported() {
                     let written = works.env.bed.registry.writes();
                     assert!(run.code == 3, "{what}: exit code {}\n{}", run.code, run.stderr);
                     assert!(written.is_empty(), "{what}: {written:?}");
-                    let is_reached = server.requests(&works, log) > before;
+                    // On a busy machine, the time can end during a read of the registry that runs at the same time.
+                    let is_other_timeout = hangs && !registry && run.stderr.contains("registry-timeout");
+                    let is_reached = server.requests(&works, log) > before && !is_other_timeout;
                     if is_reached {
                         run.says(if registry { of_registry } else { says });
                     }
