@@ -289,6 +289,8 @@ impl<'a> Checkout<'a> {
             .env_clear()
             .env("PATH", self.programs())
             .env("HOME", self.env.folder())
+            // Jobs of a matrix write to one map of act without a lock. With several threads, that can crash it.
+            .env("GOMAXPROCS", "1")
             .args(event)
             .args(["--platform=linux-amd64=-self-hosted", "--platform=quorate=-self-hosted"])
             .args([
