@@ -118,17 +118,17 @@ impl Reloader<'_> {
 /// Tracks an error across reloads, so that it is printed only once.
 #[derive(Default)]
 struct RepeatedError {
-    words: Option<String>,
-    looks: usize,
+    message: Option<String>,
+    occurrences: usize,
 }
 
 impl RepeatedError {
     /// Records the result of a reload. Returns the error when it has occurred exactly `at` times in a row.
     fn on_occurrence(&mut self, at: usize, error: Option<Error>) -> Option<Error> {
-        let words = error.as_ref().map(|error| failed(error).1);
-        self.looks = if words == self.words { self.looks.saturating_add(1) } else { 1 };
-        self.words = words;
-        error.filter(|_| self.looks == at)
+        let message = error.as_ref().map(|error| failed(error).1);
+        self.occurrences = if message == self.message { self.occurrences.saturating_add(1) } else { 1 };
+        self.message = message;
+        error.filter(|_| self.occurrences == at)
     }
 }
 
