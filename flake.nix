@@ -26,7 +26,7 @@
       ) "x86_64-darwin";
       eachSystem =
         outputs: nixpkgs.lib.genAttrs systems (system: outputs nixpkgs.legacyPackages.${system});
-      package = pkgs: pkgs.callPackage ./nix/package.nix { };
+      package = pkgs: pkgs.callPackage ./nix/package.nix { sourceCommit = self.rev or ""; };
     in
     {
       lib = import ./nix/lib.nix;

@@ -101,7 +101,9 @@ let
 
   # The flakes of quorate and nix2container have packages for the usual systems only.
   programFor =
-    pkgs: system: quorate.packages.${system}.default or (pkgs.callPackage ./package.nix { });
+    pkgs: system:
+    quorate.packages.${system}.default
+      or (pkgs.callPackage ./package.nix { sourceCommit = quorate.rev or ""; });
   nix2containerFor =
     pkgs: system:
     (cfg.nix2containerInput.packages.${system} or (import cfg.nix2containerInput { inherit pkgs; }))

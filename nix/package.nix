@@ -3,12 +3,15 @@
   stdenv,
   rustPlatform,
   installShellFiles,
+  # For `quorate --version`: the source has no `.git`.
+  sourceCommit ? "",
 }:
 rustPlatform.buildRustPackage {
   pname = "quorate";
   inherit ((builtins.fromTOML (builtins.readFile ../Cargo.toml)).package) version;
   src = lib.cleanSource ../.;
   cargoLock.lockFile = ../Cargo.lock;
+  env.QUORATE_VERSION_COMMIT = sourceCommit;
   cargoBuildFlags = [ "--package=quorate" ];
   # The tests are a check of the flake: whoever installs the tool need not wait for them.
   doCheck = false;

@@ -12,7 +12,7 @@ fn main() -> ExitCode {
         say(bug);
         end();
     }));
-    quorate::cli::main(std::env::args_os())
+    quorate::cli::run_with_version(std::env::args_os(), quorate_version::version_with_commit!())
 }
 
 #[allow(clippy::exit, reason = "without unwinding, a panic would end in a signal")]

@@ -153,18 +153,18 @@ install_packages_of_release() {
 # Installed from a crate, from a repository and from each package, `quorate` releases an image outside a
 # checkout. Debug builds take a fifth of the time.
 install_elsewhere() {
-    local here="$PWD" away="$scratch/away" built="$PWD/target/elsewhere" version archive way install crate
+    local here="$PWD" away="$scratch/away" built="$PWD/target/elsewhere" version archive way install name crate=()
     version="$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml | head -1)"
     install=(cargo install "${UNOPTIMISED[@]}" --debug --locked --target-dir "$built")
     rm -rf "$built"
     mkdir -p "$away" "$built/debug"
-    cargo package --package quorate --package quorate-core --no-verify --locked --target-dir "$scratch"
-    for archive in "$scratch/package"/quorate-{,core-}"$version.crate"; do
+    cargo package --package quorate --package quorate-core --package quorate-version --no-verify --locked --target-dir "$scratch"
+    for archive in "$scratch/package"/quorate-{,core-,version-}"$version.crate"; do
         tar --extract --gzip --file "$archive" --directory "$away"
     done
-    # No registry has `quorate-core`: it comes from its own package.
-    sed -i '/^name = "quorate-core"$/,/^$/ { /^source = /d; /^checksum = /d }' "$away/quorate-$version/Cargo.lock"
-    crate=(--config "patch.crates-io.quorate-core.path='$away/quorate-core-$version'")
+    # No registry has our other crates: they come from their own packages.
+    sed -i '/^name = "quorate-/,/^$/ { /^source = /d; /^checksum = /d }' "$away/quorate-$version/Cargo.lock"
+    for name in quorate-{core,version}; do crate+=(--config "patch.crates-io.$name.path='$away/$name-$version'"); done
     # What it depends on is built. Not itself: cargo takes one source of quorate for the other.
     cargo build --example quickstart
     cp --archive target/debug/.fingerprint "$built/debug"
@@ -176,6 +176,7 @@ install_elsewhere() {
     (cd "$away" && install_packages_of_release "$scratch/dist")
     for way in "$away"/*/bin; do
         echo "a release by the quorate of $(basename "$(dirname "$way")")"
+        "$way/quorate" --version | grep -Fx "quorate $version ($(git rev-parse HEAD | cut -c-12))"
         (cd "$away" && "$here/target/debug/examples/quickstart" --program "$way/quorate") >"$scratch/released" ||
             { cat "$scratch/released" && return 1; }
         tail -1 "$scratch/released"

@@ -43,7 +43,7 @@ use futures_util::future::LocalBoxFuture;
 
 use self::command::{Command, Finished, RunSettings};
 use self::help::HelpGroup;
-pub use self::run::main;
+pub use self::run::{main, run_with_version};
 use self::session::{GlobalOptions, Session};
 use crate::error::Error;
 

@@ -23,7 +23,13 @@ const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(2);
 
 /// Runs the command line and returns the exit code.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let Cli { options, command } = match parse_arguments(arguments) {
+    run_with_version(arguments, env!("CARGO_PKG_VERSION"))
+}
+
+/// Runs the command line, with the text that `--version` prints, and returns the exit code.
+#[doc(hidden)]
+pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: &'static str) -> ExitCode {
+    let Cli { options, command } = match parse_arguments(arguments, version) {
         Ok(cli) => cli,
         Err(code) => return code,
     };
@@ -61,10 +67,14 @@ fn exit_code(kind: Kind) -> ExitCode {
 }
 
 /// Parses the arguments. If they name no command to run, it prints the help or the error, and returns the exit code.
-fn parse_arguments(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, ExitCode> {
+fn parse_arguments(
+    arguments: impl IntoIterator<Item = OsString>,
+    version: &'static str,
+) -> Result<Cli, ExitCode> {
     let (arguments, by_containerd) = node::translated(arguments);
     let is_bare = arguments.len() < 2;
-    let mut command = Cli::with_help(is_bare || arguments.iter().any(|argument| argument == "-h"));
+    let mut command =
+        Cli::with_help(is_bare || arguments.iter().any(|argument| argument == "-h")).version(version);
     if is_bare {
         let _ = write!(std::io::stderr(), "{}", command.render_help());
         return Err(exit_code(Kind::Request));
