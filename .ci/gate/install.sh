@@ -144,11 +144,13 @@ make_conda_programs() {
     "$installer" create --yes --quiet --prefix "$made/env" --override-channels --channel conda-forge --file .ci/conda.txt
 }
 
-# Compiles packages of a Go module. The same options everywhere let modules share their compiled dependencies:
+# Compiles packages of a Go module. The same options everywhere let modules share their compiled dependencies. The
+# compiler needs a third less time without inlining (`-l`), and with garbage collection only at its memory limit:
 # make_go_programs FOLDER PACKAGE…
 make_go_programs() (
     cd "$1"
-    CGO_ENABLED=0 GOBIN="$made" go install -mod=readonly -trimpath -gcflags all=-dwarf=false -ldflags -w "${@:2}"
+    GOGC=off GOMEMLIMIT=1500MiB CGO_ENABLED=0 GOBIN="$made" \
+        go install -mod=readonly -trimpath -gcflags 'all=-dwarf=false -l' -ldflags -w "${@:2}"
 )
 
 # Compiles packages of a Go module, unless the cache has them: compile_go NAME FOLDER PACKAGE…
