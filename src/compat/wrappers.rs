@@ -68,7 +68,7 @@ pub async fn write_candidates(
     media_type: &str,
     bytes: &[u8],
 ) -> Vec<Result<(), Error>> {
-    name_candidates(registry, repository, tags, media_type, bytes).await.0
+    name_candidates(registry, repository, tags, media_type, bytes).await.results
 }
 
 impl Tokens {

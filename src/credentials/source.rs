@@ -28,6 +28,15 @@ enum SourceKind {
     },
 }
 
+/// How a source applies to a registry. The greater match has precedence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum HostMatch {
+    /// The source names no host.
+    Implied,
+    /// The source names the host.
+    Named,
+}
+
 impl Source {
     /// A user and password for `host`, which is written as in image references.
     pub fn login(host: &str, user: &str, password: Secret) -> Self {
@@ -54,14 +63,13 @@ impl Source {
         Ok(Self { host, kind: SourceKind::Given(login) })
     }
 
-    /// Whether the source is for this registry: `Some(true)` if it names the host, `Some(false)` if it names
-    /// none.
-    pub(super) fn fits(&self, host: &str) -> Option<bool> {
+    /// `None` if the source is not for this registry.
+    pub(super) fn fits(&self, host: &str) -> Option<HostMatch> {
         match (&self.host, &self.kind) {
-            (Some(named), _) => (named == host).then_some(true),
+            (Some(named), _) => (named == host).then_some(HostMatch::Named),
             // A Google token is valid for all Google registries, and no other registry may see it.
-            (None, SourceKind::Gcloud) => is_google(host).then_some(false),
-            (None, _) => Some(false),
+            (None, SourceKind::Gcloud) => is_google(host).then_some(HostMatch::Implied),
+            (None, _) => Some(HostMatch::Implied),
         }
     }
 
@@ -141,15 +149,15 @@ mod tests {
     #[test]
     fn a_source_is_only_used_for_its_registry() {
         for (source, host, fits) in [
-            ("gcp", "gcr.io", Some(false)),
-            ("gcp", "eu.gcr.io", Some(false)),
-            ("gcp", "europe-docker.pkg.dev", Some(false)),
+            ("gcp", "gcr.io", Some(HostMatch::Implied)),
+            ("gcp", "eu.gcr.io", Some(HostMatch::Implied)),
+            ("gcp", "europe-docker.pkg.dev", Some(HostMatch::Implied)),
             ("gcp", "notgcr.io", None),
             ("gcp", "ghcr.io", None),
-            ("r.example:5000=gcp", "r.example:5000", Some(true)),
+            ("r.example:5000=gcp", "r.example:5000", Some(HostMatch::Named)),
             ("r.example:5000=gcp", "r.example", None),
             ("r.example:5000=gcp", "gcr.io", None),
-            ("op://vault/item", "ghcr.io", Some(false)),
+            ("op://vault/item", "ghcr.io", Some(HostMatch::Implied)),
             ("ghcr.io=op://vault/item", "quay.io", None),
         ] {
             assert_eq!(source.parse::<Source>().unwrap().fits(host), fits, "{source} {host}");

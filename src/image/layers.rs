@@ -82,6 +82,23 @@ pub enum Depth {
 /// The machine types of the programs in some layers, each with the path of one program.
 pub type Machines = BTreeMap<Machine, String>;
 
+/// The result of comparing layers with the configuration.
+pub(crate) enum LayerCheck {
+    /// The layers match. The machine types are only found with [`Depth::Read`].
+    Matches(Machines),
+    /// The first layer that does not match.
+    Differs(Unbound),
+}
+
+impl LayerCheck {
+    pub(crate) fn into_result(self) -> Result<Machines, Unbound> {
+        match self {
+            Self::Matches(machines) => Ok(machines),
+            Self::Differs(mismatch) => Err(mismatch),
+        }
+    }
+}
+
 /// Compares all layers of `manifest` with the `diff_ids` of `config`, and returns the first mismatch.
 ///
 /// With [`Depth::Read`], it also returns the machine types of the programs.
@@ -95,7 +112,9 @@ pub async fn bind(
     config: &Config,
     depth: Depth,
 ) -> Result<Result<Machines, Unbound>, Error> {
-    bind_with_cache(registry, store, manifest, config, depth, &LayerCache::default()).await
+    bind_with_cache(registry, store, manifest, config, depth, &LayerCache::default())
+        .await
+        .map(LayerCheck::into_result)
 }
 
 /// Like [`bind`], but only checks that a layer exists if the cache has its content. Adds the other layers to the cache.
@@ -106,9 +125,9 @@ pub(crate) async fn bind_with_cache(
     config: &Config,
     depth: Depth,
     cache: &LayerCache,
-) -> Result<Result<Machines, Unbound>, Error> {
+) -> Result<LayerCheck, Error> {
     if manifest.layers.len() != config.diff_ids.len() {
-        return Ok(Err(Unbound::new(
+        return Ok(LayerCheck::Differs(Unbound::new(
             Mismatch::LayersDiffer,
             format!(
                 "the manifest has {} layers, the configuration {} diff_ids",
@@ -132,15 +151,15 @@ pub(crate) async fn bind_with_cache(
     let mut machines = Machines::new();
     for layer in checked.into_values() {
         match layer {
-            Ok(found) => {
+            LayerCheck::Matches(found) => {
                 for (machine, program) in found {
                     machines.entry(machine).or_insert(program);
                 }
             }
-            Err(unbound) => return Ok(Err(unbound)),
+            LayerCheck::Differs(_) => return Ok(layer),
         }
     }
-    Ok(Ok(machines))
+    Ok(LayerCheck::Matches(machines))
 }
 
 /// Determines how to read a layer with this descriptor and `diff_id`.
@@ -194,19 +213,19 @@ async fn check(
     diff_id: Digest,
     depth: Depth,
     cache: &LayerCache,
-) -> Result<Result<Machines, Unbound>, Error> {
-    let unbound = |what, why: String| Ok(Err(unbound(layer, diff_id, what, why)));
+) -> Result<LayerCheck, Error> {
+    let differs = |kind, why: String| Ok(LayerCheck::Differs(unbound(layer, diff_id, kind, why)));
     let packing = match packing_of(layer, diff_id) {
-        Ok(Packing::Plain) if depth == Depth::Bind => return Ok(Ok(Machines::new())),
+        Ok(Packing::Plain) if depth == Depth::Bind => return Ok(LayerCheck::Matches(Machines::new())),
         Ok(packing) => packing,
-        Err(unbound) => return Ok(Err(unbound)),
+        Err(mismatch) => return Ok(LayerCheck::Differs(mismatch)),
     };
     if let Store::Repository(repository) = store
         && depth == Depth::Bind
         && cache.is_checked(layer, packing, diff_id)
         && registry.has_blob_for(repository, layer.digest, Access::Pull).await?
     {
-        return Ok(Ok(Machines::new()));
+        return Ok(LayerCheck::Matches(Machines::new()));
     }
     let _permit = if packing == Packing::Zstd { Some(zstd_permit().await?) } else { None };
     let start = move || {
@@ -214,7 +233,7 @@ async fn check(
         Ok(Unpacker::new(packing, Hashing::new(programs)))
     };
     let Some(read) = images::read(registry, store, layer, start).await? else {
-        return unbound(Mismatch::LayerAbsent, "is absent".to_owned());
+        return differs(Mismatch::LayerAbsent, "is absent".to_owned());
     };
     let length = read.hash.length();
     // A blob that a registry cut off is no fault of the image. Of a blob that is too long, only a part was read.
@@ -226,21 +245,21 @@ async fn check(
         .hint("do not trust this registry or proxy until the cause is known"));
     }
     if length != layer.size {
-        return unbound(
+        return differs(
             Mismatch::LayerMalformed,
             format!("has {length} bytes, its descriptor states {}", layer.size),
         );
     }
     match read.content.and_then(Unpacker::finish) {
-        Err(error) => unbound(Mismatch::LayerMalformed, format!("is not valid {}: {error}", packing.name())),
+        Err(error) => differs(Mismatch::LayerMalformed, format!("is not valid {}: {error}", packing.name())),
         Ok(content) if content.digest() != diff_id => {
-            unbound(Mismatch::LayerDiffers, format!("contains {}", content.digest()))
+            differs(Mismatch::LayerDiffers, format!("contains {}", content.digest()))
         }
         Ok(content) => {
             cache.record_checked(layer, packing, diff_id, content.length());
             match content.into_inner().finish() {
-                Err(error) => unbound(Mismatch::LayerMalformed, format!("is {error}")),
-                Ok(machines) => Ok(Ok(machines)),
+                Err(error) => differs(Mismatch::LayerMalformed, format!("is {error}")),
+                Ok(machines) => Ok(LayerCheck::Matches(machines)),
             }
         }
     }

@@ -199,7 +199,8 @@ async fn write(registry: &Registry, done: &Assembled, tags: &[CandidateTag]) -> 
     if tags.is_empty() {
         registry.push_manifest(repository, media_type, bytes).await?;
     }
-    let (written, new) = tag_writer::name_candidates(registry, repository, tags, media_type, bytes).await;
+    let tag_writer::CandidateTagWrites { results: written, new_versions: new } =
+        tag_writer::name_candidates(registry, repository, tags, media_type, bytes).await;
     let named = |wrote: bool| {
         let tags = tags.iter().zip(&written).filter(|(_, written)| written.is_ok() == wrote);
         tags.map(|(tag, _)| tag.tag().as_str()).collect::<Vec<_>>().join(", ")

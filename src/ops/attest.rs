@@ -500,7 +500,7 @@ async fn compare(
     let store = Store::Repository(repository.clone());
     let bound =
         layers::bind_with_cache(registry, &store, manifest, &config, layers::Depth::Bind, cache).await?;
-    Ok(bound.err().map(|unbound| Difference {
+    Ok(bound.into_result().err().map(|unbound| Difference {
         reason: unbound.reason,
         manifest: manifest.digest(),
         detail: unbound.detail,

@@ -9,6 +9,7 @@ use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag};
 
 use super::Registry;
 use super::error::Error;
+use super::manifest::TagPutRequest;
 use super::referrers::Referrers;
 
 impl Registry {
@@ -60,8 +61,9 @@ impl Registry {
         if let Some(existing) = self.digest_now(&repository.at_tag(tag.clone())).await? {
             return Ok(existing);
         }
-        self.move_tag(None, repository, tag, &manifest.media_type, manifest.bytes(), &Interrupt::default())
-            .await?;
+        let write =
+            TagPutRequest { repository, tag, media_type: &manifest.media_type, bytes: manifest.bytes() };
+        self.move_tag(None, write, &Interrupt::default()).await?;
         Ok(manifest.digest())
     }
 }

@@ -68,6 +68,15 @@ impl Fetched {
     }
 }
 
+/// A manifest, and the tag that is to name it.
+#[derive(Clone, Copy)]
+pub(super) struct TagPutRequest<'a> {
+    pub(super) repository: &'a Repository,
+    pub(super) tag: &'a Tag,
+    pub(super) media_type: &'a str,
+    pub(super) bytes: &'a [u8],
+}
+
 impl Registry {
     /// Fetches a manifest or index of at most 4 MiB. `Ok(None)` only if the registry returns 404.
     ///
@@ -229,8 +238,8 @@ impl Registry {
         bytes: &[u8],
     ) -> Result<(), Error> {
         let never_interrupted = Interrupt::default();
-        self.put_tag_with_retries(OnceLock::new(), repository, tag, media_type, bytes, &never_interrupted)
-            .await
+        let write = TagPutRequest { repository, tag, media_type, bytes };
+        self.put_tag_with_retries(OnceLock::new(), write, &never_interrupted).await
     }
 
     /// Moves a tag from `before` to a new manifest.
@@ -240,24 +249,19 @@ impl Registry {
     pub(super) async fn move_tag(
         &self,
         before: Option<Digest>,
-        repository: &Repository,
-        tag: &Tag,
-        media_type: &str,
-        bytes: &[u8],
+        write: TagPutRequest<'_>,
         interrupt: &Interrupt,
     ) -> Result<(), Error> {
-        self.put_tag_with_retries(OnceLock::from(before), repository, tag, media_type, bytes, interrupt).await
+        self.put_tag_with_retries(OnceLock::from(before), write, interrupt).await
     }
 
     async fn put_tag_with_retries(
         &self,
         before: OnceLock<Option<Digest>>,
-        repository: &Repository,
-        tag: &Tag,
-        media_type: &str,
-        bytes: &[u8],
+        write: TagPutRequest<'_>,
         interrupt: &Interrupt,
     ) -> Result<(), Error> {
+        let TagPutRequest { repository, tag, media_type, bytes } = write;
         let target = tag.as_str();
         let reference = repository.at_tag(tag.clone());
         let mut backoff = self.backoff();

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use futures_util::future::{join_all, try_join_all};
 
-use super::{Error as Failure, RawManifest, Registry, Untagged};
+use super::manifest::TagPutRequest;
+use super::{Error as RegistryError, RawManifest, Registry, Untagged};
 use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Repository, Tag};
@@ -72,23 +73,36 @@ pub fn is_of_evidence(tag: &Tag) -> bool {
     tag.as_str().starts_with("sha256-")
 }
 
-/// Adds candidate tags to a new image or index. The results are in the order of the tags.
+/// The result of writing candidate tags.
+pub(crate) struct CandidateTagWrites {
+    /// The result for each tag, in the order of the tags.
+    pub(crate) results: Vec<Result<(), Error>>,
+    /// The version tags that did not exist before. No quorum has approved them.
+    pub(crate) new_versions: Vec<Tag>,
+}
+
+/// Adds candidate tags to a new image or index.
 ///
 /// All tags are written in one request if the registry supports that. Registries with immutable tags also
 /// refuse to write the same image again; a tag that already names the image counts as written.
 ///
-/// It also returns the new version tags, which no quorum has approved. If a
-/// version tag names another image, no tag is written.
+/// If a version tag names another image, no tag is written.
 pub(crate) async fn name_candidates(
     registry: &Registry,
     repository: &Repository,
     tags: &[CandidateTag],
     media_type: &str,
     bytes: &[u8],
-) -> (Vec<Result<(), Error>>, Vec<Tag>) {
+) -> CandidateTagWrites {
     match new_versions(registry, repository, tags, Digest::of(bytes)).await {
-        Ok(new) => (write_all(registry, repository, tags, media_type, bytes).await, new),
-        Err(error) => (tags.iter().map(|_| Err(error.repeated())).collect(), Vec::new()),
+        Ok(new_versions) => {
+            let results = write_all(registry, repository, tags, media_type, bytes).await;
+            CandidateTagWrites { results, new_versions }
+        }
+        Err(error) => {
+            let results = tags.iter().map(|_| Err(error.repeated())).collect();
+            CandidateTagWrites { results, new_versions: Vec::new() }
+        }
     }
 }
 
@@ -133,7 +147,7 @@ async fn write_all(
             return Ok(());
         }
         let refused = match registry.put_tag(repository, tag, media_type, bytes).await {
-            Err(error @ (Failure::Refused { .. } | Failure::Denied { .. })) => error,
+            Err(error @ (RegistryError::Refused { .. } | RegistryError::Denied { .. })) => error,
             written => return Ok(written?),
         };
         match registry.digest_now(&repository.at_tag(tag.clone())).await {
@@ -168,7 +182,8 @@ pub async fn write_approved(
         return Err(Error::request(format!("the approval of {} is not for `{tag}`", approval.digest())));
     }
     let (repository, media_type) = (approval.repository(), image.media_type());
-    registry.move_tag(before, repository, tag, media_type, image.bytes(), interrupt).await?;
+    let write = TagPutRequest { repository, tag, media_type, bytes: image.bytes() };
+    registry.move_tag(before, write, interrupt).await?;
     Ok(())
 }
 
@@ -194,8 +209,8 @@ impl Restore {
         // interrupts.
         let (before, never_interrupted) = (&self.before, Interrupt::default());
         let (media_type, bytes) = (&before.media_type, &before.bytes);
-        let _ =
-            registry.move_tag(now, &self.repository, &self.tag, media_type, bytes, &never_interrupted).await;
+        let write = TagPutRequest { repository: &self.repository, tag: &self.tag, media_type, bytes };
+        let _ = registry.move_tag(now, write, &never_interrupted).await;
         let now = registry.digest_now(&reference).await?;
         Ok(if now == Some(self.before.digest) { Restored::Back } else { Restored::Elsewhere(now) })
     }

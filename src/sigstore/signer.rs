@@ -87,7 +87,7 @@ impl KeyPair {
             Error::request(format!("the key `{source}` cannot be used: {why}"))
                 .hint("`quorate key generate` creates a key; `openssl pkcs8 -topk8` converts other formats")
         };
-        let broken = || refused("its base64 is broken");
+        let broken = |_| refused("its base64 is broken");
         let unfit = "it is neither an ECDSA P-256 key with its public key inside, nor Ed25519";
         if let Some(encrypted) = block(&text, ENCRYPTED) {
             let secret = variable(passphrase).map_err(|why| {
@@ -95,14 +95,14 @@ impl KeyPair {
                     "put the passphrase into that variable, or name another: `--key-passphrase-env NAME`",
                 )
             })?;
-            let pkcs8 = decrypt(&encrypted.ok_or_else(broken)?, &secret).map_err(refused)?;
+            let pkcs8 = decrypt(&encrypted.map_err(broken)?, &secret).map_err(refused)?;
             return Self::from_pkcs8(&pkcs8).ok_or_else(|| refused(unfit));
         }
         if let Some(plain) = block(&text, PLAIN) {
-            return Self::from_pkcs8(&plain.ok_or_else(broken)?).ok_or_else(|| refused(unfit));
+            return Self::from_pkcs8(&plain.map_err(broken)?).ok_or_else(|| refused(unfit));
         }
         if let Some(sec1) = block(&text, SEC1) {
-            let pkcs8 = sec1.and_then(|sec1| in_pkcs8(&sec1));
+            let pkcs8 = sec1.ok().and_then(|sec1| in_pkcs8(&sec1));
             return pkcs8.and_then(|pkcs8| Self::from_pkcs8(&pkcs8)).ok_or_else(|| {
                 refused("it is SEC 1, but not an unencrypted ECDSA P-256 key with its public key inside")
             });
@@ -152,14 +152,12 @@ impl KeyPair {
     }
 }
 
-/// Decodes the PEM block with the label `kind`. `None` if it is missing, and `Some(None)` if its base64 is
-/// invalid.
-#[allow(clippy::option_option, reason = "each case has its own error message")]
-fn block(text: &str, kind: &str) -> Option<Option<Vec<u8>>> {
+/// Decodes the PEM block with the label `kind`. `None` if it is missing.
+fn block(text: &str, kind: &str) -> Option<Result<Vec<u8>, base64::DecodeError>> {
     let (_, block) = text.split_once(&format!("-----BEGIN {kind}-----"))?;
     let (base64, _) = block.split_once(&format!("-----END {kind}-----"))?;
     let base64: String = base64.split_ascii_whitespace().collect();
-    Some(STANDARD.decode(base64).ok())
+    Some(STANDARD.decode(base64))
 }
 
 /// Wraps a SEC 1 key (RFC 5915) as a PKCS#8 P-256 key. A key on another curve fails when it is parsed.

@@ -14,16 +14,16 @@ pub struct Case {
     /// The policy's path, from the folder of the case.
     pub policy: String,
     /// The repository under judgement.
-    #[serde(default = "repository")]
+    #[serde(default = "default_repository")]
     pub repository: String,
     /// The media type that the registry states for the image.
-    #[serde(default = "index_type")]
+    #[serde(default = "default_index_type")]
     pub media_type: String,
     /// The bytes of the image, where they are not the index of the children; or, of one image without
     /// an index, the manifest of the first.
     pub bytes: Option<String>,
     /// The clock of the machine that decides.
-    #[serde(default = "now")]
+    #[serde(default = "default_now")]
     pub now: String,
     /// `--expect-commit`: one hex digit, which is repeated.
     pub expect_commit: Option<char>,
@@ -68,7 +68,7 @@ pub struct Child {
     /// The image, by a name that the case makes up.
     pub image: String,
     /// Which push of the image: each compresses differently, and so makes another manifest.
-    #[serde(default = "first")]
+    #[serde(default = "default_push")]
     pub push: u32,
     /// The platform that the index states.
     pub platform: Option<String>,
@@ -103,7 +103,7 @@ pub struct Statement {
     /// The image whose manifest is approved or disputed.
     pub image: String,
     /// Which push of it.
-    #[serde(default = "first")]
+    #[serde(default = "default_push")]
     pub push: u32,
     /// The image that the builder got; by default the one that it speaks of.
     pub built: Option<String>,
@@ -112,13 +112,13 @@ pub struct Statement {
     /// The configDigest, by a made-up name, where it is not that of what was built.
     pub config: Option<String>,
     /// The Nix system.
-    #[serde(default = "system")]
+    #[serde(default = "default_system")]
     pub system: String,
     /// The commit: one hex digit, which is repeated.
-    #[serde(default = "commit")]
+    #[serde(default = "default_commit")]
     pub commit: char,
     /// The release order.
-    #[serde(default = "sequence")]
+    #[serde(default = "default_sequence")]
     pub sequence: u64,
     /// `builder.id`; by default the signer.
     pub builder: Option<String>,
@@ -135,7 +135,7 @@ pub struct Statement {
     #[serde(default)]
     pub says: Vec<String>,
     /// The verified time.
-    #[serde(default = "signed_at")]
+    #[serde(default = "default_signed_at")]
     pub signed_at: String,
     /// A second verified time.
     pub and_at: Option<String>,
@@ -274,34 +274,34 @@ pub struct Row {
     pub cells: BTreeMap<String, String>,
 }
 
-fn repository() -> String {
+fn default_repository() -> String {
     "ghcr.io/acme/app".to_owned()
 }
 
-fn index_type() -> String {
+fn default_index_type() -> String {
     "application/vnd.oci.image.index.v1+json".to_owned()
 }
 
-fn now() -> String {
+fn default_now() -> String {
     "2026-01-02T00:00:00Z".to_owned()
 }
 
-fn signed_at() -> String {
+fn default_signed_at() -> String {
     "2026-01-01T12:00:00Z".to_owned()
 }
 
-fn first() -> u32 {
+fn default_push() -> u32 {
     1
 }
 
-fn system() -> String {
+fn default_system() -> String {
     "x86_64-linux".to_owned()
 }
 
-fn commit() -> char {
+fn default_commit() -> char {
     'a'
 }
 
-fn sequence() -> u64 {
+fn default_sequence() -> u64 {
     1
 }

@@ -85,13 +85,13 @@ impl<'a> Destination<'a> {
             return Ok(Vec::new());
         }
         // Gitea deletes a manifest with its last tag, unless it was pushed by digest too.
-        let (stored, (written, new_versions)) = join(
+        let (stored, writes) = join(
             registry.retain_manifest(repository, media_type, bytes),
             tag_writer::name_candidates(registry, repository, &self.tags, media_type, bytes),
         )
         .await;
-        written.into_iter().chain([stored.map_err(Error::from)]).collect::<Result<(), _>>()?;
-        Ok(new_versions)
+        writes.results.into_iter().chain([stored.map_err(Error::from)]).collect::<Result<(), _>>()?;
+        Ok(writes.new_versions)
     }
 
     async fn send_blobs(&self, registry: &Registry, image: &Form, held: &[Repository]) -> Result<(), Error> {

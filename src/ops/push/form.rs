@@ -10,7 +10,7 @@ use super::request::Request;
 use crate::error::Error;
 use crate::image::compressor::Compressor;
 use crate::image::layer_cache::LayerCache;
-use crate::image::layers::{self, Depth};
+use crate::image::layers::{self, Depth, LayerCheck};
 use crate::image::outgoing::{Compression, Outgoing};
 use crate::oci::{Manifest, Store, Tag, media_type};
 use crate::ops::gather::PREDICATE_TYPES;
@@ -139,8 +139,8 @@ impl<'a> ImageSearch<'a> {
             )
             .await
             {
-                Ok(Ok(_)) => return Some(image),
-                Ok(Err(_)) => {}
+                Ok(LayerCheck::Matches(_)) => return Some(image),
+                Ok(LayerCheck::Differs(_)) => {}
                 Err(error) => image.destination.fail(error),
             }
         }
