@@ -168,7 +168,7 @@ async fn verify_once(
     let tag = expected.tag.clone();
     let (gathered, logs) = if matches!(request.source, Source::Pack(_) | Source::Layout(_)) {
         let (gathered, logs) =
-            offline::judge(repository, &parts, skipped, policy, trusts, &expected, clock::now())?;
+            offline::judge(offline::OfflineRequest { repository, parts: &parts, skipped, policy, trusts, expected: &expected, now: clock::now() })?;
         not_lowered(policy, repository, &expected, &logs.verdict)?;
         (gathered, logs)
     } else {

@@ -23,20 +23,26 @@ pub struct LogCheck {
     pub unavailable: Vec<String>,
 }
 
-/// Verifies the votes and release log proofs in `parts`, and decides at the time `now`. `skipped` are files that could not
-/// be read as votes.
+/// An image to judge without a network, and the rules to judge it by.
+pub struct OfflineRequest<'a> {
+    pub repository: &'a Repository,
+    /// The manifests, votes and release log proofs of the image.
+    pub parts: &'a Parts,
+    /// The files that could not be read as votes.
+    pub skipped: Vec<Rejection>,
+    pub policy: &'a Policy,
+    pub trusts: &'a Trusts,
+    pub expected: &'a Expected,
+    /// The time of the decision.
+    pub now: Timestamp,
+}
+
+/// Verifies the votes and release log proofs of an image, and decides.
 ///
 /// # Errors
-/// If the policy requires a contract, or a release log for which `parts` has no valid proof.
-pub fn judge(
-    repository: &Repository,
-    parts: &Parts,
-    skipped: Vec<Rejection>,
-    policy: &Policy,
-    trusts: &Trusts,
-    expected: &Expected,
-    now: Timestamp,
-) -> Result<(Gathered, LogCheck), Error> {
+/// If the policy requires a contract, or a release log for which the request has no valid proof.
+pub fn judge(request: OfflineRequest<'_>) -> Result<(Gathered, LogCheck), Error> {
+    let OfflineRequest { repository, parts, skipped, policy, trusts, expected, now } = request;
     let gathered = assess(repository, parts, skipped, policy, trusts);
     let verdict = decide(policy, &gathered.candidate, &gathered.evidence, now, expected);
     // A proof does not show which release a tag should name.

@@ -71,8 +71,6 @@ pub struct Provenance {
     pub builder: String,
 }
 
-type RejectionReason = (Reason, String);
-
 impl Provenance {
     /// The supported predicate types.
     pub const TYPES: &'static [&'static str] = &[
@@ -91,7 +89,7 @@ impl Provenance {
     ///
     /// # Errors
     /// A reason code and the detail.
-    pub fn parse(payload: &[u8]) -> Result<Self, RejectionReason> {
+    pub fn parse(payload: &[u8]) -> Result<Self, (Reason, String)> {
         let statement = RawStatement::parse(payload, Self::TYPES)?;
         let (name, manifest) = statement.subject()?;
         let predicate_type = statement.predicate_type;

@@ -357,10 +357,10 @@ fn verified_times(
                 !matches!(check_log(trust, entry), Err((Reason::LogUnknown, _)))
             };
             let (accepted, ignored): (Vec<_>, Vec<_>) = material.tlog_entries.iter().partition(is_accepted);
+            let check = LogEntryCheck { raw_bundle: sealed, signer, trust, witnesses, timestamp_times: &timestamped };
             for entry in accepted {
                 check_log(trust, entry)?;
-                let (verified, log) =
-                    verify_log_entry(sealed, signer, trust, witnesses, entry, &timestamped)?;
+                let (verified, log) = verify_log_entry(check, entry)?;
                 times.extend(verified);
                 logs.insert(&log.key);
                 log_operators.push(log.operator.as_deref());
@@ -427,16 +427,23 @@ fn check_log(trust: &Trust, entry: &TransparencyLogEntry) -> Result<(), Rejectio
     Ok(())
 }
 
-/// Verifies one log entry, together with the timestamps. If all timestamps were verified before,
-/// `timestamped` has their times, and only one is verified again. Returns the verified times and the log.
-fn verify_log_entry<'a>(
-    sealed: &Sealed,
-    signer: &Signer,
+/// A bundle whose log entries are verified, and the requirements for each entry.
+#[derive(Clone, Copy)]
+struct LogEntryCheck<'a> {
+    raw_bundle: &'a Sealed,
+    signer: &'a Signer,
     trust: &'a Trust,
-    witnesses: &Witnesses,
+    witnesses: &'a Witnesses,
+    /// The times of the bundle's timestamps, if all were verified before. Then only one is verified again.
+    timestamp_times: &'a [Timestamp],
+}
+
+/// Verifies one log entry, together with the timestamps. Returns the verified times and the log.
+fn verify_log_entry<'a>(
+    check: LogEntryCheck<'a>,
     entry: &TransparencyLogEntry,
-    timestamped: &[Timestamp],
 ) -> Result<(Vec<Timestamp>, &'a Log), RejectionReason> {
+    let trust = check.trust;
     let is_v2 = entry.kind_version == KindVersion::HashedRekordV002;
     // An inclusion promise does not prove that the log added the entry.
     let Some(proof) = &entry.inclusion_proof else {
@@ -447,7 +454,7 @@ fn verify_log_entry<'a>(
     // Logs with one key differ in their names, or in the time in which the key is valid.
     let mut first_error = None;
     for log in trust.logs_of(&entry.log_id).filter(|log| log.is_called(origin, is_v2)) {
-        match verify_entry_of(log, sealed, signer, trust, witnesses, entry, timestamped) {
+        match verify_entry_of(log, check, entry) {
             Ok(times) => return Ok((times, log)),
             Err(why) => first_error = first_error.or(Some(why)),
         }
@@ -461,13 +468,10 @@ fn verify_log_entry<'a>(
 /// Verifies an entry of this log, together with the timestamps.
 fn verify_entry_of(
     log: &Log,
-    sealed: &Sealed,
-    signer: &Signer,
-    trust: &Trust,
-    witnesses: &Witnesses,
+    check: LogEntryCheck<'_>,
     entry: &TransparencyLogEntry,
-    timestamped: &[Timestamp],
 ) -> Result<Vec<Timestamp>, RejectionReason> {
+    let LogEntryCheck { raw_bundle, signer, trust, witnesses, timestamp_times } = check;
     let kind = entry.kind_version;
     let is_v2 = kind == KindVersion::HashedRekordV002;
     let Some(proof) = &entry.inclusion_proof else {
@@ -485,12 +489,12 @@ fn verify_entry_of(
             "the proof has another index, size or root than the entry or the checkpoint".to_owned(),
         ));
     }
-    let max_timestamps = if timestamped.is_empty() { usize::MAX } else { 1 };
+    let max_timestamps = if timestamp_times.is_empty() { usize::MAX } else { 1 };
     let selection = Selection { entry: Some(entry), max_timestamps };
-    let result = run_verifier(sealed, signer, trust, &log.verifier, selection)?;
+    let result = run_verifier(raw_bundle, signer, trust, &log.verifier, selection)?;
     // For Rekor v1, the verifier accepts an entry with the certificate's key instead of the certificate, and
     // vice versa. Monitors search the log for the certificate or key that the bundle has.
-    if !is_v2 && !entry_names_signer(entry, kind, signer, sealed.inner.signing_certificate()) {
+    if !is_v2 && !entry_names_signer(entry, kind, signer, raw_bundle.inner.signing_certificate()) {
         return Err((
             Reason::LogEntry,
             "the entry has another certificate or key than the bundle".to_owned(),
@@ -516,7 +520,7 @@ fn verify_entry_of(
         return Err((Reason::LogEntry, detail.to_owned()));
     }
     let times = result.verified_timestamps();
-    match times.iter().chain(timestamped).find(|time| !log.valid_at(**time)) {
+    match times.iter().chain(timestamp_times).find(|time| !log.valid_at(**time)) {
         Some(time) => Err((Reason::LogTime, format!("the log's key was not valid at {time}"))),
         None => Ok(times.to_vec()),
     }

@@ -39,6 +39,18 @@ pub(super) struct CollectedVotes<'a> {
     ignored: Vec<Ignored>,
 }
 
+/// The facts about one platform from which its row of the verdict is made.
+#[derive(Clone, Copy)]
+pub(super) struct RowInput<'a> {
+    /// The image for the platform, if the index has one.
+    pub image: Option<&'a PlatformImage>,
+    pub system: Option<System>,
+    /// The build whose votes the verdict shows.
+    pub reported_group: Option<&'a Group>,
+    /// The votes of that build for the platform.
+    pub tally: Option<&'a Tally<'a>>,
+}
+
 impl<'a> CollectedVotes<'a> {
     pub(super) fn new(
         policy: &'a Policy,
@@ -299,12 +311,11 @@ impl<'a> CollectedVotes<'a> {
         }
     }
 
+    /// How a builder counts for one platform.
     pub(super) fn cell(
         &self,
         builder: &Builder,
-        image: Option<&PlatformImage>,
-        system: Option<System>,
-        (shown, tally): (Option<&Group>, Option<&Tally<'_>>),
+        RowInput { image, system, reported_group, tally }: RowInput<'_>,
         must_still_vote: bool,
         is_expected: &dyn Fn(&Commit) -> bool,
     ) -> Cell {
@@ -349,7 +360,8 @@ impl<'a> CollectedVotes<'a> {
             } else {
                 ""
             };
-            let other = shown.filter(|_| reason == Reason::OtherGroup).map(|shown| group.differs_from(shown));
+            let other =
+                reported_group.filter(|_| reason == Reason::OtherGroup).map(|reported| group.differs_from(reported));
             let other = other.unwrap_or_default();
             return cell(Status::Rejected, Some(reason), Some(format!("{other}{claim}{group}{must_vote}")));
         }

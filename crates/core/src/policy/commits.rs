@@ -73,9 +73,17 @@ impl<'a> Position<'a> {
     }
 
     /// The key by which the commits of one image are sorted for the tag.
-    fn sort_key(&self) -> (Option<&'a Version>, bool, &'a Group) {
-        (self.leading_version(), self.ordered, self.group)
+    fn sort_key(&self) -> CommitSortKey<'a> {
+        CommitSortKey { version: self.leading_version(), is_sequence_confirmed: self.ordered, group: self.group }
     }
+}
+
+/// Sorts the commits of one image for a tag. Earlier fields take precedence.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct CommitSortKey<'a> {
+    version: Option<&'a Version>,
+    is_sequence_confirmed: bool,
+    group: &'a Group,
 }
 
 impl CommitSet {

@@ -31,16 +31,23 @@ pub fn is_shared(
     let known = policy.builders().iter().find(|known| known.name == builder);
     let is_other_operator = |by: &Builder| known.is_none_or(|known| known.operator != by.operator);
     let mut rules = policy.rules(repository).into_iter();
-    rules.any(|rule| is_shared_under(rule, policy, repository, said, evidence, now, &is_other_operator))
+    let context = ConfirmationInput { policy, repository, evidence, now };
+    rules.any(|rule| is_shared_under(rule, context, said, &is_other_operator))
+}
+
+/// The verified statements about an image of a repository, with the policy and the time by which they are judged.
+#[derive(Clone, Copy)]
+struct ConfirmationInput<'a> {
+    policy: &'a Policy,
+    repository: &'a Repository,
+    evidence: &'a Evidence,
+    now: Timestamp,
 }
 
 fn is_shared_under(
     rule: &ImageRule,
-    policy: &Policy,
-    repository: &Repository,
+    ConfirmationInput { policy, repository, evidence, now }: ConfirmationInput<'_>,
     said: &Said,
-    evidence: &Evidence,
-    now: Timestamp,
     is_other_operator: &dyn Fn(&Builder) -> bool,
 ) -> bool {
     let attestations = evidence.attestations.iter();

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use super::approval::{Approval, ReportedCommit};
 use super::builder::Domains;
 use super::candidate::{Candidate, PlatformImage, Refusal};
-use super::collected_votes::CollectedVotes;
+use super::collected_votes::{CollectedVotes, RowInput};
 use super::commits::{CommitSet, explain_mismatch};
 use super::model::{ImageDigests, ImageRule, Policy, ReleaseIdentity};
 use super::platforms::PlatformRules;
@@ -141,8 +141,7 @@ impl Question<'_> {
         verdict.group = reported.map(|commit| commit.group.clone());
         verdict.git_ref = reported.and_then(|commit| main_git_ref(&facts.stated_refs(&commit.votes)));
         let judged = reported.map(|commit| (&commit.group, &commit.votes));
-        verdict.platforms =
-            platform_rows(policy, &collected, &images, &platforms, judged, need, &is_expected);
+        verdict.platforms = platform_rows(policy, &collected, &facts, &platforms, judged, &is_expected);
         collected.ignore_other_builds(verdict.group.as_ref());
         (verdict.waived, verdict.ignored) = collected.into_waived_and_ignored();
         verdict
@@ -186,12 +185,12 @@ fn required_quorum(rule: &ImageRule, expected: &Expected, stricter: Option<&Bar>
 fn platform_rows(
     policy: &Policy,
     collected: &CollectedVotes<'_>,
-    images: &BTreeMap<Platform, PlatformImage>,
+    facts: &StatedFacts<'_>,
     platforms: &PlatformRules<'_>,
     judged: Option<(&Group, &JudgedGroup<'_>)>,
-    need: usize,
     is_expected: &dyn Fn(&Commit) -> bool,
 ) -> Vec<PlatformRow> {
+    let StatedFacts { images, need, .. } = *facts;
     let no_tallies = BTreeMap::new();
     let tallies = judged.map_or(&no_tallies, |(_, judged)| &judged.tallies);
     let sequence = judged.map(|(group, _)| group.sequence);
@@ -199,6 +198,7 @@ fn platform_rows(
     for (platform, system) in platforms.rows(images, tallies, sequence) {
         let image = images.get(&platform);
         let tally = tallies.get(&platform);
+        let row = RowInput { image, system, reported_group: judged.map(|(group, _)| group), tally };
         let cells = policy
             .builders()
             .iter()
@@ -206,14 +206,7 @@ fn platform_rows(
                 let must_still_vote = judged.zip(system).is_some_and(|((group, judged), system)| {
                     collected.must_still_vote(builder, system, group, judged)
                 });
-                collected.cell(
-                    builder,
-                    image,
-                    system,
-                    (judged.map(|(group, _)| group), tally),
-                    must_still_vote,
-                    is_expected,
-                )
+                collected.cell(builder, row, must_still_vote, is_expected)
             })
             .collect();
         rows.push(PlatformRow {
@@ -267,6 +260,16 @@ fn judge_commits<'a>(
     commits
 }
 
+/// The key by which the commits with a quorum are sorted. Earlier fields take precedence.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct CommitPriority {
+    fits_verified_tag: bool,
+    is_preferred: bool,
+    /// The number of tags for which this is the best commit.
+    decided_tags: usize,
+    is_sequence_confirmed: bool,
+}
+
 /// The commit whose votes the verdict reports.
 ///
 /// If several commits have the quorum, it is the preferred commit, or else the commit that decides most of the tags, or
@@ -292,13 +295,11 @@ fn select_commit<'c, 'v>(
     };
     let deciding: Vec<&Group> =
         tags.iter().filter_map(|tag| Some(approved.best_expected(tag).ok()?.group)).collect();
-    let merit = |JudgedCommit { group, votes, .. }: &JudgedCommit<'_>| {
-        (
-            tag_check.is_none_or(|check| check.refusal(group).is_none()),
-            extra.preferred_commit.is_some_and(|digits| group.commit.as_str().starts_with(digits)),
-            deciding.iter().filter(|deciding| **deciding == group).count(),
-            facts.have_quorum(votes, facts.need, |vote| vote.ordered),
-        )
+    let merit = |JudgedCommit { group, votes, .. }: &JudgedCommit<'_>| CommitPriority {
+        fits_verified_tag: tag_check.is_none_or(|check| check.refusal(group).is_none()),
+        is_preferred: extra.preferred_commit.is_some_and(|digits| group.commit.as_str().starts_with(digits)),
+        decided_tags: deciding.iter().filter(|deciding| **deciding == group).count(),
+        is_sequence_confirmed: facts.have_quorum(votes, facts.need, |vote| vote.ordered),
     };
     // `max_by_key` returns the last of several equal commits, which is the newest.
     commits.iter().filter(|commit| commit.is_expected).max_by_key(|commit| {

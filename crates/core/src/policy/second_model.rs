@@ -152,7 +152,8 @@ fn case(dice: &mut Dice) -> Option<(Value, Verdict)> {
     let single = dice.percent(12);
     let more = if unbound { OTHER_TYPES[usize::from(dice.percent(40))] } else { "" };
     let refs = git_tags(dice, &mut signed, &mut provenances);
-    let (text, keys) = policy(dice, builders, (required, optional, since, single), more, &signed);
+    let platforms = PlatformSettings { required, optional, has_since: since, is_single: single };
+    let (text, keys) = policy(dice, builders, platforms, more, &signed);
     let text = releases(dice, &refs(text), &images);
     let parsed = Policy::parse(&text, |path| {
         keys.get(path).map(|name| key(name).to_pem().into_bytes()).ok_or("no such key".into())
@@ -479,11 +480,21 @@ const REQUIRED_FIELDS: [&str; 5] = [
     "required_fields = [\"invocation\", \"target\"]",
 ];
 
+/// The platforms of a generated image rule.
+#[derive(Clone, Copy)]
+struct PlatformSettings {
+    required: usize,
+    optional: usize,
+    /// Whether the optional platforms become required from some sequence on.
+    has_since: bool,
+    is_single: bool,
+}
+
 /// A policy with some of the optional fields, and the owner of each key file.
 fn policy(
     dice: &mut Dice,
     builders: usize,
-    (required, optional, since, single): (usize, usize, bool, bool),
+    PlatformSettings { required, optional, has_since, is_single }: PlatformSettings,
     more: &str,
     signed: &[Signed],
 ) -> (String, BTreeMap<String, String>) {
@@ -497,13 +508,13 @@ fn policy(
         &PLATFORMS[..required]
     );
     let further = &PLATFORMS[required..required + optional];
-    if since {
+    if has_since {
         let since: Vec<String> = further.iter().map(|platform| format!("{platform:?} = {from}")).collect();
         let _ = writeln!(text, "since = {{ {} }}", since.join(", "));
     } else if optional > 0 {
         let _ = writeln!(text, "optional = {further:?}");
     }
-    if single {
+    if is_single {
         text.push_str("single = true\n");
     }
     text.push_str(more);

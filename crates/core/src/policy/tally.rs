@@ -382,14 +382,30 @@ fn agreed_content(
     }
 }
 
-/// Sorts the results of one builder by severity. The order does not depend on the order of the statements.
-fn severity(result: &BuilderResult) -> (u8, bool, Option<Reason>, Option<&str>, Option<Content>) {
+/// Sorts the results of one builder. Earlier fields take precedence. The last three make the order independent of the
+/// order of the statements.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ResultSeverity<'a> {
+    status: u8,
+    /// If two results have the same status, a full vote has the more useful details.
+    is_full_vote: bool,
+    reason: Option<Reason>,
+    detail: Option<&'a str>,
+    content: Option<Content>,
+}
+
+fn severity(result: &BuilderResult) -> ResultSeverity<'_> {
     let status = match result.status {
         Status::Missing | Status::Rejected | Status::Waived => 0,
         Status::Counted => 1,
         Status::Dissent => 2,
         Status::Equivocation => 3,
     };
-    // If two results have the same status, a full vote has the more useful details.
-    (status, result.full, result.reason, result.detail.as_deref(), result.content)
+    ResultSeverity {
+        status,
+        is_full_vote: result.full,
+        reason: result.reason,
+        detail: result.detail.as_deref(),
+        content: result.content,
+    }
 }

@@ -210,9 +210,22 @@ impl Verdict {
 
     /// How well the image matches the rule it was judged by. The verdict with the highest value is reported
     /// if several rules apply.
-    pub(super) fn nearness(&self) -> (bool, bool, bool, usize) {
-        let is_refused = matches!(self.outcome, Outcome::Refused);
-        let agreeing = self.platforms.iter().map(|row| row.have).sum();
-        (self.approval().is_some(), self.group.is_some(), !is_refused, agreeing)
+    pub(super) fn nearness(&self) -> RuleMatchScore {
+        RuleMatchScore {
+            is_approved: self.approval().is_some(),
+            has_votes: self.group.is_some(),
+            is_not_refused: !matches!(self.outcome, Outcome::Refused),
+            agreeing_operators: self.platforms.iter().map(|row| row.have).sum(),
+        }
     }
+}
+
+/// How well an image matches an image rule. Earlier fields take precedence.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RuleMatchScore {
+    is_approved: bool,
+    has_votes: bool,
+    is_not_refused: bool,
+    /// Added up over all platforms.
+    agreeing_operators: usize,
 }

@@ -100,8 +100,8 @@ pub fn leaf(entry: &[u8]) -> Digest {
 /// The edge of the tree as it was before the leaf at `index` was added. It consists of the left hashes of
 /// that leaf's inclusion proof in a tree of `size`. `None` if the proof has the wrong length.
 pub fn before(index: u64, size: u64, proof: &[Digest]) -> Option<Frontier> {
-    let left = siblings(index, size, proof)?.into_iter().filter(|(is_left, _)| *is_left);
-    let mut nodes: Vec<Digest> = left.map(|(_, hash)| hash).collect();
+    let left = siblings(index, size, proof)?.into_iter().filter(|sibling| sibling.is_left);
+    let mut nodes: Vec<Digest> = left.map(|sibling| sibling.hash).collect();
     nodes.reverse();
     Frontier::new(index, nodes)
 }
@@ -112,14 +112,20 @@ pub fn root(leaf: Digest, index: u64, size: u64, proof: &[Digest]) -> Option<Dig
     let siblings = siblings(index, size, proof)?.into_iter();
     Some(siblings.fold(
         leaf,
-        |node, (is_left, hash)| {
+        |node, ProofSibling { is_left, hash }| {
             if is_left { parent(&hash, &node) } else { parent(&node, &hash) }
         },
     ))
 }
 
+/// One hash of an inclusion proof: the sibling of a node on the path from the leaf to the root.
+struct ProofSibling {
+    is_left: bool,
+    hash: Digest,
+}
+
 /// The hashes of an inclusion proof, each with whether it is a left sibling (RFC 9162, section 2.1.3.2).
-fn siblings(index: u64, size: u64, proof: &[Digest]) -> Option<Vec<(bool, Digest)>> {
+fn siblings(index: u64, size: u64, proof: &[Digest]) -> Option<Vec<ProofSibling>> {
     let (mut node, mut last) = (index, size.checked_sub(1).filter(|last| index <= *last)?);
     let mut siblings = Vec::new();
     for hash in proof {
@@ -127,7 +133,7 @@ fn siblings(index: u64, size: u64, proof: &[Digest]) -> Option<Vec<(bool, Digest
             return None;
         }
         let is_left = node & 1 == 1 || node == last;
-        siblings.push((is_left, *hash));
+        siblings.push(ProofSibling { is_left, hash: *hash });
         // On the right edge, a node without a sibling moves up unchanged.
         let skipped = if is_left && node != 0 { node.trailing_zeros() } else { 0 };
         (node, last) = (node >> skipped >> 1, last >> skipped >> 1);

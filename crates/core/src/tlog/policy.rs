@@ -1,7 +1,7 @@
 //! Policy files for transparency logs (C2SP `tlog-policy`): the trusted logs, and the witnesses that must
 //! have cosigned their checkpoints.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use jiff::Timestamp;
@@ -167,8 +167,10 @@ struct Parser<'a> {
     logs: Vec<LogKey>,
     witnesses: Vec<Known>,
     groups: Vec<Group>,
-    /// Witnesses and groups by name, and whether they are already in a group.
-    named: BTreeMap<&'a str, (Member, bool)>,
+    /// Witnesses and groups by name.
+    named: BTreeMap<&'a str, Member>,
+    /// The names that are already members of a group.
+    grouped_names: BTreeSet<&'a str>,
     quorum: Option<Member>,
 }
 
@@ -220,8 +222,8 @@ impl<'a> Parser<'a> {
                     "a group needs a threshold: `any`, `all`, or a number up to that of its members",
                 )?;
                 let members = members.iter().map(|name| {
-                    let (member, is_in_group) = self.named.get_mut(name).ok_or_else(|| undefined(name))?;
-                    if std::mem::replace(is_in_group, true) {
+                    let member = self.named.get(name).ok_or_else(|| undefined(name))?;
+                    if !self.grouped_names.insert(*name) {
                         return Err(format!("`{name}` is already in a group"));
                     }
                     Ok(*member)
@@ -232,7 +234,7 @@ impl<'a> Parser<'a> {
                 check_count("groups", self.groups.len())
             }
             ["quorum", name] => {
-                let member = self.named.get(name).map(|(member, _)| *member);
+                let member = self.named.get(name).copied();
                 let quorum =
                     member.or((name == NONE).then_some(Member::None)).ok_or_else(|| undefined(name))?;
                 match self.quorum.replace(quorum) {
@@ -264,7 +266,7 @@ impl<'a> Parser<'a> {
     }
 
     fn define(&mut self, name: &'a str, member: Member) -> Result<(), String> {
-        if name == NONE || self.named.insert(name, (member, false)).is_some() {
+        if name == NONE || self.named.insert(name, member).is_some() {
             return Err(format!("the name `{name}` is already defined"));
         }
         Ok(())

@@ -74,7 +74,7 @@ impl FileAnchor {
         let (max_age, may_be_missed) = (max_age.0, unreachable == Unreachable::Pass);
         match (kind, log, fields.any()) {
             (Kind::Contract, None, _) => {
-                fields.read(place, (max_age, may_be_missed), images).map(ReadAnchor::Contract)
+                fields.read(place, max_age, may_be_missed, images).map(ReadAnchor::Contract)
             }
             (Kind::Contract, Some(_), _) => Err(rule(place, "log: not allowed with `kind = \"contract\"`")),
             (Kind::Witness, _, Some(field)) => {

@@ -38,7 +38,8 @@ impl Fields {
     pub(super) fn read(
         self,
         place: &str,
-        (max_age, may_be_missed): (SignedDuration, bool),
+        max_age: SignedDuration,
+        passes_if_unreachable: bool,
         images: Scope,
     ) -> Result<Contract, PolicyError> {
         if !cfg!(feature = "anchor-evm") {
@@ -76,7 +77,7 @@ impl Fields {
             rpc,
             agree,
             max_age,
-            may_be_missed,
+            may_be_missed: passes_if_unreachable,
             images,
         })
     }

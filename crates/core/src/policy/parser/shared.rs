@@ -38,12 +38,12 @@ pub(super) fn assign_tags(images: &mut [ImageRule]) {
     for (at, image) in images.iter_mut().enumerate() {
         let others =
             all.iter().enumerate().filter(|(other, (pattern, _))| *other != at && *pattern == image.pattern);
-        let others: Vec<(bool, &Pattern)> =
-            others.flat_map(|(other, (_, tags))| tags.iter().map(move |tag| (other < at, tag))).collect();
+        let others: Vec<(usize, &Pattern)> =
+            others.flat_map(|(other, (_, tags))| tags.iter().map(move |tag| (other, tag))).collect();
         for tag in &mut image.tags {
             let ours = tag.tags.specificity();
-            let more = |(first, tags): &&(bool, &Pattern)| {
-                tags.specificity() > ours || *first && tags.specificity() == ours
+            let more = |(other_index, tags): &&(usize, &Pattern)| {
+                tags.specificity() > ours || *other_index < at && tags.specificity() == ours
             };
             tag.excluded.extend(others.iter().filter(more).map(|(_, tags)| (*tags).clone()));
         }
