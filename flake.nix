@@ -84,7 +84,7 @@
           format = cargo [ pkgs.rustfmt ] "fmt --check";
           lib =
             if failed == [ ] then
-              pkgs.writeText "lib-tests" "all hold"
+              pkgs.writeText "lib-tests" "all tests passed"
             else
               throw "nix/tests.nix: ${builtins.concatStringsSep ", " failed}";
         }

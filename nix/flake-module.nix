@@ -1,5 +1,5 @@
-# For flake-parts: images, plans for their indexes, and recipes to release them. nix/README.md
-# has every option.
+# A flake-parts module that provides images, plans for their indexes, and recipes to release them. nix/README.md lists
+# every option.
 { quorate, nix2container }:
 {
   self,
@@ -31,19 +31,19 @@ let
     { name, config, ... }:
     {
       options = {
-        name = option types.str name "The last part of the repository's name.";
-        registry = option (types.nullOr types.str) null "In the place of `quorate.images.registry`.";
-        packages = option (types.listOf types.package) [ ] "Packages, one layer each. Their files are linked at the root of the image.";
-        entrypoint = option (types.listOf types.str) [ ] "What is run.";
-        cmd = option (types.listOf types.str) [ ] "Its arguments, unless others are given.";
-        env = option (types.listOf types.str) [ ] "`NAME=value`; `SSL_CERT_FILE` is added.";
-        workingDir = option types.str "/workspace" "Where it is run.";
-        user = option (types.nullOr types.str) null "As whom.";
-        labels = option (types.attrsOf types.str) { } "They go before those of all images.";
-        tag = option types.str "latest" "The tag for local use (`copyToPodman`); no push takes it.";
-        extraLayers = option (types.listOf types.unspecified) [ ] "Layers made by `buildLayer`.";
-        fromImage = option types.unspecified null "An image to build upon, made by `pullImage`.";
-        skipCommonLayer = option types.bool (config.fromImage != null) "Leave `commonPackages` out.";
+        name = option types.str name "The last part of the repository name.";
+        registry = option (types.nullOr types.str) null "The registry of this image, instead of `quorate.images.registry`.";
+        packages = option (types.listOf types.package) [ ] "The packages of the image, one layer each. Their files are linked at the root of the image.";
+        entrypoint = option (types.listOf types.str) [ ] "The entrypoint of the image.";
+        cmd = option (types.listOf types.str) [ ] "The default arguments of the entrypoint.";
+        env = option (types.listOf types.str) [ ] "Environment variables, as `NAME=value`. `SSL_CERT_FILE` is added if it is missing.";
+        workingDir = option types.str "/workspace" "The working directory of the container.";
+        user = option (types.nullOr types.str) null "The user that runs the container.";
+        labels = option (types.attrsOf types.str) { } "The labels of this image. They override `quorate.images.labels`.";
+        tag = option types.str "latest" "The tag for local use (`copyToPodman`). Nothing is pushed under this tag.";
+        extraLayers = option (types.listOf types.unspecified) [ ] "Additional layers, made by `buildLayer`.";
+        fromImage = option types.unspecified null "The base image, made by `pullImage`.";
+        skipCommonLayer = option types.bool (config.fromImage != null) "Whether to leave out `commonPackages`.";
       };
     };
 
@@ -51,20 +51,20 @@ let
     { name, ... }:
     {
       options = {
-        name = option types.str name "The last part of the repository's name.";
-        registry = option (types.nullOr types.str) null "In the place of `quorate.images.registry`.";
-        of = option (types.listOf types.package) [ ] "What is built in it: packages, checks or shells.";
-        packages = option (types.nullOr (types.listOf types.package)) null "Its tools; `null`: Nix, git, a shell and quorate.";
+        name = option types.str name "The last part of the repository name.";
+        registry = option (types.nullOr types.str) null "The registry of this image, instead of `quorate.images.registry`.";
+        of = option (types.listOf types.package) [ ] "The packages, checks or shells to build inside the seed.";
+        packages = option (types.nullOr (types.listOf types.package)) null "The tools of the seed. `null` selects Nix, git, a shell and quorate.";
         sources = option (types.nullOr (
           types.listOf types.unspecified
-        )) null "With what the flake is evaluated; `null`: its inputs, and theirs.";
-        nixConf = option types.lines "" "More lines of `nix.conf`.";
-        labels = option (types.attrsOf types.str) { } "They go before those of all images.";
-        tag = option types.str "latest" "The tag for local use (`copyToPodman`); no push takes it.";
+        )) null "The sources for the evaluation of the flake. `null` selects all direct and indirect inputs.";
+        nixConf = option types.lines "" "Additional lines for `nix.conf`.";
+        labels = option (types.attrsOf types.str) { } "The labels of this image. They override `quorate.images.labels`.";
+        tag = option types.str "latest" "The tag for local use (`copyToPodman`). Nothing is pushed under this tag.";
       };
     };
 
-  # What has a repository of its own.
+  # The images and seeds. Each has its own repository.
   released = config: pure.together { inherit (config.quorate.images) images seeds; };
 
   labels =
@@ -109,8 +109,8 @@ let
     (cfg.nix2containerInput.packages.${system} or (import cfg.nix2containerInput { inherit pkgs; }))
     .nix2container;
 
-  # What stands at the root of a seed: its tools, and how Nix is set. A container has neither users for builds nor the
-  # right to a sandbox of its own.
+  # The root file system of a seed: its tools and the Nix settings. A container has no build users, and cannot create a
+  # sandbox.
   seedRoot =
     pkgs: seed: tools:
     let
@@ -129,7 +129,7 @@ let
             mkdir -p $out/etc/nix $out/root $out/tmp
             printf %s "$conf" >$out/etc/nix/nix.conf
             printf %s "$passwd" >$out/etc/passwd
-            # Who owns a checkout is somebody outside.
+            # The checkout belongs to a user outside the container.
             printf '[safe]\n\tdirectory = *\n' >$out/root/.gitconfig
           '';
     in
@@ -168,8 +168,8 @@ let
         (programFor pkgs pkgs.stdenv.hostPlatform.system)
       ];
 
-  # A derivation that refers to what `inputs` does, without what is `unwanted`. Nothing that stays may need what is
-  # `closed`: nobody may hand that on.
+  # A derivation with the references of `inputs`, except for the `unwanted` and `closed` paths. The licences of `closed`
+  # paths forbid redistribution, so the build fails if a remaining path needs one of them.
   without =
     pkgs: inputs:
     { unwanted, closed }:
@@ -186,7 +186,7 @@ let
           . as $all | (.unwanted + .closed + [.inputs]) as $no
           | (.graph[] | select(.path != $all.inputs and (.path | IN(($all.closed + $all.unwanted)[]) | not))
             | .path as $path | .references[] | select(IN($all.closed[]))
-            | error("\($path) needs \(.), which nobody may hand on")),
+            | error("\($path) needs \(.), whose licence forbids redistribution")),
             (.graph[] | select(.path == $all.inputs) | .references[]
             | . as $path | select($no | all(startswith($path) | not)))
         ' "$NIX_ATTRS_JSON_FILE" >"$out"
@@ -276,26 +276,26 @@ let
 in
 {
   options.quorate.images = {
-    enable = option types.bool false "Whether to make images.";
+    enable = option types.bool false "Whether to build images.";
     linuxSystems = option (types.listOf types.str) (
       if cfg.linuxSystem == null then [ "x86_64-linux" ] else [ cfg.linuxSystem ]
     ) "The systems that images are built for.";
-    linuxSystem = option (types.nullOr types.str) null "One system: the older form of `linuxSystems`.";
-    registry = option (types.nullOr types.str) null "Where images go, such as `ghcr.io/acme`.";
-    labels = option (types.attrsOf types.str) { } "Labels of all images.";
+    linuxSystem = option (types.nullOr types.str) null "The older form of `linuxSystems`, for one system.";
+    registry = option (types.nullOr types.str) null "The registry and path that images are pushed to, such as `ghcr.io/acme`.";
+    labels = option (types.attrsOf types.str) { } "The labels of all images.";
     addRevisionLabel =
       option types.bool true
-        "Label images with the commit of the flake (`org.opencontainers.image.revision`).";
+        "Whether to label images with the commit of the flake (`org.opencontainers.image.revision`).";
     authMode = option (types.enum [
       "ghcr"
       "gcp"
       "op"
       "raw"
-    ]) "ghcr" "How the recipes log in.";
-    policy = option types.str "quorate.toml" "The policy, seen from the folder of the justfile.";
-    auth.op.usernameRef = option (types.nullOr types.str) null "`op://VAULT/ITEM/FIELD`.";
-    auth.op.passwordRef = option (types.nullOr types.str) null "`op://VAULT/ITEM/FIELD`.";
-    nix2containerInput = option types.unspecified nix2container "The flake of nix2container.";
+    ]) "ghcr" "How the recipes log in to the registry.";
+    policy = option types.str "quorate.toml" "The policy file, relative to the justfile.";
+    auth.op.usernameRef = option (types.nullOr types.str) null "The 1Password reference of the user name, `op://VAULT/ITEM/FIELD`.";
+    auth.op.passwordRef = option (types.nullOr types.str) null "The 1Password reference of the password, `op://VAULT/ITEM/FIELD`.";
+    nix2containerInput = option types.unspecified nix2container "The nix2container flake that builds the images.";
   };
 
   options.perSystem = flake-parts-lib.mkPerSystemOption (
@@ -320,9 +320,9 @@ in
     in
     {
       options.quorate.images = {
-        commonPackages = option (types.listOf types.package) [ ] "One layer, the same in all images.";
+        commonPackages = option (types.listOf types.package) [ ] "The packages in one layer that all images share.";
         images = option (types.attrsOf (types.submodule imageOptions)) { } "The images, by name.";
-        seeds = option (types.attrsOf (types.submodule seedOptions)) { } "Images to build in, by name.";
+        seeds = option (types.attrsOf (types.submodule seedOptions)) { } "The seeds, by name. A seed is an image that builds run in.";
       };
       config = lib.mkIf cfg.enable (
         {
@@ -330,7 +330,7 @@ in
             images-just = pkgs.writeText "images.just" justfile;
           }
           // lib.optionalAttrs (lib.elem system systems) (pure.imagePackages (build system));
-          # Where there are no images, a seed is a shell.
+          # On systems without images, each seed is a development shell.
           devShells = lib.optionalAttrs (!lib.elem system systems) (
             lib.mapAttrs (
               _: seed:

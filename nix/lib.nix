@@ -1,5 +1,5 @@
-# What the flake module computes, as functions of plain values. It needs no nixpkgs, so that it can
-# be evaluated, and tested, by itself.
+# The pure functions of the flake module. They take plain values and need no nixpkgs, so tests can evaluate this file
+# directly.
 let
   inherit (builtins)
     attrNames
@@ -18,7 +18,7 @@ let
     split
     ;
 
-  # The ends of tags, by system: the table of crates/core/src/oci/platform.rs. Others are errors, never guesses.
+  # The tag suffix of each system, as in crates/core/src/oci/platform.rs. Any other system is an error.
   suffixes = {
     x86_64-linux = "amd64";
     aarch64-linux = "arm64";
@@ -33,31 +33,31 @@ let
 
   refuse = why: throw "quorate.images: ${why}";
 
-  # Whatever it holds, one word of a shell in a recipe of just.
+  # Quotes any text as one shell word in a recipe of just.
   quote = text: "'" + replaceStrings [ "'" "{{" ] [ "'\\''" "{{{{" ] text + "'";
 
-  twice = list: filter (one: length (filter (other: other == one) list) > 1) list;
+  duplicates = list: filter (one: length (filter (other: other == one) list) > 1) list;
 in
 rec {
   inherit suffixes;
 
-  # SYSTEM -> how its tags end.
+  # The tag suffix of a system.
   suffix =
     system:
     suffixes.${system}
-      or (refuse "`${system}` is not a system of container images; known are ${concatStringsSep ", " (attrNames suffixes)}");
+      or (refuse "`${system}` is not a system of container images; use one of ${concatStringsSep ", " (attrNames suffixes)}");
 
-  # The systems as given, all of them known, none twice.
+  # Returns the systems unchanged. Fails if the list is empty, or if a system is unknown or repeated.
   checkSystems =
     systems:
     if systems == [ ] then
       refuse "`linuxSystems` is empty"
-    else if twice systems != [ ] then
-      refuse "`linuxSystems` names `${head (twice systems)}` twice"
+    else if duplicates systems != [ ] then
+      refuse "`linuxSystems` names `${head (duplicates systems)}` twice"
     else
       filter (system: suffix system != "") systems;
 
-  # A repository, written out: the image's own registry goes before that of all.
+  # The full repository name of an image. The image's own registry overrides the default registry.
   repository =
     {
       name,
@@ -68,13 +68,13 @@ rec {
       host = if registry != null then registry else defaultRegistry;
     in
     if host == null then
-      refuse "the image `${name}` has no registry: set `quorate.images.registry`, or that of the image"
+      refuse "the image `${name}` has no registry: set `quorate.images.registry`, or `registry` of the image"
     else if match "[a-z0-9]+([._-]+[a-z0-9]+)*" name == null then
-      refuse "`${name}` is no name of an image: small letters and digits, with ._- between them"
+      refuse "`${name}` is not a valid image name: use lower-case letters and digits, separated by `.`, `_` or `-`"
     else
       "${host}/${name}";
 
-  # What `quorate assemble --plan` reads.
+  # The plan for `quorate assemble --plan`.
   plan =
     { repository, systems }:
     {
@@ -96,7 +96,7 @@ rec {
         named = map (system: repositories.${system}.${name}) having;
       in
       if filter (other: other != head named) named != [ ] then
-        refuse "`${name}` has another repository on another system: ${concatStringsSep ", " named}"
+        refuse "`${name}` has different repositories on different systems: ${concatStringsSep ", " named}"
       else
         plan {
           repository = head named;
@@ -104,8 +104,8 @@ rec {
         }
     ) (foldl' (all: system: all // repositories.${system}) { } systems);
 
-  # { SYSTEM = { NAME = image; }; } -> { NAME = image; }: images of the first system under their
-  # names, those of each other as `NAME-aarch64`.
+  # { SYSTEM = { NAME = image; }; } -> { NAME = image; }: images of the first system keep their names.
+  # Images of other systems get a suffix, as in `NAME-aarch64`.
   flatten =
     { systems, imagesBySystem }:
     let
@@ -119,10 +119,10 @@ rec {
           value = imagesBySystem.${system}.${name};
         }) (attrNames imagesBySystem.${system})
       ) systems;
-      double = twice (map (image: image.name) all);
+      repeatedNames = duplicates (map (image: image.name) all);
     in
-    if double != [ ] then
-      refuse "two images would be `images.${head double}`; give one another name"
+    if repeatedNames != [ ] then
+      refuse "two images would be `images.${head repeatedNames}`; give one another name"
     else
       listToAttrs all;
 
@@ -136,14 +136,14 @@ rec {
       }) (attrNames images)
     );
 
-  # A layer for each package, which leaves out all that the layers before it hold.
+  # One layer for each package, without the store paths of earlier layers.
   foldImageLayers =
     buildLayer: base: packages:
     layered buildLayer base (map (copyToRoot: { inherit copyToRoot; }) packages);
 
-  # The layers of an image in which `builds` are built: its tools, the sources that the flake is evaluated with, and
-  # all that each build needs. What is built is not there, and neither is the flake itself, so that they change no
-  # layer. `without` makes of a derivation one that refers to the same but for some paths.
+  # The layers of a seed: its tools, the sources for the evaluation of the flake, and the dependencies of `builds`. The
+  # build results and the flake itself are left out, so that changes to them change no layer. `without` removes paths
+  # from the references of a derivation.
   seedLayers =
     { buildLayer, without }:
     {
@@ -153,15 +153,15 @@ rec {
       builds,
     }:
     let
-      made = concatMap outputs builds;
+      buildOutputs = concatMap outputs builds;
       list = value: if builtins.isList value then value else [ value ];
-      # One that is fetched stays: it does not come with the checkout.
-      own = build: filter (source: source != null && !(source ? outputHash)) (list (build.src or [ ]) ++ list (build.srcs or [ ]));
-      needs =
+      # The sources that come with the checkout. Fetched sources stay in the seed.
+      localSources = build: filter (source: source != null && !(source ? outputHash)) (list (build.src or [ ]) ++ list (build.srcs or [ ]));
+      dependencyLayer =
         build:
         let
           rest = without (inputs build) {
-            unwanted = [ (text (root flake)) ] ++ map text (own build) ++ made;
+            unwanted = [ (text (root flake)) ] ++ map text (localSources build) ++ buildOutputs;
             closed = concatMap outputs (filter forbidden (ingredients build));
           };
         in
@@ -172,26 +172,26 @@ rec {
         };
     in
     layered buildLayer [ ] (
-      [ { deps = tools; } ] ++ (if sources == [ ] then [ ] else [ { deps = sources; } ]) ++ map needs builds
+      [ { deps = tools; } ] ++ (if sources == [ ] then [ ] else [ { deps = sources; } ]) ++ map dependencyLayer builds
     );
 
-  # Each layer leaves out all that those before it hold.
+  # Builds a list of layers. Each layer leaves out the store paths of earlier layers.
   layered =
     buildLayer:
     foldl' (
       layers: layer:
       layers
       ++ [
-        # All layers are named, so none has to name others again: that would double them each time.
+        # The image lists all layers. Nested layers would repeat them, and double the list with each layer.
         (buildLayer (layer // { inherit layers; }) // { nestedLayers = [ ]; })
       ]
     );
 
-  # A derivation that refers to all that a build needs. That of nixpkgs lacks what stands in `env`.
+  # A derivation that refers to all dependencies of a build. `inputDerivation` of nixpkgs lacks the dependencies in `env`.
   inputs =
     build:
     if build ? imageTag then
-      refuse "`${build.name}` is an image, which names all that is in it: give a seed the packages"
+      refuse "`${build.name}` is an image, and refers to all its contents: list its packages in `of` instead"
     else
     derivation (
       removeAttrs build.drvAttrs [
@@ -205,17 +205,17 @@ rec {
         "outputHashMode"
       ]
       // (build.inputDerivation
-        or (refuse "`${build.name}` has no `inputDerivation`, as all have that `stdenv.mkDerivation` makes")
+        or (refuse "`${build.name}` has no `inputDerivation`: a seed only supports packages that `stdenv.mkDerivation` makes")
       ).drvAttrs
-      # Lists within lists are no variables, which is all that it writes down.
+      # `inputDerivation` only records shell variables, and nested lists do not become variables.
       // (if build.drvAttrs.__structuredAttrs or false then { all = builtins.toJSON build.drvAttrs; } else { })
     );
 
-  # A path as a text, for which nothing is built.
+  # A path as a string without context, so that using it builds nothing.
   text = path: builtins.unsafeDiscardStringContext "${path}";
   outputs = package: map (output: text package.${output}) (package.outputs or [ "out" ]);
 
-  # The packages that a build names, those that they name, and so on.
+  # The direct and indirect build inputs of a package.
   ingredients =
     build:
     let
@@ -244,7 +244,7 @@ rec {
       }
     );
 
-  # Whether nobody may hand a package on, by its own `meta`.
+  # Whether the licence in `meta` forbids redistribution of a package.
   forbidden =
     package:
     let
@@ -260,10 +260,10 @@ rec {
     in
     builtins.any closed (if builtins.isList licenses then licenses else [ licenses ]);
 
-  # The whole source of a flake, of which it may be a folder.
+  # The root of a flake's source tree. The flake may be in a subfolder.
   root = flake: (flake.sourceInfo or flake).outPath;
 
-  # The sources of all inputs of a flake, and of theirs, each once. An input may be the flake itself again.
+  # The sources of all direct and indirect inputs of a flake, without duplicates. An input may be the flake itself.
   sources =
     flake:
     let
@@ -288,7 +288,7 @@ rec {
     in
     builtins.attrValues (listToAttrs (collect [ (text (root flake)) ] flake));
 
-  # Images and seeds by name; one name is of one thing.
+  # Merges images and seeds. Fails if an image and a seed have the same name.
   together =
     { images, seeds }:
     let
@@ -299,7 +299,7 @@ rec {
     else
       refuse "`${head both}` is an image and a seed; give one another name";
 
-  # The packages of an image, none of which is in the common layer as well.
+  # Returns the packages of an image. Fails if the common layer also has one of them.
   ownPackages =
     {
       name,
@@ -314,9 +314,9 @@ rec {
     else
       refuse "`${name}` has packages that are in `commonPackages` already: ${
         concatStringsSep ", " (map (package: package.name or (toString package)) shared)
-      }; name each in one of the two";
+      }; list each package only once";
 
-  # The image configuration (image-spec, `config.md`). What is empty is left out.
+  # The image configuration (image-spec, `config.md`). Empty fields are left out.
   imageConfig =
     {
       entrypoint,
@@ -346,7 +346,7 @@ rec {
       }) set
     );
 
-  # The labels of an image: its own go before those of all, and both before the revision.
+  # The labels of an image. Its own labels override the common labels, and both override the revision.
   imageLabels =
     {
       revision,
@@ -357,7 +357,7 @@ rec {
     // labels
     // own;
 
-  # The options by which quorate gets the login of the registry.
+  # The options that pass the registry login to quorate.
   credentials =
     {
       mode,
@@ -365,7 +365,7 @@ rec {
       passwordRef ? null,
     }:
     {
-      # `GITHUB_TOKEN` is taken for ghcr.io without being named.
+      # quorate uses `GITHUB_TOKEN` for ghcr.io without an option.
       ghcr = [ ];
       gcp = [
         "--creds"
@@ -379,7 +379,7 @@ rec {
             "--creds"
             "${usernameRef},${passwordRef}"
           ];
-      # The variable that whoever calls the recipe sets: arguments are there for all to see.
+      # The caller of the recipe sets the variable. Other users of the machine could read an argument.
       raw = [
         "--creds-env"
         "CREDS"
@@ -388,7 +388,7 @@ rec {
     .${mode} or (refuse "`authMode` is ghcr, gcp, op or raw, not `${mode}`");
 
   # The recipes, for just. `repositories` is { NAME = repository; }, `program` the path of quorate.
-  # What a user types reaches the shell through variables, never as text of a script.
+  # User input reaches the shell only through variables, never as script text.
   justfile =
     {
       repositories,
@@ -428,12 +428,12 @@ rec {
       (recipe "Build an image for every system, as result-SYSTEM" "image-build $name" (
         find ++ each (_: [ ])
       ))
-      (recipe "Print the digests that the image has once it is pushed" "image-digest $name" (
+      (recipe "Print the digests that the image will have after a push" "image-digest $name" (
         find
-        # No registry is asked, and no login needed.
+        # This contacts no registry, and needs no login.
         ++ each (system: [ "${quote program} push --dry-run \"result-${system}\" \"$repository\"" ])
       ))
-      (recipe "Push an image for every system, as TAG-ARCHITECTURE; TAG is git-COMMIT if not given"
+      (recipe "Push an image for every system, as TAG-ARCHITECTURE. The default TAG is git-COMMIT"
         "image-push $name $tag=\"\""
         (
           find
@@ -443,14 +443,14 @@ rec {
           ])
         )
       )
-      (recipe "Push all images; all are tried" "image-push-all $tag=\"\"" (
+      (recipe "Push all images, and continue after a failure" "image-push-all $tag=\"\"" (
         [ "failed=0" ]
         ++ map (
           name: "{{quote(just_executable())}} -f {{quote(justfile())}} image-push ${quote name} \"$tag\" || failed=1"
         ) names
         ++ [ "exit \"$failed\"" ]
       ))
-      (recipe "Put the images of all systems together into one index" "image-assemble $name $tag=\"\"" (
+      (recipe "Assemble the images of all systems into one index" "image-assemble $name $tag=\"\"" (
         find
         ++ candidate
         ++ [
@@ -460,22 +460,22 @@ rec {
           "${quorate "assemble"} \"$repository:$tag\" --plan \"$plan\""
         ]
       ))
-      (recipe "Sign what was built for a system; QUORATE_BUILDER and QUORATE_KEY say as whom"
+      (recipe "Attest the image of one system. QUORATE_BUILDER and QUORATE_KEY select the builder"
         "image-attest $name $system $tag=\"\""
         (
           find
           ++ candidate
           ++ [
             "nix build \".#imagesBySystem.$system.$name\" --out-link \"result-$system\""
-            # As what is signed by a job that builds the package.
+            # The target equals the target in the vote of a CI job that builds the package.
             "${quorate "attest"} \"$repository:$tag\" --system \"$system\" --target \"$name-image\" --result \"result-$system\""
           ]
         )
       )
-      (recipe "Move the tag TO to the candidate, if the quorum is there" "image-promote $name $to=\"latest\" $tag=\"\"" (
+      (recipe "Move the tag TO to the candidate, if the candidate has a quorum" "image-promote $name $to=\"latest\" $tag=\"\"" (
         find ++ candidate ++ [ "${judge "promote"} \"$repository:$tag\" --tag \"$to\"" ]
       ))
-      (recipe "Judge a release again" "image-verify $name $tag=\"latest\"" (
+      (recipe "Verify a release" "image-verify $name $tag=\"latest\"" (
         find ++ [ "${judge "verify"} \"$repository:$tag\"" ]
       ))
     ]

@@ -13,10 +13,10 @@ rustPlatform.buildRustPackage {
   cargoLock.lockFile = ../Cargo.lock;
   env.QUORATE_VERSION_COMMIT = sourceCommit;
   cargoBuildFlags = [ "--package=quorate" ];
-  # The tests are a check of the flake: whoever installs the tool need not wait for them.
+  # The tests are a check of the flake, so an installation does not wait for them.
   doCheck = false;
   nativeBuildInputs = [ installShellFiles ];
-  # The program writes them itself, so it has to run where it is built.
+  # The program generates its man pages and completions, so it must run on the build platform.
   postInstall = lib.optionalString (stdenv.buildPlatform.canExecute stdenv.hostPlatform) ''
     $out/bin/quorate man $out/share/man/man1
     installShellCompletion --cmd quorate \

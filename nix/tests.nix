@@ -1,5 +1,5 @@
-# `{ NAME = { expr, expected }; }`, as nix-unit reads it. `nix flake check` runs them, and so does
-# tests/peers/nix.rs.
+# Tests of lib.nix, in the format of nix-unit: `{ NAME = { expr, expected }; }`. `nix flake check` and tests/peers/nix.rs
+# run them.
 let
   lib = import ./lib.nix;
   refused = value: !(builtins.tryEval (builtins.deepSeq value value)).success;
@@ -7,7 +7,7 @@ let
     "x86_64-linux"
     "aarch64-linux"
   ];
-  # What buildLayer would get.
+  # Returns the arguments that buildLayer would receive.
   layers = lib.foldImageLayers (arguments: arguments);
   config = {
     entrypoint = [ ];
@@ -145,7 +145,7 @@ in
     expected = true;
   };
 
-  testASeedHasWhatABuildNeedsAndNotWhatItMakes = {
+  testSeedHasDependenciesButNoBuildResults = {
     expr =
       lib.seedLayers
         {
@@ -223,14 +223,14 @@ in
         }
       ];
   };
-  testSeedsOfWhatNixpkgsDidNotMake = {
+  testSeedRefusesPackagesWithoutInputDerivation = {
     expr = refused (lib.inputs (package "app" // { drvAttrs = { }; })).name;
     expected = true;
   };
   testSourcesOfAllInputsOnce = {
     expr =
       let
-        # An input that follows nothing is the flake itself.
+        # An input with `follows = ""` is the flake itself.
         flake = {
           outPath = "/store/flake";
           inputs = {
@@ -252,7 +252,7 @@ in
       "/store/b-source"
     ];
   };
-  testOneNameIsOfOneThing = {
+  testImagesAndSeedsNeedDistinctNames = {
     expr = [
       (lib.together {
         images.app = 1;
@@ -287,7 +287,7 @@ in
       app-aarch64 = 2;
     };
   };
-  testNamesThatMeanTwoImages = {
+  testAmbiguousImageNamesAreRefused = {
     expr = refused (
       lib.flatten {
         systems = both;
@@ -314,7 +314,7 @@ in
     };
   };
 
-  testLayersLeaveOutWhatIsBelow = {
+  testLayersLeaveOutEarlierLayers = {
     expr = layers [ "common" ] [
       "a"
       "b"

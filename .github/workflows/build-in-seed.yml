@@ -1,5 +1,5 @@
-# Runs a build in a seed, an image that has all that the build needs, if the policy says that it may run. To be called by
-# a workflow of your own; docs/nix.md says how.
+# Runs a build in a seed, if the policy approves the seed. A seed is an image with all dependencies of the build. Call this
+# workflow from your own workflow, as described in docs/nix.md.
 name: build in a seed
 
 on:
@@ -10,49 +10,50 @@ on:
         type: string
         required: true
       run:
-        description: What is run in it, by bash, where the checkout is
+        description: The bash script to run in the seed. Its working directory is the checkout
         type: string
         required: true
       keep:
-        description: A file or folder of the checkout that is kept as an artifact
+        description: A file or folder of the checkout to upload as an artifact
         type: string
         default: ""
       artifact:
-        description: The name of that artifact
+        description: The name of the artifact for `keep`
         type: string
         default: build
       policy:
-        description: The policy, a file of the default branch
+        description: The policy file, on the default branch
         type: string
         default: quorate.toml
       policy-ref:
-        description: Another branch, tag or commit that has the policy and the files that it names
+        description: >-
+          The branch, tag or commit with the policy and the files that it names, instead of the default branch
         type: string
         default: ""
       policy-digest:
-        description: Refuse any other policy than the one with this SHA-256; `any` refuses none
+        description: The SHA-256 digest that the policy must have. `any` accepts every policy
         type: string
         default: any
       trusted-root:
         description: >-
-          The Sigstore trusted root, a file next to the policy, instead of that of the public instance
+          A Sigstore trusted root file to use instead of the public Sigstore instance. It is read from the same branch
+          as the policy
         type: string
         default: ""
       quorate:
-        description: >-
-          What the action `setup` built in earlier jobs of the run, its outputs `built`, with spaces between them
+        description: The outputs `built` of the `setup` action in earlier jobs of the run, separated by spaces
         type: string
         default: ""
       runs-on:
-        description: The runner. It needs docker
+        description: The label of the runner. The runner needs docker
         type: string
         default: ubuntu-24.04
     secrets:
       REGISTRY_USERNAME:
-        description: Who logs in to another registry than ghcr.io
+        description: The user name for a registry other than ghcr.io
         required: false
       REGISTRY_PASSWORD:
-        description: With which password
+        description: The password for `REGISTRY_USERNAME`
         required: false
 
 permissions: {}
@@ -63,7 +64,7 @@ jobs:
     runs-on: ${{ inputs.runs-on }}
     permissions:
       contents: read
-      packages: read # for a seed that is private
+      packages: read # to pull a private seed
     steps:
       # The commit that is built does not decide which images may run.
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
@@ -85,7 +86,7 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
-      # By docker, for a job that is in a container itself has no step without the programs of a usual Linux.
+      # The step calls docker, because the steps of a container job need the programs of a usual Linux system.
       - env:
           SEED: ${{ steps.seed.outputs.image }}
           RUN: ${{ inputs.run }}
@@ -98,7 +99,7 @@ jobs:
             trap 'rm -rf "$DOCKER_CONFIG"' EXIT
             docker login --username "$USERNAME" --password-stdin "${SEED%%/*}" <<<"$PASSWORD"
           fi
-          # What it leaves belongs to whom the checkout belongs to.
+          # The owner of the checkout becomes the owner of the files that the build creates.
           docker run --rm --volume "$PWD:/workspace" --workdir /workspace --env CI=true --env RUN \
             --env "OWNER=$(id -u):$(id -g)" "$SEED" \
             bash -c 'trap "chown -hR $OWNER ." EXIT; bash -euo pipefail -c "$RUN"'
@@ -108,5 +109,5 @@ jobs:
           name: ${{ inputs.artifact }}
           path: ${{ inputs.keep }}
           if-no-files-found: error
-          # A job that is run again replaces what it kept.
+          # A job that runs again replaces its artifact.
           overwrite: true

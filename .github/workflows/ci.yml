@@ -16,20 +16,20 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
-      # Of this version, for a newer one may have more lints.
+      # The version is pinned, because a newer version may have more lints.
       - name: Rust
         run: |
           rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt
           rustup default 1.95.0
-      # The sandboxes of bubblewrap and Nix need them.
+      # The sandboxes of bubblewrap and Nix need user namespaces.
       - name: User namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - name: Everything that must hold
+      - name: Tests and lints
         run: bash .ci/run
         env:
-          # The golden data lies outside the repository; tests/peers/README.md says where.
+          # The conformance vectors are not in the repository. See tests/peers/README.md.
           QUORATE_VECTORS: ""
-          # The runner's Go fetches the one that tests/peers/tools asks for.
+          # Go downloads the toolchain version that tests/peers/tools requires.
           GOTOOLCHAIN: auto
 
   separate:
@@ -47,7 +47,7 @@ jobs:
         run: |
           rustup toolchain install 1.95.0 --profile minimal
           rustup default 1.95.0
-      # The containerd of the tests has a user namespace instead of root.
+      # The tests run containerd in a user namespace instead of as root.
       - name: User namespaces
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: A stage with a long build

@@ -1,42 +1,42 @@
-# Says who signs in the name of the builders of a policy. To be called by a workflow of your own, on a
-# schedule; docs/monitor.md says how.
+# Reports unexpected signatures in the name of a policy's builders. Call this workflow from a scheduled workflow of your
+# own, as described in docs/monitor.md.
 name: monitor
 
 on:
   workflow_call:
     inputs:
       policy:
-        description: The policy
+        description: The policy file
         type: string
         default: quorate.toml
       record:
-        description: >-
-          Files by which the owners of builders say what they signed, with commas between them
+        description: The files in which operators record their own signatures, separated by commas
         type: string
         default: ""
       trusted-root:
-        description: >-
-          The Sigstore trusted root, a file, instead of that of the public instance
+        description: A Sigstore trusted root file to use instead of the public Sigstore instance
         type: string
         default: ""
       timeout:
-        description: How many seconds it may take to read what is new in the logs
+        description: The time limit for reading new log entries, in seconds
         type: number
         default: 3600
       runs-on:
-        description: The runner
+        description: The label of the runner
         type: string
         default: ubuntu-24.04
     secrets:
       REGISTRY_USERNAME:
-        description: Who logs in to another registry than ghcr.io
+        description: The user name for a registry other than ghcr.io
         required: false
       REGISTRY_PASSWORD:
-        description: With which password
+        description: The password for `REGISTRY_USERNAME`
         required: false
     outputs:
       outcome:
-        description: "`clear`, `found`, or `unread` where nothing was found and not everything could be read"
+        description: >-
+          `clear`, `found` or `unread`. `unread` means that there is no finding, but the monitor could not read
+          everything
         value: ${{ jobs.monitor.outputs.outcome }}
 
 permissions: {}
@@ -47,8 +47,8 @@ jobs:
     runs-on: ${{ inputs.runs-on }}
     permissions:
       contents: read
-      packages: read # to see what is attached
-    # Each run goes on where the last one stood.
+      packages: read # to read the attached votes
+    # Each run continues from the state of the previous run.
     concurrency:
       group: quorate-monitor-${{ inputs.policy }}
       cancel-in-progress: false
@@ -58,11 +58,11 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
-      # It signs and promotes nothing, so a program from the cache will do.
+      # This job signs and promotes nothing, so it may use a cached program.
       - uses: $/.github/actions/setup
         with:
           cache: "true"
-      # A run on the default branch is never given what one of a pull request kept.
+      # A run on the default branch never receives the cache of a pull request.
       - uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: quorate-monitor.json
@@ -85,7 +85,7 @@ jobs:
           ${RECORD:+"--record=$RECORD"}
           ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"}
           ${LOGIN:+--creds-env=LOGIN}
-      # Also where something was found, which fails the job.
+      # The state is also saved if a finding fails the job.
       - if: always() && hashFiles('quorate-monitor.json') != ''
         uses: actions/cache/save@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:

@@ -1,5 +1,5 @@
-# Assembles the images that earlier jobs of the run pushed into one index, and moves tags to it when the quorum is there. To
-# be called by a workflow of your own; docs/github-actions.md says how.
+# Assembles the images of earlier jobs into one index, and moves tags to the index when it has a quorum. Call this workflow
+# from your own workflow, as described in docs/github-actions.md.
 #
 # Both jobs check out the default branch, not the commit that is released: a release is never judged by its own policy.
 name: release
@@ -8,116 +8,123 @@ on:
   workflow_call:
     inputs:
       image-name:
-        description: The last part of the repository's name
+        description: The last part of the repository name
         type: string
         required: true
       tags:
         description: >-
-          The tags that shall name the release, with commas between them; without them, all that the policy
-          gives it
+          The tags to move to the release, separated by commas. If empty, all tags that the policy gives the release
         type: string
         default: ""
       registry:
-        description: The host of the registry
+        description: The registry host
         type: string
         default: ghcr.io
       namespace:
-        description: The path before the name of the image, in lower case; `""` if there is none
+        description: The repository path before the image name, in lower case. `""` if there is none
         type: string
         default: ${{ github.repository }}
       arch:
         description: >-
-          Assembles the images with the tags `git-<commit>-<arch>`, such as `amd64,arm64`, instead of those of `images.yml`
+          Architectures, such as `amd64,arm64`. The workflow then assembles the images with the tags
+          `git-<commit>-<arch>`, instead of the images from `images.yml`
         type: string
         default: ""
       digest:
-        description: The digest of an index that an earlier job pushed. Then nothing is assembled
+        description: The digest of an index that an earlier job pushed. The workflow then assembles nothing
         type: string
         default: ""
       release:
         description: >-
-          The image tag of an existing release, which is promoted again. Then nothing is assembled. After a withdrawal, this
-          moves `latest` to the newest valid release
+          The image tag of an existing release to promote again. The workflow then assembles nothing. After a
+          withdrawal, this moves `latest` to the newest valid release
         type: string
         default: ""
       commit-time:
-        description: Writes the time of the commit into the index, as its creation time
+        description: Whether the index gets the time of the commit as its creation time
         type: boolean
         default: true
       adopt:
         description: >-
-          The digest of an image from before the project used quorate. Tags such as `latest` may move away from this image
+          The digest of an image that was released before the project used quorate. Tags such as `latest` may move away
+          from this image
         type: string
         default: ""
       dry-run:
-        description: Moves no tag, and only reports what it would do
+        description: If `true`, the workflow moves no tag, and only reports what it would do
         type: boolean
         default: false
       policy:
-        description: The policy, a file of the default branch
+        description: The policy file, on the default branch
         type: string
         default: quorate.toml
       policy-ref:
         description: >-
-          Another branch, tag or commit that has the policy and the files that it names. It must not be the commit that
-          is released
+          The branch, tag or commit with the policy and the files that it names, instead of the default branch. It must
+          not be the commit that is released
         type: string
         default: ""
       policy-digest:
-        description: Refuse any other policy than the one with this SHA-256; `any` refuses none
+        description: The SHA-256 digest that the policy must have. `any` accepts every policy
         type: string
         default: any
       quorum:
-        description: Require more operators than the policy does; `any` requires no more
+        description: >-
+          The number of operators that must agree, if it is higher than in the policy. `any` keeps the quorum of the
+          policy
         type: string
         default: any
       trusted-root:
         description: >-
-          The Sigstore trusted root, a file next to the policy, instead of that of the public instance
+          A Sigstore trusted root file to use instead of the public Sigstore instance. It is read from the same branch
+          as the policy
         type: string
         default: ""
       signing-config:
-        description: The Sigstore services that log and timestamp the record, a file of the default branch
+        description: >-
+          A Sigstore SigningConfig file with the services that log and timestamp the record, on the default branch
         type: string
         default: ""
       page:
-        description: The empty release page, a file of the default branch. The job fills it, and keeps it as an artifact
+        description: >-
+          The file with the empty release page, on the default branch. The job fills the page, and uploads it as an
+          artifact
         type: string
         default: ""
       page-url:
-        description: The address of the release page, for the log and the summary of the job
+        description: The URL of the release page, for the job log and the job summary
         type: string
         default: ""
       current-url:
-        description: The address of the page of the newest release, to which the release page links
+        description: The URL of the newest release's page. The release page links to it
         type: string
         default: ""
       wait:
-        description: Wait for missing votes, for this long at most
+        description: The maximum time to wait for missing votes
         type: string
         default: 30m
       environment:
-        description: The environment of GitHub in which tags are moved, with its reviewers
+        description: The GitHub environment of the job that moves tags. Its required reviewers apply
         type: string
         default: ""
       runs-on:
-        description: The runner
+        description: The label of the runner
         type: string
         default: ubuntu-24.04
       quorate:
         description: >-
-          The output `quorate` of `images.yml`, whose program is then taken. Without it, one is built here
+          The output `quorate` of `images.yml`, to use the same program. If empty, this workflow sets up its own program
         type: string
         default: ""
     secrets:
       REGISTRY_USERNAME:
-        description: Who logs in to another registry than ghcr.io
+        description: The user name for a registry other than ghcr.io
         required: false
       REGISTRY_PASSWORD:
-        description: With which password
+        description: The password for `REGISTRY_USERNAME`
         required: false
       anchor-key:
-        description: The private key of the log of releases, where the policy names one (`[[anchor]]`)
+        description: The private key of the release log, if the policy has one (`[[anchor]]`)
         required: false
       record-key:
         description: The private key that signs a record of the promotion, for cosign. It must not be the key of a builder
@@ -128,7 +135,8 @@ on:
     outputs:
       image:
         description: >-
-          The release by digest, if every tag in `tags` names it now; without `tags`, if at least one tag does
+          The release by digest. It is set if every tag in `tags` names the release. If `tags` is empty, one tag is
+          enough
         value: >-
           ${{ jobs.promote.outputs.digest && format('{0}/{1}{2}@{3}', inputs.registry,
           inputs.namespace && format('{0}/', inputs.namespace) || '', inputs.image-name, jobs.promote.outputs.digest)
@@ -137,7 +145,7 @@ on:
         description: The digest of the release, if `image` is set
         value: ${{ jobs.promote.outputs.digest }}
       tags:
-        description: The tags that name it now, a line each
+        description: The tags that name the release now, one per line
         value: ${{ jobs.promote.outputs.tags }}
 
 permissions: {}
@@ -149,7 +157,7 @@ jobs:
     permissions:
       contents: read
       packages: write # to write the index
-    # GitHub drops an output that contains a secret, as the name of an image can contain that of a user.
+    # The outputs have no image name. It may contain a user name, and GitHub drops an output that contains a secret.
     outputs:
       digest: ${{ inputs.digest || steps.index.outputs.digest }}
       quorate: ${{ steps.setup.outputs.built }}
@@ -203,8 +211,7 @@ jobs:
     permissions:
       contents: read
       packages: write # to move tags
-    # One after another; a run that moves tags is never cut short, and none that waits is dropped for
-    # a later one.
+    # Promotions run one after another. A later run cancels neither a running nor a waiting promotion.
     concurrency:
       group: quorate-promote-${{ inputs.registry }}/${{ inputs.namespace }}/${{ inputs.image-name }}
       cancel-in-progress: false

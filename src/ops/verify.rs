@@ -167,8 +167,15 @@ async fn verify_once(
     skipped.extend(request.bundles.skipped.iter().cloned());
     let tag = expected.tag.clone();
     let (gathered, logs) = if matches!(request.source, Source::Pack(_) | Source::Layout(_)) {
-        let (gathered, logs) =
-            offline::judge(offline::OfflineRequest { repository, parts: &parts, skipped, policy, trusts, expected: &expected, now: clock::now() })?;
+        let (gathered, logs) = offline::judge(offline::OfflineRequest {
+            repository,
+            parts: &parts,
+            skipped,
+            policy,
+            trusts,
+            expected: &expected,
+            now: clock::now(),
+        })?;
         not_lowered(policy, repository, &expected, &logs.verdict)?;
         (gathered, logs)
     } else {

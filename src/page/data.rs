@@ -100,8 +100,15 @@ impl PageData {
         files.insert(BUNDLE_FILE.to_owned(), self.bundle.clone());
         files.insert(POLICY_FILE.to_owned(), Base64(self.policy.clone().into_bytes()));
         let trusts = trusts.into_iter().collect();
-        let (gathered, logs) =
-            offline::judge(offline::OfflineRequest { repository: &repository, parts: &parts, skipped: Vec::new(), policy: &policy, trusts: &trusts, expected: &Expected::default(), now })?;
+        let (gathered, logs) = offline::judge(offline::OfflineRequest {
+            repository: &repository,
+            parts: &parts,
+            skipped: Vec::new(),
+            policy: &policy,
+            trusts: &trusts,
+            expected: &Expected::default(),
+            now,
+        })?;
         let verified = Verified::new(&gathered.candidate, logs, vec![Note::PackAlone]);
         Ok(Checked { verified, proven: gathered.proven, policy, roots, files: files.into_iter().collect() })
     }

@@ -146,7 +146,7 @@ fn refusals(program: &Path) {
         (app("", "quorate.images.images.app.packages"), "the image `app` has no registry"),
         (
             app("registry = \"ghcr.io/acme\";", "quorate.images.images.\"A b\".packages"),
-            "`A b` is no name of an image",
+            "`A b` is not a valid image name",
         ),
         (
             APP.replace("/store/app-${system}", "/store/bash"),

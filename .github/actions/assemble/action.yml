@@ -1,40 +1,39 @@
 name: Assemble an index
 description: >-
-  Puts images that are pushed already together into one image index, a candidate. Needs `quorate` on
-  PATH, and `packages: write` for ghcr.io.
+  Assembles pushed images into one image index, the candidate. Needs `quorate` on PATH, and `packages: write` for
+  ghcr.io.
 
 inputs:
   target:
-    description: Where the index goes, `host/repository:tag`
+    description: The destination of the index, `host/repository:tag`
     required: true
   artifacts:
-    description: >-
-      Which artifacts of this run name the images, such as `image-app-*`, as `prepare-image-artifact`
-      left them
+    description: A pattern for the artifacts that `prepare-image-artifact` uploaded in this run, such as `image-app-*`
     default: ""
   from-tags:
-    description: Take `host/repository:tag-ARCH` for each of `arch`
+    description: >-
+      The common part of the image tags, `host/repository:tag`. The action reads `tag-ARCH` for each entry of `arch`
     default: ""
   arch:
-    description: How those tags end, with commas between them, `amd64,arm64`
+    description: The tag suffixes for `from-tags`, separated by commas, such as `amd64,arm64`
     default: ""
   digests:
-    description: A folder of empty files that are named by digests
+    description: A folder of empty files whose names are the digests of the images
     default: ""
   descriptor:
     description: A file that names an image, or a folder of such files
     default: ""
   plan:
-    description: A plan, a file
+    description: A plan file that lists the images
     default: ""
   tags:
-    description: Further candidate tags, with commas between them
+    description: Additional candidate tags, separated by commas
     default: ""
   platforms:
-    description: The platforms that there must be, and no others; otherwise those of the policy
+    description: The exact list of platforms that the index must have. If empty, the policy sets the platforms
     default: ""
   commit:
-    description: The commit that every image must say it was built from
+    description: The commit that every image must name as its revision
     default: ""
   commit-time:
     description: >-
@@ -42,14 +41,14 @@ inputs:
       Kargo order images by it
     default: ""
   policy:
-    description: The policy whose tags are not to be written, and whose platforms there must be
+    description: The policy file. The action writes none of its release tags, and requires its platforms
     default: ""
   registry-username:
-    description: Who logs in with `registry-password`
+    description: The user name for `registry-password`
     default: ${{ github.actor }}
   registry-password:
     description: >-
-      The password. Without it: the logins of docker and podman, and the job's token for ghcr.io
+      The registry password. If empty, the action uses the logins of docker and podman, and the job's token for ghcr.io
     default: ""
 
 outputs:
@@ -60,10 +59,10 @@ outputs:
     description: The digest of the index
     value: ${{ steps.assemble.outputs.digest }}
   tags:
-    description: Its tags, one a line
+    description: The tags of the index, one per line
     value: ${{ steps.assemble.outputs.tags }}
   json:
-    description: The whole result
+    description: The complete result, as JSON
     value: ${{ steps.assemble.outputs.json }}
 
 runs:

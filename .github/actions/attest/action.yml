@@ -1,67 +1,65 @@
 name: Attest a build
 description: >-
-  Compares what this job built with what was pushed, and signs it: the vote of one builder. Needs
-  `quorate` on PATH, `packages: write` for ghcr.io and, without a key, `id-token: write`.
+  Compares this job's build with the pushed image, and signs the vote of one builder. Needs `quorate` on PATH,
+  `packages: write` for ghcr.io and, without a key, `id-token: write`.
 
 inputs:
   image:
-    description: The image or the index, best by digest, `host/repository@sha256:…`
+    description: The image or the index, preferably by digest (`host/repository@sha256:…`)
     required: true
   builder:
     description: The builder's name in the policy
     required: true
   result:
-    description: The image that the build left. For several systems, one line `SYSTEM=PATH` for each
+    description: The path of the built image. For several systems, one line `SYSTEM=PATH` for each system
     default: result
   build-metadata:
     description: >-
-      For a build that pushed its image itself, instead of `result`: the output `metadata` of docker/build-push-action, or a
-      file with the digest of the configuration, such as `--iidfile` or `target/jib-image.id`
+      Replaces `result` if the build pushed the image itself. Either the output `metadata` of docker/build-push-action,
+      or a file with the config digest, such as `--iidfile` or `target/jib-image.id`
     default: ""
   system:
-    description: The Nix system that was built for
+    description: The Nix system that the image was built for
     default: ""
   target:
-    description: What was built, by a name that is the same for all systems
+    description: The name of the build target. It must be the same for all systems
     default: ""
   key:
     description: >-
-      The builder's key, `env:NAME` for the variable that holds it, or a file. Without it the job's
-      identity token signs
+      The builder's private key, as a file or as `env:NAME` for an environment variable. If empty, the action signs with
+      the job's identity token
     default: ""
   policy:
     description: >-
-      The policy, if it is not `quorate.toml`. It prepares the vote, for example by choosing a Rekor v2. It approves
-      nothing, so it may be a file of the commit
+      The policy file, if it is not `quorate.toml`. It only configures the vote, for example by selecting a Rekor v2. It
+      approves nothing, so it may come from the commit that was built
     default: ""
   bundle-out:
-    description: Write the bundle to this file, too
+    description: A file that receives a copy of the bundle
     default: ""
   trusted-root:
-    description: >-
-      The Sigstore trusted root, a file: the logs and timestamp authorities to trust, instead of
-      those of the public instance
+    description: A Sigstore trusted root file to use instead of the public Sigstore instance
     default: ""
   signing-config:
-    description: The services that certify and witness, a Sigstore SigningConfig, a file
+    description: A Sigstore SigningConfig file with the services that certify, log and timestamp the vote
     default: ""
   registry-username:
-    description: Who logs in with `registry-password`
+    description: The user name for `registry-password`
     default: ${{ github.actor }}
   registry-password:
     description: >-
-      The password. Without it: the logins of docker and podman, and the job's token for ghcr.io
+      The registry password. If empty, the action uses the logins of docker and podman, and the job's token for ghcr.io
     default: ""
 
 outputs:
   manifest:
-    description: The digest of the manifest that was attested; of several, one a line
+    description: The digests of the attested manifests, one per line
     value: ${{ steps.attest.outputs.manifest }}
   bundle:
-    description: The digest of the bundle; of several, one a line
+    description: The digests of the bundles, one per line
     value: ${{ steps.attest.outputs.bundle }}
   json:
-    description: The whole result
+    description: The complete result, as JSON
     value: ${{ steps.attest.outputs.json }}
 
 runs:

@@ -1,26 +1,26 @@
 name: Find the images of a flake
 description: >-
-  Finds every package of the flake whose name ends in `-image`, for the matrix of the jobs that build them. Nothing
-  is built. Needs `nix`, and the flake in the working directory.
+  Lists the flake packages whose names end in `-image`, for a job matrix. Builds nothing. Needs `nix`, and the flake in
+  the working directory.
 
 inputs:
   systems:
-    description: A JSON list; each entry has a `system`, and what else a job is to know
+    description: A JSON list of objects. Each object has a `system`, and may have more fields for the job matrix
     default: '[{"system": "x86_64-linux"}, {"system": "aarch64-linux"}]'
 
 outputs:
   jobs:
     description: >-
-      The entries of `systems` once for each image that there is for that system, with `package` and `image`, its
-      name without `-image`: a JSON list
+      A JSON list with one entry for each system and image. Each entry has the fields from `systems`, the `package`, and
+      `image`, which is the package name without `-image`
     value: ${{ steps.find.outputs.jobs }}
   builds:
     description: >-
-      The entries of `systems` for which there are images, with `outputs`, the outputs of the flake for `output` of the
-      action `build`: a JSON list
+      A JSON list of the entries in `systems` that have images. Each entry also has `outputs`, the flake outputs for the
+      input `output` of the `build` action
     value: ${{ steps.find.outputs.builds }}
   images:
-    description: The names of all images, a JSON list; `[]` if there are none
+    description: A JSON list of all image names. `[]` if the flake has no images
     value: ${{ steps.find.outputs.images }}
 
 runs:
@@ -30,7 +30,7 @@ runs:
       shell: bash
       env:
         SYSTEMS: ${{ inputs.systems }}
-      # Impure, for the expression reads SYSTEMS.
+      # The evaluation is impure, because the expression reads SYSTEMS.
       run: |
         find="$(cat "$GITHUB_ACTION_PATH/find.nix")"
         nix --extra-experimental-features 'nix-command flakes' \

@@ -1,5 +1,5 @@
-# Of `packages` of a flake those that are images, by their names alone: nothing is built for that. The result is
-# three step outputs; `SYSTEMS` has a JSON list with a `system` in each entry.
+# Finds the images among the `packages` of a flake. It only reads their names, and builds nothing. The result is three
+# step outputs. The variable SYSTEMS contains a JSON list with a `system` in each entry.
 packages:
 let
   inherit (builtins)
@@ -14,7 +14,7 @@ let
     match
     toJSON
     ;
-  found = system: filter (name: match ".+-image" name != null) (attrNames (packages.${system} or { }));
+  imageNames = system: filter (name: match ".+-image" name != null) (attrNames (packages.${system} or { }));
   jobs = concatMap (
     job:
     map (
@@ -24,14 +24,14 @@ let
         inherit package;
         image = head (match "(.+)-image" package);
       }
-    ) (found job.system)
+    ) (imageNames job.system)
   ) (fromJSON (getEnv "SYSTEMS"));
   builds = filter (job: job.outputs != "") (
     map (
       job:
       job
       // {
-        outputs = concatStringsSep " " (map (name: ".#packages.${job.system}.${name}") (found job.system));
+        outputs = concatStringsSep " " (map (name: ".#packages.${job.system}.${name}") (imageNames job.system));
       }
     ) (fromJSON (getEnv "SYSTEMS"))
   );

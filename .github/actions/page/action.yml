@@ -5,38 +5,39 @@ description: >-
 
 inputs:
   image:
-    description: The approved image, best by digest
+    description: The approved image, preferably by digest
     required: true
   page:
-    description: The empty page, a file. Like the policy, it must not come from the commit that is released
+    description: >-
+      The file with the empty release page. Like the policy, it must not come from the commit that is released
     required: true
   name:
     description: The file name of the release page
     default: release.html
   release:
-    description: The git tag of the release, which is created if it does not exist. If empty, the file is only written
+    description: The git tag of the release. A missing release is created. If empty, the action only writes the file
     default: ${{ startsWith(github.ref, 'refs/tags/') && github.ref_name || '' }}
   token:
     description: The token that attaches the file
     default: ${{ github.token }}
   current-url:
-    description: The address of the page of the newest release, to which the page links
+    description: The URL of the newest release's page. The release page links to it
     default: ""
   policy:
-    description: The policy. The page contains it, with its comments
+    description: The policy file. The page contains it, with its comments
     default: quorate.toml
   policy-digest:
-    description: Accept only the policy with this SHA-256 digest, or `any`
+    description: The SHA-256 digest that the policy must have. `any` accepts every policy
     default: any
   trusted-root:
-    description: The Sigstore trusted root, a file, instead of the public instance
+    description: A Sigstore trusted root file to use instead of the public Sigstore instance
     default: ""
   registry-username:
-    description: The user for `registry-password`
+    description: The user name for `registry-password`
     default: ${{ github.actor }}
   registry-password:
     description: >-
-      The password. Without it: the logins of docker and podman, and the job's token for ghcr.io
+      The registry password. If empty, the action uses the logins of docker and podman, and the job's token for ghcr.io
     default: ""
 
 outputs:

@@ -1,17 +1,17 @@
-name: Hand an image over
+name: Record a pushed image
 description: >-
-  Keeps which image was pushed as an artifact of the run, for the job that assembles: a file with
-  the lines `RUN_ATTR`, `IMAGE_NAME` and `IMAGE_DIGEST`. It is read as data, never by a shell.
+  Uploads the name and digest of a pushed image as an artifact, for the job that assembles the index. The artifact is a
+  file with the lines `RUN_ATTR`, `IMAGE_NAME` and `IMAGE_DIGEST`. No shell evaluates this file.
 
 inputs:
   package-name:
-    description: The attribute of the flake that was built, such as `packages.x86_64-linux.app-image`
+    description: The flake attribute that was built, such as `packages.x86_64-linux.app-image`
     required: true
   image-name:
-    description: The last part of the repository's name
+    description: The last part of the repository name
     required: true
   digest:
-    description: The digest that was pushed, from the output of `push-images`
+    description: The digest of the pushed image, from the output of `push-images`
     required: true
 
 outputs:
@@ -28,7 +28,7 @@ runs:
         IMAGE_NAME: ${{ inputs.image-name }}
         DIGEST: ${{ inputs.digest }}
         FOLDER: ${{ runner.temp }}/image-artifact
-      # Named by the digest, so that the files of several jobs fit into one folder.
+      # The file name contains the digest, so that the files of several jobs fit into one folder.
       run: |
         [[ $DIGEST =~ ^sha256:[0-9a-f]{64}$ ]]
         rm -rf "$FOLDER"
@@ -41,5 +41,5 @@ runs:
         path: ${{ runner.temp }}/image-artifact
         if-no-files-found: error
         retention-days: 1
-        # A job that is run again replaces what it handed over.
+        # A job that runs again replaces its artifact.
         overwrite: true

@@ -1,93 +1,95 @@
 name: Promote a release
 description: >-
-  Moves tags to a candidate that a quorum of builders agrees on, and to no other. Needs `quorate` on
-  PATH, and `packages: write` for ghcr.io.
+  Moves tags to a candidate, but only if a quorum of builders agrees on it. Needs `quorate` on PATH, and `packages:
+  write` for ghcr.io.
 
 inputs:
   image:
-    description: The candidate, best by digest, `host/repository@sha256:…`
+    description: The candidate, preferably by digest (`host/repository@sha256:…`)
     required: true
   tags:
     description: >-
-      The tags that shall name it, with commas between them; without them, all that the policy gives it
+      The tags to move to the release, separated by commas. If empty, all tags that the policy gives the release
     default: ""
   policy:
     description: >-
-      The policy. It must not come from the commit that is released: check out the default branch in this job
+      The policy file. It must not come from the commit that is released, so check out the default branch in this job
     default: quorate.toml
   policy-digest:
-    description: Refuse any other policy than the one with this SHA-256; `any` refuses none
+    description: The SHA-256 digest that the policy must have. `any` accepts every policy
     default: any
   quorum:
-    description: Require more operators than the policy does; `any` requires no more
+    description: >-
+      The number of operators that must agree, if it is higher than in the policy. `any` keeps the quorum of the policy
     default: any
   expect-commit:
-    description: The commit that the release must be of; `any` takes any
+    description: The commit that the release must be built from. `any` accepts every commit
     default: ${{ github.sha }}
   wait:
-    description: Wait for missing votes, for this long at most, `30m`
+    description: The maximum time to wait for missing votes, such as `30m`
     default: ""
   adopt:
     description: >-
-      The digest of an image from before the project used quorate. Tags such as `latest` may move away from this image
+      The digest of an image that was released before the project used quorate. Tags such as `latest` may move away from
+      this image
     default: ""
   dry-run:
-    description: "`true` moves no tag: the action only reports what it would do"
+    description: If `true`, the action moves no tag, and only reports what it would do
     default: "false"
   to:
-    description: Bring the image to this repository, and move the tags there
+    description: Another repository. The action copies the image to it, and moves the tags there
     default: ""
   anchor-key:
     description: >-
-      The private key of the log of releases that the policy names (`[[anchor]]`), as a secret: the release is written
-      there before tags move
+      The private key of the release log (`[[anchor]]` in the policy), from a secret. The release is added to the log
+      before tags move
     default: ""
   record:
     description: >-
-      `true` signs a record of the promotion with the identity of the job, which needs `id-token: write`
+      If `true`, the action signs a record of the promotion with the job's identity. Needs `id-token: write`
     default: "false"
   record-key:
-    description: Signs a record of the promotion with this private key, a secret. It must not be the key of a builder
+    description: >-
+      The private key that signs a record of the promotion, from a secret. It must not be the key of a builder
     default: ""
   signing-config:
-    description: The Sigstore services that log and timestamp the record, a file, instead of the public instance
+    description: >-
+      A Sigstore SigningConfig file with the services that log and timestamp the record, instead of the public instance
     default: ""
   page-url:
-    description: The address of the release page, for the log and the summary of the job
+    description: The URL of the release page, for the job log and the job summary
     default: ""
   trusted-root:
-    description: >-
-      The Sigstore trusted root, a file: the logs and timestamp authorities to trust, instead of
-      those of the public instance
+    description: A Sigstore trusted root file to use instead of the public Sigstore instance
     default: ""
   registry-username:
-    description: Who logs in with `registry-password`
+    description: The user name for `registry-password`
     default: ${{ github.actor }}
   registry-password:
     description: >-
-      The password. Without it: the logins of docker and podman, and the job's token for ghcr.io
+      The registry password. If empty, the action uses the logins of docker and podman, and the job's token for ghcr.io
     default: ""
 
 outputs:
   image:
     description: >-
-      The release by digest, if every tag in `tags` names it now; without `tags`, if at least one tag does
+      The release by digest. It is set if every tag in `tags` names the release. If `tags` is empty, one tag is enough
     value: ${{ steps.promote.outputs.image }}
   digest:
     description: The digest of the release, if `image` is set
     value: ${{ steps.promote.outputs.digest }}
   verdict:
-    description: What the judgement came to, `met` or why not
+    description: >-
+      `met` if the image is approved. Otherwise the kind of failure, such as `short` or `dissent`
     value: ${{ steps.promote.outputs.verdict }}
   outcome:
-    description: What became of the tags
+    description: The outcome of the promotion, as in the JSON field `outcome`
     value: ${{ steps.promote.outputs.outcome }}
   tags:
-    description: >-
-      The tags that name the release now, a line each. One that stays on a newer release is not among them
+    description: The tags that name the release now, one per line. Tags that stay on a newer release are not listed
     value: ${{ steps.promote.outputs.tags }}
   json:
-    description: The whole result
+    description: The complete result, as JSON
     value: ${{ steps.promote.outputs.json }}
 
 runs:

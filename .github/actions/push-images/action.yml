@@ -1,45 +1,45 @@
 name: Push an image
 description: >-
-  Sends what `nix build` left to a registry, under candidate tags: `git-<commit>-<arch>` if nothing
-  else is asked for. No daemon. Needs `quorate` on PATH, and `packages: write` for ghcr.io.
+  Pushes the result of `nix build` to a registry, without a daemon. The default candidate tag is `git-<commit>-<arch>`.
+  Needs `quorate` on PATH, and `packages: write` for ghcr.io.
 
 inputs:
   result:
-    description: What the build left
+    description: The path of the built image
     default: result
   registry:
-    description: The host of the registry
+    description: The registry host
     default: ghcr.io
   namespace:
-    description: The path before the name of the image, in lower case; `""` if there is none
+    description: The repository path before the image name, in lower case. `""` if there is none
     default: ${{ github.repository }}
   image-name:
-    description: The last part of the repository's name
+    description: The last part of the repository name
     required: true
   tags:
-    description: Further candidate tags, with commas between them
+    description: Additional candidate tags, separated by commas
     default: ""
   tag-commit:
-    description: The commit of the tag `git-<commit>`
+    description: The commit for the tag `git-<commit>`
     default: ${{ github.sha }}
   tag-pr:
-    description: The number of the tag `pr-<n>`
+    description: The pull request number for the tag `pr-<n>`
     default: ${{ github.event.pull_request.number }}
   suffix:
-    description: How each tag ends, `arch` (`-amd64`) or `system` (`-x86_64-linux`)
+    description: The suffix of each tag, `arch` (`-amd64`) or `system` (`-x86_64-linux`)
     default: arch
   system:
-    description: The Nix system that the image was built for; it must fit the image
+    description: The Nix system that the image was built for. It must match the platform of the image
     default: ""
   policy:
-    description: The policy whose tags are not to be written
+    description: The policy file. The action writes none of its release tags
     default: ""
   registry-username:
-    description: Who logs in with `registry-password`
+    description: The user name for `registry-password`
     default: ${{ github.actor }}
   registry-password:
     description: >-
-      The password. Without it: the logins of docker and podman, and the job's token for ghcr.io
+      The registry password. If empty, the action uses the logins of docker and podman, and the job's token for ghcr.io
     default: ""
 
 outputs:
@@ -47,16 +47,16 @@ outputs:
     description: The image by digest, `host/repository@sha256:…`
     value: ${{ steps.push.outputs.image }}
   digest:
-    description: The digest of its manifest
+    description: The digest of the image's manifest
     value: ${{ steps.push.outputs.digest }}
   tags:
-    description: Its tags, one a line
+    description: The tags of the image, one per line
     value: ${{ steps.push.outputs.tags }}
   system:
-    description: The Nix system that it is for
+    description: The Nix system of the image
     value: ${{ steps.push.outputs.system }}
   json:
-    description: The whole result
+    description: The complete result, as JSON
     value: ${{ steps.push.outputs.json }}
 
 runs:

@@ -1,38 +1,37 @@
 name: Set up quorate
 description: >-
-  Puts `quorate` on PATH: the program that an earlier job of the run built, if `built` is given. Otherwise a program
-  that is on PATH already, or the released program whose SHA-256 this action contains. Without a release, it compiles
-  the commit that this action is pinned to.
+  Puts `quorate` on PATH. If `built` is set, the action uses the program from an earlier job of the run. Otherwise it
+  uses a program that is on PATH already, or downloads the release whose SHA-256 it contains. If there is no release, it
+  compiles the commit that it is pinned to.
 
 inputs:
   path:
-    description: The folder that has the program
+    description: A folder that contains the program
     default: ""
   build-with:
     description: >-
-      What builds it where it is not there: `cargo`, all of whose dependencies Cargo.lock pins, or
-      `nix`, which without a flake.lock takes the nixpkgs of the day
+      The tool that builds the program if necessary, `cargo` or `nix`. With `cargo`, Cargo.lock pins all dependencies.
+      With `nix` and no flake.lock, the build uses the current nixpkgs
     default: cargo
   keep:
     description: >-
-      Keeps the program for the later jobs of the run, as an artifact whose name ends so; no two jobs can have
-      the same
+      Uploads the program for later jobs of the run, as an artifact with this name suffix. Each job needs its own suffix
     default: ""
   built:
     description: >-
-      What earlier jobs of the run built, the outputs `built` of this action there, with spaces between
-      them. PATH is then ignored: only this very program is taken, and if its artifact is gone, it is built again
+      The outputs `built` of this action in earlier jobs of the run, separated by spaces. The action then ignores PATH,
+      and uses exactly that program. If the artifact has expired, the action builds the program again
     default: ""
 
   cache:
     description: >-
-      `true` keeps a program that is built in the cache of the repository, for later runs. Not for jobs that sign or
-      promote: every job of the branch can write to this cache
+      If `true`, the action stores the built program in the repository's cache, for later runs. Do not use this in jobs
+      that sign or promote, because every job of the branch can write to the cache
     default: "false"
 
 outputs:
   built:
-    description: What later jobs give as `built`
+    description: The value for the input `built` in later jobs
     value: ${{ steps.setup.outputs.built }}
 
 runs:
@@ -46,7 +45,7 @@ runs:
         pattern: quorate-${{ runner.os }}-${{ runner.arch }}-*
         path: ${{ runner.temp }}/quorate-built
         merge-multiple: true
-    # Named by its source, so that another version is built again.
+    # The cache key is a hash of the source, so that each version is built again.
     - id: source
       if: inputs.cache == 'true' && inputs.built == ''
       shell: bash
@@ -84,5 +83,5 @@ runs:
         path: ${{ steps.setup.outputs.keep }}
         if-no-files-found: error
         retention-days: 1
-        # A job that is run again replaces what it kept.
+        # A job that runs again replaces its artifact.
         overwrite: true

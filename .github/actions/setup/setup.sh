@@ -1,8 +1,13 @@
 #!/usr/bin/env bash
-# Finds or builds the program: that in FOLDER, or the one that an EARLIER job of the run built, or else that on PATH. If
-# there is none, or if the one of the EARLIER job is gone, the released program is downloaded. Without a release,
-# BUILD_WITH (cargo, nix) builds it from SOURCE.
-# With KEEP, the program is laid out for the later jobs. With CACHE, a folder, it is taken from there, or put there once it is built.
+# Finds or builds the program. The first source that applies is used:
+#
+# 1. the folder FOLDER
+# 2. the artifact of an earlier job if EARLIER is set, or else PATH
+# 3. the folder CACHE, if it is set. It receives the program from the next two sources
+# 4. the released program
+# 5. a build of SOURCE with BUILD_WITH (cargo or nix)
+#
+# If KEEP is set, the script prepares the program as an artifact for later jobs.
 set -euo pipefail
 built="$TEMP/quorate"
 machine="${RUNNER_OS-}-${RUNNER_ARCH-}"
@@ -15,10 +20,10 @@ sums() {
     done
 }
 
-# Takes one of these programs. Fails if none is there any more, or none runs here.
+# Installs a program with one of these SHA-256 digests. Fails if all artifacts have expired, or no program runs here.
 take_earlier() {
     local sum program
-    # On a machine that is kept, a build can have left programs in other folders.
+    # On a persistent runner, an earlier build may have left programs in other folders.
     local PATH="/usr/bin:/bin:$PATH"
     for sum in "$@"; do
         program="$TEMP/quorate-built/quorate-$sum"
@@ -70,7 +75,7 @@ build() {
         nix --extra-experimental-features 'nix-command flakes' \
             build --no-write-lock-file --out-link "$built" "path:$source"
         ;;
-    # From its own folder: rust-toolchain.toml and .cargo of the caller's checkout are not for it.
+    # cargo runs in the source folder, so that rust-toolchain.toml and .cargo of the caller's checkout do not apply.
     cargo) (cd "$source" && cargo install --locked --path . --root "$built") ;;
     *)
         echo '::error title=quorate::build-with is neither nix nor cargo'
@@ -79,7 +84,7 @@ build() {
     esac
 }
 
-# Takes the program that an earlier run put into CACHE, or builds it for the next one.
+# Installs the program from CACHE. If CACHE has none, builds the program and stores it for the next run.
 build_once() {
     local cached="${CACHE-}/quorate"
     if [[ ${CACHE-} && -x $cached ]] && "$cached" --version; then
@@ -93,7 +98,7 @@ build_once() {
     fi
 }
 
-# Lays the program out under its SHA-256, so that those of several jobs fit into one folder.
+# Copies the program to a file named by its SHA-256, so that the programs of several jobs fit into one folder.
 keep() {
     local sum
     sum="$(sha256sum <"$1" | cut -d' ' -f1)"
@@ -121,5 +126,5 @@ if [[ -n $FOLDER ]]; then
 else
     quorate --version
 fi
-# Also one that was on PATH: a build on this machine could replace it before the later jobs.
+# A program from PATH is kept too, because a build on this machine could replace it before the later jobs.
 if [[ -n $KEEP ]]; then keep "$(type -P "${FOLDER:+$FOLDER/}quorate")"; fi

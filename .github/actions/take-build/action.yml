@@ -1,28 +1,28 @@
-name: Take a build
+name: Download a build
 description: >-
-  Takes an image that the action `build` kept in an earlier job of the run. So the job that pushes and signs it runs no
-  code of the commit.
+  Downloads an image that the `build` action uploaded in an earlier job of the run. The job that pushes and signs the
+  image then runs no code from the commit.
 
 inputs:
   keep:
-    description: The artifact, as the action `build` was told
+    description: The name of the artifact, as in the input `keep` of the `build` action
     required: true
   built:
     description: >-
-      The output `built` of that action, as an output of its job; of several jobs with spaces between them
+      The output `built` of the `build` action, passed as a job output. Separate the outputs of several jobs by spaces
     required: true
   name:
-    description: The image, by the last part of the output of the flake, such as `app-image`
+    description: The image to download, named by the last part of its flake output, such as `app-image`
     required: true
 
 outputs:
   result:
-    description: The image, for `result` of the actions `push-images` and `attest`
+    description: The path of the image, for the input `result` of the `push-images` and `attest` actions
     value: ${{ runner.temp }}/quorate-build/result
   store-root:
     description: >-
-      The folder with the store paths of the image. The step with `push-images` needs it as the variable
-      QUORATE_STORE_ROOT if nix2container built the image
+      The folder with the store paths of the image. If nix2container built the image, set QUORATE_STORE_ROOT to this
+      folder in the `push-images` step
     value: ${{ runner.temp }}/quorate-build
 
 runs:

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Unpacks the image NAME, which an earlier job packed into FOLDER, below PLACE. Without NAME there is only one. BUILT is what
-# build/sums.sh printed in that job; of several jobs with spaces between them.
+# Unpacks the image NAME into PLACE. An earlier job packed the image into FOLDER. If NAME is empty, FOLDER must have exactly
+# one image. BUILT is the output of build/sums.sh in that job. The outputs of several jobs are separated by spaces.
 set -euo pipefail
 
 refuse() {

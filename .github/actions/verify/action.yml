@@ -1,52 +1,52 @@
 name: Verify a release
 description: >-
-  Judges an image as a cluster does, before it is run. Needs `quorate` on PATH, and `packages: read`
-  for private images on ghcr.io.
+  Verifies an image before it runs, by the same rules as a cluster. Needs `quorate` on PATH, and `packages: read` for
+  private images on ghcr.io.
 
 inputs:
   image:
     description: The image, `host/repository:tag` or `host/repository@sha256:…`
     required: true
   policy:
-    description: The policy
+    description: The policy file
     default: quorate.toml
   policy-digest:
-    description: Refuse any other policy than the one with this SHA-256; `any` refuses none
+    description: The SHA-256 digest that the policy must have. `any` accepts every policy
     default: any
   quorum:
-    description: Require more operators than the policy does; `any` requires no more
+    description: >-
+      The number of operators that must agree, if it is higher than in the policy. `any` keeps the quorum of the policy
     default: any
   expect-commit:
-    description: The commit that the release must be of; `any` takes any
+    description: The commit that the release must be built from. `any` accepts every commit
     default: any
   report:
-    description: Write a report as one HTML file
+    description: A file that receives an HTML report
     default: ""
   trusted-root:
-    description: >-
-      The Sigstore trusted root, a file: the logs and timestamp authorities to trust, instead of
-      those of the public instance
+    description: A Sigstore trusted root file to use instead of the public Sigstore instance
     default: ""
   registry-username:
-    description: Who logs in with `registry-password`
+    description: The user name for `registry-password`
     default: ${{ github.actor }}
   registry-password:
     description: >-
-      The password. Without it: the logins of docker and podman, and the job's token for ghcr.io
+      The registry password. If empty, the action uses the logins of docker and podman, and the job's token for ghcr.io
     default: ""
 
 outputs:
   image:
-    description: The image by digest, if it may run. Run this, not the tag
+    description: The image by digest, if it is approved. Run this reference instead of the tag
     value: ${{ steps.verify.outputs.image }}
   digest:
-    description: Its digest, if it may run
+    description: The digest of the image, if it is approved
     value: ${{ steps.verify.outputs.digest }}
   verdict:
-    description: What the judgement came to, `met` or why not
+    description: >-
+      `met` if the image is approved. Otherwise the kind of failure, such as `short` or `dissent`
     value: ${{ steps.verify.outputs.verdict }}
   json:
-    description: The whole result
+    description: The complete result, as JSON
     value: ${{ steps.verify.outputs.json }}
 
 runs:

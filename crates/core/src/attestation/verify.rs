@@ -357,7 +357,8 @@ fn verified_times(
                 !matches!(check_log(trust, entry), Err((Reason::LogUnknown, _)))
             };
             let (accepted, ignored): (Vec<_>, Vec<_>) = material.tlog_entries.iter().partition(is_accepted);
-            let check = LogEntryCheck { raw_bundle: sealed, signer, trust, witnesses, timestamp_times: &timestamped };
+            let check =
+                LogEntryCheck { raw_bundle: sealed, signer, trust, witnesses, timestamp_times: &timestamped };
             for entry in accepted {
                 check_log(trust, entry)?;
                 let (verified, log) = verify_log_entry(check, entry)?;

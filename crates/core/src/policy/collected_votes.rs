@@ -360,8 +360,9 @@ impl<'a> CollectedVotes<'a> {
             } else {
                 ""
             };
-            let other =
-                reported_group.filter(|_| reason == Reason::OtherGroup).map(|reported| group.differs_from(reported));
+            let other = reported_group
+                .filter(|_| reason == Reason::OtherGroup)
+                .map(|reported| group.differs_from(reported));
             let other = other.unwrap_or_default();
             return cell(Status::Rejected, Some(reason), Some(format!("{other}{claim}{group}{must_vote}")));
         }

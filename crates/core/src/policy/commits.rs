@@ -74,7 +74,11 @@ impl<'a> Position<'a> {
 
     /// The key by which the commits of one image are sorted for the tag.
     fn sort_key(&self) -> CommitSortKey<'a> {
-        CommitSortKey { version: self.leading_version(), is_sequence_confirmed: self.ordered, group: self.group }
+        CommitSortKey {
+            version: self.leading_version(),
+            is_sequence_confirmed: self.ordered,
+            group: self.group,
+        }
     }
 }
 
