@@ -199,33 +199,31 @@ impl CriOptions {
     fn bypasses(&self) -> Vec<WeakSpot> {
         let leave = "remove the option";
         let hosts = "use `config_path` and a `hosts.toml` instead";
-        let registry = |name| format!("registry.{name}");
+        let downloads = self.max_concurrent_downloads;
         let all = [
-            (self.use_local_image_pull, "use_local_image_pull = true".to_owned(), leave),
-            (
-                self.max_concurrent_downloads != DEFAULT_CONCURRENT_DOWNLOADS,
-                format!("max_concurrent_downloads = {}", self.max_concurrent_downloads),
-                "set it for the plugin `io.containerd.transfer.v1.local`",
-            ),
-            (
-                !self.disable_snapshot_annotations,
-                "disable_snapshot_annotations = false".to_owned(),
-                "set `enable_remote_snapshot_annotations` in the `exports` of the snapshotter",
-            ),
-            (self.discard_unpacked_layers, "discard_unpacked_layers = true".to_owned(), leave),
-            (self.image_pull_with_sync_fs, "image_pull_with_sync_fs = true".to_owned(), leave),
-            (!self.registry.mirrors.is_empty(), registry("mirrors"), hosts),
-            (!self.registry.configs.is_empty(), registry("configs"), hosts),
-            (!self.registry.auths.is_empty(), registry("auths"), hosts),
+            self.use_local_image_pull.then(|| local_pull_problem("use_local_image_pull = true", leave)),
+            (downloads != DEFAULT_CONCURRENT_DOWNLOADS).then(|| {
+                let hint = "set it for the plugin `io.containerd.transfer.v1.local`";
+                local_pull_problem(&format!("max_concurrent_downloads = {downloads}"), hint)
+            }),
+            (!self.disable_snapshot_annotations).then(|| {
+                let hint = "set `enable_remote_snapshot_annotations` in the `exports` of the snapshotter";
+                local_pull_problem("disable_snapshot_annotations = false", hint)
+            }),
+            self.discard_unpacked_layers.then(|| local_pull_problem("discard_unpacked_layers = true", leave)),
+            self.image_pull_with_sync_fs.then(|| local_pull_problem("image_pull_with_sync_fs = true", leave)),
+            (!self.registry.mirrors.is_empty()).then(|| local_pull_problem("registry.mirrors", hosts)),
+            (!self.registry.configs.is_empty()).then(|| local_pull_problem("registry.configs", hosts)),
+            (!self.registry.auths.is_empty()).then(|| local_pull_problem("registry.auths", hosts)),
         ];
-        let set = all.into_iter().filter(|(is_set, ..)| *is_set);
-        let spot = |(_, option, instead): (bool, String, &str)| {
-            let detail =
-                format!("`{option}`: containerd pulls images of Pods without calling verifiers; {instead}");
-            problem(NodeCode::LocalPull, detail)
-        };
-        set.map(spot).collect()
+        all.into_iter().flatten().collect()
     }
+}
+
+/// The problem that `option` makes containerd pull images without calling verifiers.
+fn local_pull_problem(option: &str, hint: &str) -> WeakSpot {
+    let detail = format!("`{option}`: containerd pulls images of Pods without calling verifiers; {hint}");
+    problem(NodeCode::LocalPull, detail)
 }
 
 fn problem(code: NodeCode, detail: String) -> WeakSpot {

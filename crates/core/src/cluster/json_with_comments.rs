@@ -1,7 +1,15 @@
 //! JSON with comments and commas at the end of lists, as editors and compilers take it for their settings.
 
-/// The same as plain JSON, and what the comments contain.
-pub(super) fn without_comments(text: &str) -> (String, String) {
+/// A text, divided into plain JSON and its comments.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct JsonAndComments {
+    pub(super) json: String,
+    /// All comments, each followed by a line break.
+    pub(super) comments: String,
+}
+
+/// Removes the comments, and the commas at the end of lists and objects.
+pub(super) fn without_comments(text: &str) -> JsonAndComments {
     let (mut json, mut comments, mut rest) = (String::with_capacity(text.len()), String::new(), text);
     while let Some(first) = rest.chars().next() {
         let comment = if rest.starts_with("//") {
@@ -25,7 +33,7 @@ pub(super) fn without_comments(text: &str) -> (String, String) {
         }
         rest = after;
     }
-    (json, comments)
+    JsonAndComments { json, comments }
 }
 
 /// The bytes of the string at the beginning of a text, with its quotes.
@@ -53,7 +61,7 @@ mod tests {
     fn comments_and_last_commas_go() {
         let text =
             "/* a */ {\n  \"a\": [1, 2, /* b */ ], // \"kind\": 1\n  \"b\": \"// \\\" /* c */,\",\n}\n// d";
-        let (json, comments) = without_comments(text);
+        let JsonAndComments { json, comments } = without_comments(text);
         let expected = json!({ "a": [1, 2], "b": "// \" /* c */," });
         assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), expected);
         assert_eq!(comments, "/* a */\n/* b */\n// \"kind\": 1\n// d\n");
@@ -63,7 +71,7 @@ mod tests {
         #[test]
         fn plain_json_stays_as_it_is(texts in proptest::collection::vec(".*", 0..4)) {
             let text = json!({ "a": texts, "b": [texts] }).to_string();
-            prop_assert_eq!(without_comments(&text), (text, String::new()));
+            prop_assert_eq!(without_comments(&text), JsonAndComments { json: text, comments: String::new() });
         }
 
         #[test]
@@ -72,7 +80,7 @@ mod tests {
             comment in "[a-z\",{}/ ]{0,9}",
         ) {
             let parts = numbers.iter().map(|number| format!("{number} /*{comment}*/, //{comment}\n"));
-            let (json, _) = without_comments(&format!("[{}]", parts.collect::<String>()));
+            let json = without_comments(&format!("[{}]", parts.collect::<String>())).json;
             prop_assert_eq!(serde_json::from_str::<Vec<u32>>(&json).unwrap(), numbers);
         }
     }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use super::document::{DocumentError, Node};
-use super::json_with_comments::without_comments;
+use super::json_with_comments::{JsonAndComments, without_comments};
 use super::name::{NameError, written_out};
 use super::yaml_reader;
 use crate::oci::{Digest, Reference, Target};
@@ -233,7 +233,7 @@ pub fn may_have_kind(text: &str) -> bool {
         return false;
     }
     // Settings such as `tasks.json` can have a `kind` further below.
-    let (json, comments) = without_comments(text);
+    let JsonAndComments { json, comments } = without_comments(text);
     let settings = serde_json::from_str::<Node>(&json).ok().filter(|node| matches!(node, Node::Map(_)));
     settings.is_none_or(|settings| settings.has("kind") || has_kind(&comments))
 }
