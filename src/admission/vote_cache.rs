@@ -17,7 +17,7 @@ use super::kept_proofs;
 use super::rules::Rules;
 use super::shared_read::SharedRead;
 use super::vote_store::{FileRevision, Folder, NewVotes, VoteOrigin};
-use super::votes_to_keep::{has_dissent, to_keep};
+use super::votes_to_keep::{VoteSelection, has_dissent, to_keep};
 use crate::clock;
 use crate::cluster::Cluster;
 use crate::cluster::file::STALE;
@@ -496,7 +496,8 @@ impl VoteCache {
             _ => BTreeMap::new(),
         };
         let about = About { repository: repository.clone(), digest: parts.digest(), answered, tags };
-        let (bundles, needless) = to_keep(&parts, &file, &gathered.proven, MAX_LENGTH);
+        let VoteSelection { bundles_to_keep: bundles, bundles_to_remove: needless } =
+            to_keep(&parts, &file, &gathered.proven, MAX_LENGTH);
         if !bundles.is_empty() {
             let kept = Kept {
                 about,

@@ -41,7 +41,7 @@ pub(super) fn import_votes(folder: &Folder, rules: &Rules, votes: SharedVotes) -
         let verified = verify_votes(rules, &kept);
         has_dissent |= verified.has_dissent;
         let file = kept.parts.bundles.keys().copied().collect();
-        (_, needless) = to_keep(&kept.parts, &file, &verified.proven, MAX_LENGTH);
+        needless = to_keep(&kept.parts, &file, &verified.proven, MAX_LENGTH).bundles_to_remove;
     }
     folder.add_votes(NewVotes { kept, needless, has_dissent, origin: VoteOrigin::Replica }).map(drop)
 }
@@ -63,7 +63,7 @@ pub(super) fn import_foreign_dissent(folder: &Folder, rules: &Rules, kept: &Kept
 pub(super) fn reduce_votes(rules: &Rules, kept: &Kept, max_length: usize) -> Kept {
     let mut reduced = copy_index(kept);
     let proven = verify_votes(rules, kept).proven;
-    (reduced.parts.bundles, _) = to_keep(&reduced.parts, &BTreeSet::new(), &proven, max_length);
+    reduced.parts.bundles = to_keep(&reduced.parts, &BTreeSet::new(), &proven, max_length).bundles_to_keep;
     reduced
 }
 

@@ -159,9 +159,13 @@ impl Folder {
                 continue;
             }
             match about(&file) {
-                Ok((about, bytes, used)) if file.ends_with(name(&about.image(), SUFFIX)) => {
-                    let has_dissent = path.join(name(&about.image(), DISSENT_SUFFIX)).exists();
-                    index.add(&about, &FileChange { bytes, used, has_dissent, has_new_parts: true });
+                Ok(VoteFileHeader { header, file_bytes, modified })
+                    if file.ends_with(name(&header.image(), SUFFIX)) =>
+                {
+                    let has_dissent = path.join(name(&header.image(), DISSENT_SUFFIX)).exists();
+                    let change =
+                        FileChange { bytes: file_bytes, used: modified, has_dissent, has_new_parts: true };
+                    index.add(&header, &change);
                 }
                 // This file is only an error for its own image, when it is read.
                 Err(error) if error.kind() != std::io::ErrorKind::InvalidData => {}
@@ -347,15 +351,24 @@ fn name(image: &Reference, suffix: &str) -> String {
     hash_reference(image).hex() + suffix
 }
 
-/// The first line of a file, the length of the file, and when it was written.
-fn about(path: &Path) -> std::io::Result<(About, usize, SystemTime)> {
+/// A file with votes, of which only the first line was read.
+struct VoteFileHeader {
+    header: About,
+    file_bytes: usize,
+    modified: SystemTime,
+}
+
+/// Reads the first line and the metadata of a file.
+fn about(path: &Path) -> std::io::Result<VoteFileHeader> {
     let file = File::open(path)?;
     let metadata = file.metadata()?;
     let length = usize::try_from(metadata.len()).unwrap_or(usize::MAX);
     let mut line = Vec::new();
     BufReader::new(file.take(MAX_HEAD as u64 + 1)).read_until(b'\n', &mut line)?;
     match About::parse(line.strip_suffix(b"\n").unwrap_or(&line)) {
-        Ok(about) if length <= MAX_LENGTH => Ok((about, length, metadata.modified()?)),
+        Ok(header) if length <= MAX_LENGTH => {
+            Ok(VoteFileHeader { header, file_bytes: length, modified: metadata.modified()? })
+        }
         _ => Err(std::io::ErrorKind::InvalidData.into()),
     }
 }

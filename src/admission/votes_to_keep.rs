@@ -14,7 +14,13 @@ use crate::policy::{Status, Verdict};
 /// Space for the digest, size and media type of each part in a file.
 const BYTES_PER_PART: usize = 300;
 
-/// The bundles to keep of an image, and those to remove from its file.
+/// The change to the file of an image.
+pub(super) struct VoteSelection {
+    pub(super) bundles_to_keep: BTreeMap<Digest, Arc<[u8]>>,
+    pub(super) bundles_to_remove: BTreeSet<Digest>,
+}
+
+/// Selects the bundles to keep of an image, and those to remove from its file.
 ///
 /// Of bundles with equal statements, the first and the last are enough. If the others do not fit, the
 /// signer with the most bytes loses some. So no builder can crowd out a dissent of another. `file` has
@@ -24,7 +30,7 @@ pub(super) fn to_keep(
     file: &BTreeSet<Digest>,
     proven: &[Proven],
     max_length: usize,
-) -> (BTreeMap<Digest, Arc<[u8]>>, BTreeSet<Digest>) {
+) -> VoteSelection {
     let content: usize = parts.children.values().map(|part| size(&part.bytes)).sum();
     let room = max_length.saturating_sub(MAX_HEAD + size(&parts.root.bytes) + content);
     let most = MAX_PARTS.saturating_sub(1 + parts.children.len());
@@ -52,7 +58,7 @@ pub(super) fn to_keep(
     let is_needless =
         |digest: &&Digest| !kept.contains_key(digest) && (!rejected_fit || verified.contains(digest));
     let needless = file.iter().filter(is_needless).copied().collect();
-    (kept, needless)
+    VoteSelection { bundles_to_keep: kept, bundles_to_remove: needless }
 }
 
 /// Whether a builder dissents or has conflicting votes. A waived statement counts, because its waiver can end.

@@ -4,6 +4,7 @@ use quorate_bed::image::Image;
 use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
 use tempfile::TempDir;
 
+use self::CacheOutcome::{Approved, ApprovedInOutage, Refused, RefusedInOutage};
 use super::*;
 use crate::admission::vote_import::{SharedVotes, import_foreign_dissent, import_votes, reduce_votes};
 use crate::attestation::{
@@ -17,6 +18,15 @@ use crate::sigstore::signer::KeyPair;
 
 const BUILDERS: [&str; 3] = ["a", "b", "c"];
 const EMPTY: &[u8] = b"{}";
+
+/// The verdict for a request, and whether it relies on kept votes because the registry is down.
+#[derive(Debug, PartialEq, Eq)]
+enum CacheOutcome {
+    Approved,
+    Refused,
+    ApprovedInOutage,
+    RefusedInOutage,
+}
 
 /// A registry with one image, which two of three builders voted for.
 struct Shop {
@@ -106,12 +116,17 @@ impl Shop {
         VoteCache::new(Registry::new(Options::default()).unwrap(), Folder::open(self.folder.path()).unwrap())
     }
 
-    /// Whether the image is approved, and whether that relies on old votes.
-    async fn ask(&self, cache: &Arc<VoteCache>, rules: &Arc<Generation>) -> Result<(bool, bool), Arc<Error>> {
+    /// Judges the image, as a request to the webhook does.
+    async fn ask(&self, cache: &Arc<VoteCache>, rules: &Arc<Generation>) -> Result<CacheOutcome, Arc<Error>> {
         let until = tokio::time::Instant::now() + READ_TIMEOUT;
         let found = cache.find(rules, &self.image, "", until).await?;
         let verdict = found.image.verdict(&rules.rules, &self.image).unwrap();
-        Ok((verdict.approval().is_some(), found.is_late))
+        Ok(match verdict.approval() {
+            Some(_) if found.is_late => ApprovedInOutage,
+            Some(_) => Approved,
+            None if found.is_late => RefusedInOutage,
+            None => Refused,
+        })
     }
 }
 
@@ -138,22 +153,22 @@ fn approvals_are_refreshed_before_they_expire() {
 async fn a_dissent_counts_for_the_first_request_after_ten_minutes() {
     let shop = Shop::open().await;
     let (cache, rules) = (shop.cache(), shop.rules(&[0, 1, 2]));
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (true, false));
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Approved);
     shop.vote(2, 2).await;
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (true, false));
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Approved);
     age(&rules, APPROVAL_MAX_AGE);
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (false, false));
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Refused);
     // From now on, also while the registry is down and for a new process.
     shop.registry.fault(Fault::status(503));
     age(&rules, APPROVAL_MAX_AGE);
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (false, true));
-    assert_eq!(shop.ask(&shop.cache(), &shop.rules(&[0, 1, 2])).await.unwrap(), (false, true));
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), RefusedInOutage);
+    assert_eq!(shop.ask(&shop.cache(), &shop.rules(&[0, 1, 2])).await.unwrap(), RefusedInOutage);
 }
 
 #[tokio::test]
 async fn old_votes_decide_only_while_the_registry_is_down() {
     let shop = Shop::open().await;
-    assert!(shop.ask(&shop.cache(), &shop.rules(&[0, 1, 2])).await.unwrap().0);
+    assert_eq!(shop.ask(&shop.cache(), &shop.rules(&[0, 1, 2])).await.unwrap(), Approved);
     shop.vote(2, 2).await;
     let manifest = format!("/manifests/{}", shop.child.digest);
     let referrers = format!("/referrers/{}", shop.child.digest);
@@ -170,7 +185,7 @@ async fn old_votes_decide_only_while_the_registry_is_down() {
     ] {
         shop.registry.fault(Fault::new(action.clone()).path(path));
         let answer = shop.ask(&shop.cache(), &shop.rules(&[0, 1, 2])).await;
-        assert_eq!(answer.ok(), is_outage.then_some((true, true)), "{path} {action:?}");
+        assert_eq!(answer.ok(), is_outage.then_some(ApprovedInOutage), "{path} {action:?}");
         shop.registry.clear_faults();
     }
     // Anyone with push access can attach more than is read.
@@ -190,14 +205,14 @@ async fn old_votes_decide_only_while_the_registry_is_down() {
 async fn new_rules_verify_old_votes_again() {
     let shop = Shop::open().await;
     let (cache, rules) = (shop.cache(), shop.rules(&[0, 1]));
-    assert!(shop.ask(&cache, &rules).await.unwrap().0);
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Approved);
     shop.registry.fault(Fault::status(503));
     // A request that began before finds the old rules, and leaves nothing to the new ones.
     let revoked = shop.rules(&[0, 2]);
-    assert_eq!(shop.ask(&cache, &revoked).await.unwrap(), (false, true));
+    assert_eq!(shop.ask(&cache, &revoked).await.unwrap(), RefusedInOutage);
     age(&rules, APPROVAL_MAX_AGE);
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (true, true));
-    assert_eq!(shop.ask(&cache, &revoked).await.unwrap(), (false, true));
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), ApprovedInOutage);
+    assert_eq!(shop.ask(&cache, &revoked).await.unwrap(), RefusedInOutage);
 }
 
 #[tokio::test]
@@ -205,7 +220,7 @@ async fn a_file_that_cannot_be_read_may_have_a_dissent() {
     let shop = Shop::open().await;
     shop.vote(2, 2).await;
     let rules = shop.rules(&[0, 1, 2]);
-    assert!(!shop.ask(&shop.cache(), &rules).await.unwrap().0);
+    assert_eq!(shop.ask(&shop.cache(), &rules).await.unwrap(), Refused);
     let files = std::fs::read_dir(shop.folder.path()).unwrap().map(|entry| entry.unwrap().path());
     let file = files.into_iter().find(|file| file.extension().is_some_and(|end| end == "kept")).unwrap();
     std::fs::remove_file(&file).unwrap();
@@ -217,7 +232,7 @@ async fn a_file_that_cannot_be_read_may_have_a_dissent() {
 #[tokio::test]
 async fn a_flood_of_requests_is_no_outage() {
     let shop = Shop::open().await;
-    assert!(shop.ask(&shop.cache(), &shop.rules(&[0, 1])).await.unwrap().0);
+    assert_eq!(shop.ask(&shop.cache(), &shop.rules(&[0, 1])).await.unwrap(), Approved);
     let (cache, rules) = (shop.cache(), shop.rules(&[0, 1]));
     let _others = cache.turns.acquire_many(u32::try_from(MAX_READS).unwrap()).await.unwrap();
     let now = tokio::time::Instant::now;
@@ -244,12 +259,12 @@ async fn no_builder_crowds_out_the_vote_of_another() {
         let proven = assess(repository, parts, Vec::new(), policy, trusts).proven;
         to_keep(parts, &file, &proven, MAX_LENGTH)
     };
-    let (bundles, needless) = keep(&parts);
+    let VoteSelection { bundles_to_keep: bundles, bundles_to_remove: needless } = keep(&parts);
     assert_eq!((bundles.len(), needless.len()), (3, 0));
     // More statements of one builder than a file can have.
     (2..=1_000).for_each(|sequence| parts.add_bundle(shop.signed(0, 1, sequence)));
     assert!(parts.pack().is_err());
-    let (bundles, needless) = keep(&parts);
+    let VoteSelection { bundles_to_keep: bundles, bundles_to_remove: needless } = keep(&parts);
     assert!(bundles.contains_key(&Digest::of(&dissent)) && !needless.is_empty());
     assert!(Parts { bundles, ..parts }.pack().is_ok());
 }
@@ -271,14 +286,14 @@ impl Shop {
 async fn a_dissent_of_another_replica_ends_a_cached_approval() {
     let shop = Shop::open().await;
     let (cache, rules) = (shop.cache(), shop.rules(&[0, 1, 2]));
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (true, false));
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Approved);
     // Known votes change nothing.
     import_votes(&cache.folder, &rules.rules, shop.votes_of_other_replica([]).await).unwrap();
     assert!(cache.cached(&rules, &shop.image).is_some());
 
     let disputed = shop.votes_of_other_replica([shop.signed(2, 2, 1)]).await;
     import_votes(&cache.folder, &rules.rules, disputed).unwrap();
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (false, false));
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Refused);
     assert!(shop.cache().folder.summary(&shop.image).unwrap().has_dissent, "also after a restart");
 }
 
@@ -292,7 +307,7 @@ async fn a_dissent_that_arrives_during_a_read_counts() {
     import_votes(&cache.folder, &rules.rules, disputed).unwrap();
     let result = SharedRead::start(async { Ok(approval) }, || Error::undecided("interrupted"));
     rules.cache().reads.insert(shop.image.clone(), Read { result, has_begun: Arc::default() });
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (false, false));
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Refused);
 }
 
 #[tokio::test]
@@ -310,10 +325,10 @@ async fn foreign_votes_and_future_times_approve_nothing() {
     import_votes(&cache.folder, &rules.rules, future).unwrap();
     assert!(shop.ask(&cache, &rules).await.is_err());
     import_votes(&cache.folder, &rules.rules, approved).unwrap();
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (true, true));
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), ApprovedInOutage);
 
     import_foreign_dissent(&cache.folder, &rules.rules, &disputed.kept).unwrap();
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), (false, true));
+    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), RefusedInOutage);
     assert_eq!(cache.folder.get(&shop.image).unwrap().parts.bundles.len(), 3);
 }
 
