@@ -13,6 +13,8 @@ use crate::cluster::Cluster;
 use crate::cluster::file::STALE;
 use crate::error::{Error, Kind};
 use crate::oci::{Reference, Tag};
+#[cfg(feature = "anchor-evm")]
+use crate::ops::log_check::ContractAnswer;
 use crate::ops::log_check::{LogProblem, ReleaseLogSource, read};
 use crate::policy::{Anchor, Verdict};
 #[cfg(feature = "anchor-evm")]
@@ -161,15 +163,15 @@ impl ReleaseLogSource for InCluster<'_> {
         policy: &Policy,
         contract: &Contract,
         verdict: &Verdict,
-    ) -> Result<Result<bool, LogProblem>, Error> {
+    ) -> Result<ContractAnswer, Error> {
         let known = (contract.clone(), verdict.repository.at_digest(verdict.digest));
         if lock(self.counted).contains(&known) {
-            return Ok(Ok(true));
+            return Ok(ContractAnswer::Counted);
         }
         let time = self.until.saturating_duration_since(tokio::time::Instant::now());
         let registry = self.votes.registry().with_deadline(time);
         let has = crate::ops::contract_votes::has(&registry, policy, contract, verdict).await?;
-        if matches!(has, Ok(true)) {
+        if matches!(has, ContractAnswer::Counted) {
             // A contract never removes a release.
             lock(self.counted).insert(known);
         }

@@ -265,14 +265,20 @@ impl Verify {
     }
 }
 
+/// The arguments of the program, in the form that its parser reads.
+pub(super) struct ProgramArguments {
+    pub(super) arguments: Vec<OsString>,
+    pub(super) is_from_containerd: bool,
+}
+
 /// Translates the arguments of containerd (`-name IMAGE -digest DIGEST …`) to `node verify`. Other arguments stay.
-pub(super) fn translated(arguments: impl IntoIterator<Item = OsString>) -> (Vec<OsString>, bool) {
+pub(super) fn translated(arguments: impl IntoIterator<Item = OsString>) -> ProgramArguments {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let is_name = |argument: &OsString| argument == "-name";
     if !arguments.get(1).is_some_and(|first| first.to_string_lossy().starts_with('-'))
         || !arguments.iter().any(is_name)
     {
-        return (arguments, false);
+        return ProgramArguments { arguments, is_from_containerd: false };
     }
     // Newer versions of containerd may add arguments.
     let value = |name: &str| {
@@ -281,5 +287,6 @@ pub(super) fn translated(arguments: impl IntoIterator<Item = OsString>) -> (Vec<
     };
     let [name, digest] = ["-name", "-digest"].map(|name| value(name).unwrap_or_default());
     let program = arguments.first().cloned().unwrap_or_default();
-    (vec![program, "node".into(), "verify".into(), "--".into(), format!("{name}@{digest}").into()], true)
+    let arguments = vec![program, "node".into(), "verify".into(), "--".into(), format!("{name}@{digest}").into()];
+    ProgramArguments { arguments, is_from_containerd: true }
 }

@@ -71,7 +71,7 @@ fn parse_arguments(
     arguments: impl IntoIterator<Item = OsString>,
     version: &'static str,
 ) -> Result<Cli, ExitCode> {
-    let (arguments, by_containerd) = node::translated(arguments);
+    let node::ProgramArguments { arguments, is_from_containerd } = node::translated(arguments);
     let is_bare = arguments.len() < 2;
     let mut command =
         Cli::with_help(is_bare || arguments.iter().any(|argument| argument == "-h")).version(version);
@@ -86,7 +86,7 @@ fn parse_arguments(
             return error.print().map_or(exit_code(Kind::Undecided), |()| ExitCode::SUCCESS);
         }
         print_argument_error(&error);
-        if by_containerd {
+        if is_from_containerd {
             // containerd only reads stdout.
             let line = in_line(&error.render().to_string());
             let _ = Printer::new(Color::Never, false, false).data(&line);

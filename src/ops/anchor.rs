@@ -12,7 +12,7 @@ use super::gather::{Gathered, resolve};
 #[cfg(feature = "anchor-evm")]
 use super::log_check::check_contracts;
 use super::log_check::{LogProblem, Logs, Online, check_logs, names, read, read_proof};
-use super::log_writer::{WitnessConflict, Writer, index_of};
+use super::log_writer::{LogWriteError, WitnessConflict, Writer, index_of};
 use crate::anchor::log::{Held, Log, proven, seen};
 use crate::anchor::{Names, Release};
 use crate::attestation::Trusts;
@@ -110,7 +110,7 @@ impl Anchoring {
                 since = Instant::now();
             }
             before = known;
-            let ahead = match writer.write(log, release, agree).await? {
+            let ahead = match writer.write(log, release, agree).await {
                 Ok((log, index)) => {
                     let is_new = index.is_some_and(|index| index >= known as u64);
                     let action = if is_new { Action::Added } else { Action::Renewed };
@@ -121,7 +121,8 @@ impl Anchoring {
                     );
                     return Ok(Written { log, index, action, notes });
                 }
-                Err(WitnessConflict(ahead)) => ahead,
+                Err(LogWriteError::Conflict(WitnessConflict(size))) => size,
+                Err(LogWriteError::Failed(error)) => return Err(error),
             };
             let pause = pauses.next().unwrap_or_default();
             let seen = ahead.map(|seen| format!(" with {seen} releases")).unwrap_or_default();

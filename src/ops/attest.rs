@@ -6,7 +6,7 @@ use futures_util::future::{join, join_all, try_join, try_join_all};
 use sigstore_crypto::KeyAlgorithm;
 
 use super::gather::{PREDICATE_TYPES, resolve};
-use super::sign::{Signing, attach, legacy};
+use super::sign::{BundleTarget, Signing, attach, legacy};
 use crate::anchor::release::part_of;
 use crate::anchor::vote;
 use crate::attestation::bundle::Bundle;
@@ -84,6 +84,13 @@ struct Ready {
     found: Collected,
 }
 
+/// The result of comparing a build with the pushed image.
+enum Preparation {
+    Ready(Ready),
+    /// The build differs, and no dissent is to be signed.
+    Differs(Difference),
+}
+
 /// Attests the builds, if all of them match the pushed image. `warn` gets warnings before votes are attached.
 ///
 /// # Errors
@@ -102,8 +109,8 @@ pub async fn run(
     let (mut readies, mut differences) = (Vec::new(), Vec::new());
     for compared in compared {
         match compared? {
-            Ok(ready) => readies.push(ready),
-            Err(difference) => differences.push(Report::Differs(difference)),
+            Preparation::Ready(ready) => readies.push(ready),
+            Preparation::Differs(difference) => differences.push(Report::Differs(difference)),
         }
     }
     if !differences.is_empty() {
@@ -140,58 +147,64 @@ pub async fn run(
     if request.attach {
         to_sign.iter().try_for_each(Ready::check_room)?;
     }
-    let signed = to_sign.iter().map(async |ready| {
-        let mut statement = ready.statement.clone();
-        if let (Some(_), Some(part)) = (&statement.build.remarks.vote, part_of(&statement)) {
-            let signature = signing.signing_key(None).await?.sign(&vote::message(&part)).await?;
-            statement.build.remarks.vote = vote::written(&signature);
-        }
-        let (pending, earlier_run) = unattached(request, &may_sign, ready, signing.services.logs.len());
-        let payload = match &earlier_run {
-            // The statement of an earlier run may have another time or run ID.
-            Some((_, payload)) => payload.clone(),
-            None => statement
-                .to_payload()
-                .map_err(|error| Error::undecided("cannot write the statement").because(error))?,
-        };
-        let digests = (Digest::of(&payload), Digest::of(&pae(&payload)));
-        let finish = async {
-            let signed_before = earlier_run.map(|(bundle, _)| bundle);
-            let signed = signing.sign(Ok(payload), &pending, signed_before, verified).await;
-            if let (Err(_), Some(unfinished)) = (&signed, pending.read()) {
-                // A log may have the entry. With this file, another machine can complete the vote.
-                let _ = write_bundle(request, &unfinished);
-            }
-            let ((attestation, log_index), json) = signed?;
-            let written = write_bundle(request, &json);
-            // A vote that was logged is attached even if its file could not be written.
-            let attached =
-                if request.attach {
-                    let attached =
-                        ready.attach(registry, &attestation, &request.store, &request.slot, &json).await;
-                    Some(attached.map_err(|error| {
-                        if written.is_err() { nowhere_stored(request, error) } else { error }
-                    })?)
-                } else {
-                    None
-                };
-            if attached.is_some() || written.is_ok() {
-                pending.remove();
-            }
-            written?;
-            Ok::<_, Error>(Report::Attested(attested(&attestation, log_index, attached)))
-        };
-        let unfinished = |error: Error| {
-            let (payload, message) = digests;
-            Report::Unfinished(Unfinished { payload, message, error: with_way_to_complete(error, &pending) })
-        };
-        Ok::<_, Error>(finish.await.unwrap_or_else(unfinished))
-    });
+    let signed = to_sign.iter().map(|vote| sign_and_store_vote(registry, signing, request, &may_sign, vote));
     // All signatures are completed, so that one error does not leave others half done.
     for report in join_all(signed).await {
         reports.push(report?);
     }
     Ok(reports)
+}
+
+/// Signs a vote, or completes the signature of an earlier run. Then writes the bundle to its file and attaches it, if
+/// the request has these options.
+async fn sign_and_store_vote(
+    registry: &Registry,
+    signing: &Signing<'_>,
+    request: &Request,
+    may_sign: &MaySign,
+    prepared: &Ready,
+) -> Result<Report, Error> {
+    let mut statement = prepared.statement.clone();
+    if let (Some(_), Some(part)) = (&statement.build.remarks.vote, part_of(&statement)) {
+        let signature = signing.signing_key(None).await?.sign(&vote::message(&part)).await?;
+        statement.build.remarks.vote = vote::written(&signature);
+    }
+    let (pending, earlier_run) = unattached(request, may_sign, prepared, signing.services.logs.len());
+    let payload = match &earlier_run {
+        // The statement of an earlier run may have another time or run ID.
+        Some((_, payload)) => payload.clone(),
+        None => statement
+            .to_payload()
+            .map_err(|error| Error::undecided("cannot write the statement").because(error))?,
+    };
+    let digests = (Digest::of(&payload), Digest::of(&pae(&payload)));
+    let finish = async {
+        let signed_before = earlier_run.map(|(bundle, _)| bundle);
+        let signed = signing.sign(Ok(payload), &pending, signed_before, verified).await;
+        if let (Err(_), Some(unfinished)) = (&signed, pending.read()) {
+            // A log may have the entry. With this file, another machine can complete the vote.
+            let _ = write_bundle(request, &unfinished);
+        }
+        let ((attestation, log_index), json) = signed?;
+        let written = write_bundle(request, &json);
+        // A vote that was logged is attached even if its file could not be written.
+        let attached = if request.attach {
+            let attached = prepared.attach(registry, &attestation, &request.store, &request.slot, &json).await;
+            Some(attached.map_err(|error| if written.is_err() { nowhere_stored(request, error) } else { error })?)
+        } else {
+            None
+        };
+        if attached.is_some() || written.is_ok() {
+            pending.remove();
+        }
+        written?;
+        Ok::<_, Error>(Report::Attested(attested(&attestation, log_index, attached)))
+    };
+    let report_unfinished = |error: Error| {
+        let (payload, message) = digests;
+        Report::Unfinished(Unfinished { payload, message, error: with_way_to_complete(error, &pending) })
+    };
+    Ok(finish.await.unwrap_or_else(report_unfinished))
 }
 
 /// Compares a build with the pushed image, and prepares the statement to sign.
@@ -201,7 +214,7 @@ async fn prepare(
     request: &Request,
     build: &Build,
     cache: &LayerCache,
-) -> Result<Result<Ready, Difference>, Error> {
+) -> Result<Preparation, Error> {
     let repository = &request.image.repository;
     let (subject, manifest) = child(registry, &request.image, image, build.system).await?;
     let (compared, found) = join(
@@ -216,7 +229,7 @@ async fn prepare(
     .await;
     let claim = match (compared?, request.record_dissent) {
         (None, false) => Claim::Build,
-        (Some(difference), false) => return Ok(Err(difference)),
+        (Some(difference), false) => return Ok(Preparation::Differs(difference)),
         (Some(_), true) => Claim::Dissent { disputes: subject.digest },
         (None, true) => {
             return Err(Error::request("there is nothing to dissent from: the image matches the build")
@@ -234,7 +247,7 @@ async fn prepare(
     };
     // A placeholder: the signature is added when the statement is signed.
     statement.build.remarks.vote = part_of(&statement).filter(|_| request.votes).map(|_| String::new());
-    Ok(Ok(Ready { statement, subject, found: found? }))
+    Ok(Preparation::Ready(Ready { statement, subject, found: found? }))
 }
 
 /// Attaches a bundle that was signed elsewhere, after verifying it and comparing it with the pushed image.
@@ -381,9 +394,9 @@ impl Ready {
         slot: &Slot,
         bundle: &[u8],
     ) -> Result<Attached, Error> {
-        let listed = self.found.by_api;
-        let (kind, time) = (attestation.statement().predicate_type(), attestation.earliest());
-        attach(registry, store, &self.subject, listed, slot, bundle, kind, time).await
+        let has_referrers_api = self.found.by_api;
+        let target = BundleTarget { repository: store, subject: &self.subject, slot, has_referrers_api };
+        attach(registry, target, bundle, attestation.statement().predicate_type(), attestation.earliest()).await
     }
 }
 

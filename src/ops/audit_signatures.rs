@@ -59,7 +59,7 @@ pub(super) async fn remove_corroborated(
             break;
         }
         for place in &repositories {
-            let looked = search_repository(context, (place, unlisted), open, &is_missing, &mut unread).await;
+            let looked = search_repository(context, place, unlisted, open, &is_missing, &mut unread).await;
             unread.extend(looked.err());
         }
     }
@@ -86,7 +86,8 @@ pub(super) async fn remove_corroborated(
 /// Searches the images of a repository until no signature is missing. Adds errors to `unread` and goes on.
 async fn search_repository(
     context: &Context<'_>,
-    (place, unlisted): (&Repository, bool),
+    place: &Repository,
+    unlisted: bool,
     open: &mut Vec<Open>,
     is_missing: &dyn Fn(&[Open]) -> bool,
     unread: &mut Vec<Error>,

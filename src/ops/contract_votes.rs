@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::context::{Context, Judged};
 use super::expected::expected;
 use super::gather::{Gathered, Proof, resolve};
+use super::log_check::ContractAnswer;
 use crate::anchor::check::{LogProblem, names};
 use crate::anchor::contract::{self, Creation, Proven};
 use crate::anchor::release::part_of;
@@ -31,7 +32,7 @@ pub(crate) async fn has(
     policy: &Policy,
     contract: &Contract,
     verdict: &Verdict,
-) -> Result<Result<bool, LogProblem>, Error> {
+) -> Result<ContractAnswer, Error> {
     let service = Service::with_client(registry.http());
     let own: Vec<Digest> = Release::of(verdict).iter().map(Release::root).collect();
     // A yes is certain when as many endpoints as `agree` answer. Before a no, all endpoints are asked.
@@ -40,14 +41,14 @@ pub(crate) async fn has(
         && settled.young().is_ok()
         && let Ok(Proven::Stored) = settled.proven(&own).await
     {
-        return Ok(Ok(true));
+        return Ok(ContractAnswer::Counted);
     }
     let settled = match Settled::now(&service, contract, false).await {
         Ok(settled) => settled,
-        Err(error) => return Ok(Err(LogProblem::Unavailable(error))),
+        Err(error) => return Ok(ContractAnswer::Unusable(LogProblem::Unavailable(error))),
     };
     if let Err(error) = settled.young() {
-        return Ok(Err(LogProblem::Unavailable(error)));
+        return Ok(ContractAnswer::Unusable(LogProblem::Unavailable(error)));
     }
     match settled.proven(&own).await {
         Ok(Proven::Nothing) => {}
@@ -61,7 +62,7 @@ pub(crate) async fn has(
         matching.map(|release| release.root()).filter(|root| !own.contains(root)).collect();
     let roots: Vec<Digest> = roots.into_iter().take(MAX_RECORDS).collect();
     if roots.is_empty() {
-        return Ok(Ok(false));
+        return Ok(ContractAnswer::NotCounted);
     }
     Ok(is_stored(contract, &settled, settled.proven(&roots).await))
 }
@@ -70,12 +71,12 @@ fn is_stored(
     contract: &Contract,
     settled: &Settled<'_>,
     answered: Result<Proven, Error>,
-) -> Result<bool, LogProblem> {
+) -> ContractAnswer {
     let address = shown(&contract.address);
-    let refused = |reason, detail| Err(LogProblem::Refused(Refusal { reason, detail }));
+    let refused = |reason, detail| ContractAnswer::Unusable(LogProblem::Refused(Refusal { reason, detail }));
     match answered {
-        Ok(Proven::Stored) => Ok(true),
-        Ok(Proven::Nothing) => Ok(false),
+        Ok(Proven::Stored) => ContractAnswer::Counted,
+        Ok(Proven::Nothing) => ContractAnswer::NotCounted,
         Ok(Proven::Absent) => {
             let at = settled.number();
             refused(Reason::AnchorMissing, format!("there is no contract at {address}, as of the block {at}"))
@@ -87,7 +88,7 @@ fn is_stored(
             );
             refused(Reason::AnchorInvalid, why)
         }
-        Err(error) => Err(LogProblem::Unavailable(error)),
+        Err(error) => ContractAnswer::Unusable(LogProblem::Unavailable(error)),
     }
 }
 

@@ -7,7 +7,7 @@ use futures_util::future::try_join_all;
 use super::attest::slot_of;
 use super::context::Context;
 use super::gather::{Gathered, Proof, Proven, predicate_types, prove};
-use super::sign::attach;
+use super::sign::{BundleTarget, attach};
 use crate::error::Error;
 use crate::image::images;
 #[cfg(feature = "anchor-evm")]
@@ -44,19 +44,27 @@ pub(super) async fn copy_release(
     }
     Ok(Copied {
         from: from.clone(),
-        images: children.iter().filter(|(image, _)| *image).count(),
-        attestations: children.iter().map(|(_, attestations)| attestations).sum(),
+        images: children.iter().filter(|copied| copied.was_missing).count(),
+        attestations: children.iter().map(|copied| copied.new_votes).sum(),
     })
 }
 
-/// Copies the image of one platform. Returns whether it was missing, and how many votes were copied.
+/// The result of copying the image of one platform.
+struct PlatformCopy {
+    /// Whether the destination lacked the image.
+    was_missing: bool,
+    /// The number of votes and attestations that the destination lacked.
+    new_votes: usize,
+}
+
+/// Copies the image of one platform, and its votes.
 async fn copy_child(
     context: &Context<'_>,
     from: &Repository,
     to: &Repository,
     child: &Manifest,
     proven: &[&Proven],
-) -> Result<(bool, usize), Error> {
+) -> Result<PlatformCopy, Error> {
     let exists = context.registry.has(&to.at_digest(child.digest())).await?;
     if !exists {
         let source = Store::Repository(from.clone());
@@ -80,9 +88,10 @@ async fn copy_child(
         if !there.iter().any(|there| (there.said(), there.seen()) == said) && !copied.contains(&said) {
             let slot = slot(context, attestation)?;
             let (kind, time) = (attestation.predicate_type(), attestation.seen().map(|(first, _)| first));
-            due.push(
-                async move { attach(&context.registry, to, child, listed, &slot, bundle, kind, time).await },
-            );
+            due.push(async move {
+                let target = BundleTarget { repository: to, subject: child, slot: &slot, has_referrers_api: listed };
+                attach(&context.registry, target, bundle, kind, time).await
+            });
             copied.push(said);
         }
     }
@@ -94,7 +103,7 @@ async fn copy_child(
             attach.await?;
         }
     }
-    Ok((!exists, copied.len()))
+    Ok(PlatformCopy { was_missing: !exists, new_votes: copied.len() })
 }
 
 /// The slot in which the policy looks for the votes of a builder.

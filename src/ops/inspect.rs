@@ -87,8 +87,13 @@ struct Inspection<'a> {
     slots: OnceCell<Vec<Slot>>,
 }
 
-/// An image, `None` for another artifact, or the reason why it could not be read.
-type Read = Result<Option<Image>, String>;
+/// What a manifest and its configuration describe.
+enum ManifestContent {
+    Image(Image),
+    OtherArtifact,
+    /// The reason why the manifest or the configuration could not be read.
+    Unreadable(String),
+}
 
 fn bare(descriptor: Descriptor) -> Node {
     Node {
@@ -117,7 +122,7 @@ impl Inspection<'_> {
                     let artifact_type = manifest.and_then(|manifest| manifest.artifact_type);
                     Ok((self.image(raw).await?, artifact_type))
                 }
-                None => Ok::<_, Error>((Err("the registry does not have it".to_owned()), None)),
+                None => Ok::<_, Error>((ManifestContent::Unreadable("the registry does not have it".to_owned()), None)),
             }
         };
         let collected = async { self.collect(child.digest, self.listed(child.digest).await?).await };
@@ -126,42 +131,45 @@ impl Inspection<'_> {
         Ok(self.node(Descriptor { artifact_type, ..child.clone() }, read, collected))
     }
 
-    fn node(&self, descriptor: Descriptor, read: Read, collected: Collected) -> Node {
+    fn node(&self, descriptor: Descriptor, read: ManifestContent, collected: Collected) -> Node {
         let (image, problem) = match read {
-            Ok(image) => (image, None),
-            Err(problem) => (None, Some(problem)),
+            ManifestContent::Image(image) => (Some(image), None),
+            ManifestContent::OtherArtifact => (None, None),
+            ManifestContent::Unreadable(problem) => (None, Some(problem)),
         };
         let others = collected.others.clone();
         Node { image, problem, others, evidence: self.evidence(collected), ..bare(descriptor) }
     }
 
-    /// Reads the configuration of an image. `None` for another artifact.
-    async fn image(&self, raw: RawManifest) -> Result<Read, Error> {
+    /// Reads the configuration of an image.
+    async fn image(&self, raw: RawManifest) -> Result<ManifestContent, Error> {
         let manifest = match Manifest::parse(raw.bytes) {
             Ok(manifest) => manifest,
-            Err(error) => return Ok(Err(error.to_string())),
+            Err(error) => return Ok(ManifestContent::Unreadable(error.to_string())),
         };
         let named = &manifest.config;
         if !media_type::is_config(&named.media_type) {
-            return Ok(Ok(None));
+            return Ok(ManifestContent::OtherArtifact);
         }
         if named.size > Config::MAX_BYTES {
-            return Ok(Err(format!("the configuration {} has {} bytes", named.digest, named.size)));
+            let problem = format!("the configuration {} has {} bytes", named.digest, named.size);
+            return Ok(ManifestContent::Unreadable(problem));
         }
         let found =
             self.registry.blob(self.repository, named.digest, Some(named.size), Config::MAX_BYTES).await?;
         let Some(bytes) = found else {
-            return Ok(Err(format!("the registry does not have the configuration {}", named.digest)));
+            let problem = format!("the registry does not have the configuration {}", named.digest);
+            return Ok(ManifestContent::Unreadable(problem));
         };
         Ok(match Config::parse(&bytes) {
-            Err(error) => Err(error.to_string()),
-            Ok(config) => Ok(Some(Image {
+            Err(error) => ManifestContent::Unreadable(error.to_string()),
+            Ok(config) => ManifestContent::Image(Image {
                 config: config.digest,
                 platform: config.platform.to_string(),
                 revision: config.labels.get(REVISION).or(manifest.annotations.get(REVISION)).cloned(),
                 layers: manifest.layers.len(),
                 size: manifest.layers.iter().map(|layer| layer.size).fold(0, u64::saturating_add),
-            })),
+            }),
         })
     }
 

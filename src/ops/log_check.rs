@@ -24,6 +24,15 @@ use crate::tlog::Proof;
 
 const MAX_LAYER_BYTES: u64 = 4 << 20;
 
+/// Whether a contract has counted the votes of a release.
+#[cfg(feature = "anchor-evm")]
+pub(crate) enum ContractAnswer {
+    Counted,
+    NotCounted,
+    /// The contract cannot be reached, or is not the contract of the policy.
+    Unusable(LogProblem),
+}
+
 /// Data for the release log check: online, or from the webhook's cache.
 pub(crate) trait ReleaseLogSource: Sync {
     /// The release log of an anchor. `lacks_release`: the log that was returned before lacks a
@@ -49,7 +58,7 @@ pub(crate) trait ReleaseLogSource: Sync {
         policy: &Policy,
         contract: &Contract,
         verdict: &Verdict,
-    ) -> impl Future<Output = Result<Result<bool, LogProblem>, Error>> + Send;
+    ) -> impl Future<Output = Result<ContractAnswer, Error>> + Send;
 }
 
 /// Checks an approved release against the release logs and contracts of the policy. `tag` is the tag
@@ -101,16 +110,18 @@ pub(crate) async fn check_contracts(
         }
         let address = format!("0x{}", data_encoding::HEXLOWER.encode(&contract.address));
         match source.has_counted(policy, contract, &verdict).await? {
-            Ok(true) => {}
-            Ok(false) => {
+            ContractAnswer::Counted => {}
+            ContractAnswer::NotCounted => {
                 let detail = format!("the contract {address} has not counted the votes of this release");
                 verdict = verdict.refused(Refusal { reason: Reason::AnchorMissing, detail });
             }
-            Err(LogProblem::Refused(refusal)) => verdict = verdict.refused(refusal),
-            Err(LogProblem::Unavailable(error)) if passes_unread(contract.may_be_missed, &error) => {
+            ContractAnswer::Unusable(LogProblem::Refused(refusal)) => verdict = verdict.refused(refusal),
+            ContractAnswer::Unusable(LogProblem::Unavailable(error)) => {
+                if !passes_unread(contract.may_be_missed, &error) {
+                    return Err(error);
+                }
                 unavailable.push(address);
             }
-            Err(LogProblem::Unavailable(error)) => return Err(error),
         }
     }
     Ok(LogCheck { verdict, held: Vec::new(), unavailable })
@@ -273,7 +284,7 @@ impl ReleaseLogSource for Online<'_> {
         policy: &Policy,
         contract: &Contract,
         verdict: &Verdict,
-    ) -> Result<Result<bool, LogProblem>, Error> {
+    ) -> Result<ContractAnswer, Error> {
         super::contract_votes::has(&self.context.registry, policy, contract, verdict).await
     }
 }

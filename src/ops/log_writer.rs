@@ -49,6 +49,25 @@ pub(super) struct Writer<'a> {
 /// A witness has seen another history than the registry returned, with this many releases if it reports that.
 pub(super) struct WitnessConflict(pub(super) Option<u64>);
 
+/// Why a release log was not written.
+pub(super) enum LogWriteError {
+    /// Another attempt may succeed, with the log that the registry has then.
+    Conflict(WitnessConflict),
+    Failed(Error),
+}
+
+impl From<WitnessConflict> for LogWriteError {
+    fn from(conflict: WitnessConflict) -> Self {
+        Self::Conflict(conflict)
+    }
+}
+
+impl From<Error> for LogWriteError {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
 impl<'a> Writer<'a> {
     pub(super) fn new(registry: &'a Registry, anchor: &'a Anchor, pair: &'a KeyPair) -> Self {
         Self {
@@ -69,46 +88,16 @@ impl<'a> Writer<'a> {
         mut log: Log,
         release: Option<&Release>,
         agree: Agreement,
-    ) -> Result<Result<(Log, Option<u64>), WitnessConflict>, Error> {
+    ) -> Result<(Log, Option<u64>), LogWriteError> {
         let anchor = self.anchor;
         // Witnesses sign the log before it grows. This shows later how new the next release is.
-        if !log.releases().is_empty()
-            && let Err(WitnessConflict(ahead)) = self.seal(&mut log).await?
-        {
-            // An interrupted run stored the content that the witness has seen.
-            let (known, conflict) = (log.releases().len(), Ok(Err(WitnessConflict(ahead))));
-            let Some(more) = ahead.and_then(|ahead| usize::try_from(ahead).ok()?.checked_sub(known)) else {
-                return conflict;
-            };
-            let next = match read_at(self.registry, anchor, anchor.next()).await {
-                Ok(next) => next,
-                Err(LogProblem::Refused(_)) => Log::default(),
-                Err(LogProblem::Unavailable(_)) => return conflict,
-            };
-            let mut longer = log.clone();
-            if next.begins_with(&log) && next.releases().len() >= known + more {
-                next.releases().iter().skip(known).take(more).for_each(|left| longer.add(left.clone()));
-            } else if let Some(release) =
-                release.filter(|release| more == 1 && index_of(&log, release).is_none())
-            {
-                // The interrupted run may have added this very release.
-                add_release(&mut longer, release, anchor, agree)?;
-            } else {
-                return conflict;
+        if !log.releases().is_empty() {
+            match self.seal(&mut log).await {
+                Err(LogWriteError::Conflict(WitnessConflict(witnessed_size))) => {
+                    log = self.complete_interrupted_write(&log, witnessed_size, release, agree).await?;
+                }
+                sealed => sealed?,
             }
-            if self.seal(&mut longer).await?.is_err() {
-                return conflict;
-            }
-            let others = longer.releases().iter().skip(known).filter(|left| Some(*left) != release);
-            let note = |other: &Release| {
-                format!(
-                    "the log `{}` now has {} from another run; if that run has ended, promote or withdraw this release",
-                    anchor.key(),
-                    other.index()
-                )
-            };
-            self.notes.extend(others.map(note));
-            log = longer;
         }
         let mut index = release.and_then(|release| index_of(&log, release));
         if let (None, Some(release)) = (index, release) {
@@ -119,31 +108,68 @@ impl<'a> Writer<'a> {
             self.store(anchor.next(), &next).await?;
             match read_at(self.registry, anchor, anchor.next()).await {
                 Ok(there) if there.begins_with(&log) => {}
-                Ok(_) | Err(LogProblem::Refused(_)) => return Ok(Err(WitnessConflict(None))),
-                Err(LogProblem::Unavailable(error)) => return Err(error),
+                Ok(_) | Err(LogProblem::Refused(_)) => return Err(WitnessConflict(None).into()),
+                Err(LogProblem::Unavailable(error)) => return Err(error.into()),
             }
-            if let Err(conflict) = self.seal(&mut log).await? {
-                return Ok(Err(conflict));
-            }
+            self.seal(&mut log).await?;
         }
         // Another run may have added releases in the meantime.
         match read(self.registry, anchor).await {
             Ok(now) if now.releases().len() > log.releases().len() && now.begins_with(&log) => log = now,
             _ => self.store(anchor.place(), &log).await?,
         }
-        Ok(Ok((log, index)))
+        Ok((log, index))
+    }
+
+    /// The longer log that a witness has seen, signed by enough witnesses. An interrupted run stored its content.
+    async fn complete_interrupted_write(
+        &mut self,
+        log: &Log,
+        witnessed_size: Option<u64>,
+        release: Option<&Release>,
+        agreement: Agreement,
+    ) -> Result<Log, LogWriteError> {
+        let (anchor, size) = (self.anchor, log.releases().len());
+        let conflict = Err(LogWriteError::Conflict(WitnessConflict(witnessed_size)));
+        let missing = witnessed_size.and_then(|witnessed| usize::try_from(witnessed).ok()?.checked_sub(size));
+        let Some(missing) = missing else { return conflict };
+        let stored = match read_at(self.registry, anchor, anchor.next()).await {
+            Ok(stored) => stored,
+            Err(LogProblem::Refused(_)) => Log::default(),
+            Err(LogProblem::Unavailable(_)) => return conflict,
+        };
+        let mut longer = log.clone();
+        if stored.begins_with(log) && stored.releases().len() >= size + missing {
+            stored.releases().iter().skip(size).take(missing).for_each(|added| longer.add(added.clone()));
+        } else if let Some(release) =
+            release.filter(|release| missing == 1 && index_of(log, release).is_none())
+        {
+            // The interrupted run may have added this very release.
+            add_release(&mut longer, release, anchor, agreement)?;
+        } else {
+            return conflict;
+        }
+        match self.seal(&mut longer).await {
+            Err(LogWriteError::Conflict(_)) => return conflict,
+            sealed => sealed?,
+        }
+        let others = longer.releases().iter().skip(size).filter(|added| Some(*added) != release);
+        self.notes.extend(others.map(|other| {
+            format!(
+                "the log `{}` now has {} from another run; if that run has ended, promote or withdraw this release",
+                anchor.key(),
+                other.index()
+            )
+        }));
+        Ok(longer)
     }
 
     /// Signs the whole log, and gets enough witnesses to sign it.
-    async fn seal(&mut self, log: &mut Log) -> Result<Result<(), WitnessConflict>, Error> {
+    async fn seal(&mut self, log: &mut Log) -> Result<(), LogWriteError> {
         let note = self.sign(log)?;
-        Ok(match self.cosigned(log, note).await? {
-            Ok(note) => {
-                log.seal(note, self.anchor, clock::now());
-                Ok(())
-            }
-            Err(conflict) => Err(conflict),
-        })
+        let note = self.cosigned(log, note).await?;
+        log.seal(note, self.anchor, clock::now());
+        Ok(())
     }
 
     fn sign(&self, log: &Log) -> Result<Note, Error> {
@@ -156,7 +182,7 @@ impl<'a> Writer<'a> {
 
     /// Collects signatures from enough witnesses. The first witness that answers decides whether this is the
     /// history of the log, unless it has reported another one for too long.
-    async fn cosigned(&mut self, log: &Log, signed: Note) -> Result<Result<Note, WitnessConflict>, Error> {
+    async fn cosigned(&mut self, log: &Log, signed: Note) -> Result<Note, LogWriteError> {
         let (anchor, service) = (self.anchor, &self.service);
         let ask_one = |known: &'_ Known| {
             let (known, signed) = (known.clone(), signed.clone());
@@ -203,7 +229,7 @@ impl<'a> Writer<'a> {
                 Err(ahead) => {
                     self.conflicts.entry(known.witness.to_string()).or_insert_with(Instant::now);
                     self.failed.append(&mut failed);
-                    return Ok(Err(ahead));
+                    return Err(ahead.into());
                 }
             }
         }
@@ -234,19 +260,20 @@ impl<'a> Writer<'a> {
         drop(others);
         failed.extend(unanswered.into_iter().map(|name| (name, "it did not answer in time".to_owned())));
         self.failed.append(&mut failed);
-        let Err(why) = seen(&note, anchor) else { return Ok(Ok(note)) };
+        let Err(why) = seen(&note, anchor) else { return Ok(note) };
         if conflict {
             // Another run may be ahead. A witness that keeps reporting another history is ignored later.
-            return Ok(Err(WitnessConflict(None)));
+            return Err(WitnessConflict(None).into());
         }
         let error = Error::undecided(format!("the log `{}`: {why}", anchor.key()));
         let reasons: Vec<String> = self.failed.values().cloned().collect();
         let error = if reasons.is_empty() { error } else { error.because(reasons.join("; ")) };
-        Err(error.hint(if self.conflicts.values().any(|at| at.elapsed() > IGNORE_CONFLICTING_WITNESS_AFTER) {
+        let hint = if self.conflicts.values().any(|at| at.elapsed() > IGNORE_CONFLICTING_WITNESS_AFTER) {
             "witnesses have seen two histories of this log: create a key for a new log with `quorate anchor key`"
         } else {
             "fix the errors of the witnesses, or run the same command again when they are available"
-        }))
+        };
+        Err(error.hint(hint).into())
     }
 
     async fn store(&self, place: &Reference, log: &Log) -> Result<(), Error> {

@@ -353,9 +353,12 @@ impl LogScan<'_> {
         };
         if !reader.is_v2() && head.size - from > MAX_NEW_V1 {
             let last = last.map(|(size, root)| Head { origin: head.origin.clone(), size, root });
-            if !self.search(reader, shown, last, &head, shown.before + from, state).await? {
+            if let Some(earlier_head) = last
+                && !self.grew(reader, &earlier_head, &head).await?
+            {
                 return split(state);
             }
+            self.search(reader, shown, &head, shown.before + from, state).await?;
             return Ok(log(head.size, if before.is_some() { Progress::Searched } else { Progress::Begun }));
         }
         let mut tree = start;
@@ -404,21 +407,15 @@ impl LogScan<'_> {
         }
     }
 
-    /// Searches a Rekor v1 from the entry `from` on instead of reading it. `false` if the tree does not contain `last`.
+    /// Searches a Rekor v1 from the entry `from` on instead of reading it.
     async fn search(
         &self,
         reader: &Reader,
         shown: &Shown,
-        last: Option<Head>,
         head: &Head,
         from: u64,
         state: &mut State,
-    ) -> Result<bool, Error> {
-        if let Some(last) = last
-            && !self.grew(reader, &last, head).await?
-        {
-            return Ok(false);
-        }
+    ) -> Result<(), Error> {
         let tree = reader.edge(shown, head.size).await?;
         if tree.root() != head.root {
             return Err(Trouble::Malformed.with("its last entry does not lead to its checkpoint"));
@@ -429,7 +426,7 @@ impl LogScan<'_> {
         });
         self.keep(state, 0, found);
         self.read_to(state, head, tree, &shown.checkpoint);
-        Ok(true)
+        Ok(())
     }
 
     /// Updates the position in a tree.

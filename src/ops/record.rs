@@ -5,7 +5,8 @@
 use jiff::Timestamp;
 
 use super::attest::slot_of;
-use super::sign::{Signing, attach, legacy};
+use super::context::Context;
+use super::sign::{BundleTarget, Signing, attach, legacy};
 use crate::attestation::summary::SUMMARY_V1;
 use crate::attestation::verify::prove;
 use crate::attestation::{MaySign, Sealed, Summary, Trust, Verifier};
@@ -14,7 +15,7 @@ use crate::error::{Error, Kind};
 use crate::oci::{Descriptor, Digest};
 use crate::policy::{Approval, Builder, Candidate, Policy};
 use crate::reason::Reason;
-use crate::registry::{Collected, Registry};
+use crate::registry::Collected;
 use crate::report::promote::Record;
 use crate::sigstore::pending::Pending;
 
@@ -34,10 +35,9 @@ pub struct Recording<'a> {
 /// # Errors
 /// If the record could not be signed, logged or attached.
 pub(super) async fn record(
-    registry: &Registry,
+    Context { registry, policy, .. }: &Context<'_>,
     approval: &Approval,
     release: &Candidate,
-    policy: &Policy,
     recording: &Recording<'_>,
     dry_run: bool,
     warn: impl Fn(&str),
@@ -84,9 +84,9 @@ pub(super) async fn record(
         }
         let (record, bundle) =
             signing.sign(summary.to_payload(), &Pending::default(), None, VerifiedRecord::read).await?;
-        let listed = collected.by_api;
-        let attached =
-            attach(registry, repository, &subject, listed, &slot, &bundle, SUMMARY_V1, record.time).await?;
+        let target =
+            BundleTarget { repository, subject: &subject, slot: &slot, has_referrers_api: collected.by_api };
+        let attached = attach(registry, target, &bundle, SUMMARY_V1, record.time).await?;
         let VerifiedRecord { bundle, time, log_index, .. } = record;
         Ok(Record::Attached { bundle, time, log_index, attached })
     };

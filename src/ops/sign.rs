@@ -276,14 +276,20 @@ impl SigningKey<'_> {
     }
 }
 
+/// The place in a registry that gets a bundle.
+#[derive(Clone, Copy)]
+pub(super) struct BundleTarget<'a> {
+    pub(super) repository: &'a Repository,
+    /// The manifest or index that the bundle is about.
+    pub(super) subject: &'a Descriptor,
+    pub(super) slot: &'a Slot,
+    pub(super) has_referrers_api: bool,
+}
+
 /// Attaches a bundle to its image.
-#[allow(clippy::too_many_arguments, reason = "the arguments have nothing in common")]
 pub(super) async fn attach(
     registry: &Registry,
-    repository: &Repository,
-    subject: &Descriptor,
-    listed: bool,
-    slot: &Slot,
+    BundleTarget { repository, subject, slot, has_referrers_api }: BundleTarget<'_>,
     bundle: &[u8],
     predicate_type: &str,
     time: Option<Timestamp>,
@@ -297,7 +303,7 @@ pub(super) async fn attach(
         let time = time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
         ("org.opencontainers.image.created".to_owned(), time)
     }));
-    let attached = registry.attach(listed, repository, subject, slot, bundle, annotations.collect()).await?;
+    let attached = registry.attach(has_referrers_api, repository, subject, slot, bundle, annotations.collect()).await?;
     Ok(Attached {
         manifest: attached.manifest,
         place: match attached.place {

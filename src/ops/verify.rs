@@ -63,6 +63,13 @@ pub enum Source {
 
 const MAX_CONCURRENT_IMAGES: usize = 8;
 
+/// The first attempt to judge one of several images.
+enum SharedMemoryAttempt {
+    Done(Result<Verified, Error>),
+    /// The image needs more than its share of the memory, so it is judged again on its own.
+    OverMemoryShare(Request),
+}
+
 /// Judges several images, each for no longer than `patience`. The results are in the order of the requests,
 /// and a failed request returns its own error.
 pub async fn several(
@@ -76,19 +83,26 @@ pub async fn several(
     let logs = Logs::default();
     let part = |parts| registry.with_deadline(patience.min(registry.time_left())).share(parts);
     let judged = requests.into_iter().map(|request| async {
-        let request = request?;
+        let request = match request {
+            Ok(request) => request,
+            Err(error) => return SharedMemoryAttempt::Done(Err(error)),
+        };
         let part = part(concurrent);
         let result = verify_current(&part, policy, trusts, &request, &logs).await;
-        Ok((result, Some(request).filter(|_| part.is_used_up() && concurrent > 1)))
+        if part.is_used_up() && concurrent > 1 {
+            SharedMemoryAttempt::OverMemoryShare(request)
+        } else {
+            SharedMemoryAttempt::Done(result)
+        }
     });
-    let judged: Vec<Result<_, Error>> = stream::iter(judged).buffered(MAX_CONCURRENT_IMAGES).collect().await;
+    let judged: Vec<_> = stream::iter(judged).buffered(MAX_CONCURRENT_IMAGES).collect().await;
     let mut results = Vec::with_capacity(judged.len());
     for result in judged {
         results.push(match result {
-            // An image that needs more than its share of the memory is judged again on its own.
-            Ok((_, Some(request))) => verify_current(&part(1), policy, trusts, &request, &logs).await,
-            Ok((result, None)) => result,
-            Err(error) => Err(error),
+            SharedMemoryAttempt::Done(result) => result,
+            SharedMemoryAttempt::OverMemoryShare(request) => {
+                verify_current(&part(1), policy, trusts, &request, &logs).await
+            }
         });
     }
     results

@@ -155,9 +155,7 @@ impl Promotion<'_> {
         let (context, ApprovedImage { approval, candidate }) = (self.step_context(), &*release.image);
         recording.signing.service.restart_time_limit(self.request.step_timeout);
         let dry_run = self.request.dry_run;
-        let signed =
-            record(&context.registry, approval, candidate, context.policy, recording, dry_run, self.progress)
-                .await?;
+        let signed = record(&context, approval, candidate, recording, dry_run, self.progress).await?;
         let entry = signed.to_json();
         release.report.record = Some(signed);
         journal.note("recorded", entry)
