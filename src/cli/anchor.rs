@@ -16,7 +16,7 @@ use super::typed::{List, members, named, parse_keys};
 use crate::attestation::LogKey;
 use crate::error::Error;
 #[cfg(feature = "anchor-evm")]
-use crate::ethereum::shown as hex;
+use crate::ethereum;
 use crate::files;
 use crate::oci::Reference;
 use crate::ops::anchor::{Anchoring, proofs, renew, status, submit};
@@ -227,7 +227,7 @@ async fn transaction(image: &Reference, rules: &Rules, session: &Session) -> Res
     let (verdict, calls) = crate::ops::contract_votes::calls(&registry, &policy, &trusts, asked).await?;
     let calls: Vec<CallJson> = calls
         .iter()
-        .map(|call| CallJson { to: hex(&call.to), chain: Some(call.chain), data: hex(&call.data) })
+        .map(|call| CallJson { to: ethereum::shown(&call.to), chain: Some(call.chain), data: ethereum::shown(&call.data) })
         .collect();
     Ok(Finished::new(TransactionReport { calls, address: None }, refusal(&verdict)))
 }
@@ -235,8 +235,8 @@ async fn transaction(image: &Reference, rules: &Rules, session: &Session) -> Res
 #[cfg(feature = "anchor-evm")]
 fn contract(quorum: usize, policy: &Policy) -> Result<Finished, Error> {
     let (made, without) = crate::ops::contract_votes::creation(policy, quorum)?;
-    let call = CallJson { to: hex(&made.maker), chain: None, data: hex(&made.data) };
-    let address = hex(&made.address);
+    let call = CallJson { to: ethereum::shown(&made.maker), chain: None, data: ethereum::shown(&made.data) };
+    let address = ethereum::shown(&made.address);
     let mut notes = vec![format!("the contract will be at {address}, on any chain")];
     notes.extend(without.iter().map(|name| format!("`{name}` has no P-256 key, so it cannot vote there")));
     Ok(Finished::success(TransactionReport { calls: vec![call], address: Some(address) }).with_notes(notes))

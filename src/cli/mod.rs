@@ -47,18 +47,17 @@ pub use self::run::{main, run_with_version};
 use self::session::{GlobalOptions, Session};
 use crate::error::Error;
 
-/// Defines the enum of all commands, and their groups in the help. Each module has a type `Arguments` that implements
-/// [`Command`].
+/// Defines the enum of all commands, and their groups in the help. The arguments of each command implement [`Command`].
 macro_rules! commands {
-    ($($title:literal: [$($variant:ident($module:ident)),+ $(,)?])+) => {
+    ($($title:literal: [$($variant:ident($arguments:ty)),+ $(,)?])+) => {
         #[derive(Subcommand)]
         enum AnyCommand {
-            $($($variant($module::Arguments),)+)+
+            $($($variant($arguments),)+)+
         }
 
         /// The groups of commands in the help of `quorate`. `-h` shows only the names of the last group.
         const HELP_GROUPS: &[HelpGroup] =
-            &[$(HelpGroup { title: $title, commands: &[$($module::Arguments::HELP),+] }),+];
+            &[$(HelpGroup { title: $title, commands: &[$(<$arguments>::HELP),+] }),+];
 
         impl AnyCommand {
             fn settings(&self, defaults: RunSettings) -> RunSettings {
@@ -78,13 +77,35 @@ macro_rules! commands {
 
 commands! {
     "Release": [
-        Init(init), Key(key), Push(push), Assemble(assemble), Attest(attest), Rebuild(rebuild), Promote(promote),
+        Init(init::Arguments),
+        Key(key::Arguments),
+        Push(push::Arguments),
+        Assemble(assemble::Arguments),
+        Attest(attest::Arguments),
+        Rebuild(rebuild::Arguments),
+        Promote(promote::Arguments),
     ]
-    "Check": [Verify(verify), Inspect(inspect), Compare(compare), Policy(policy), Explain(explain)]
-    "Cluster": [Audit(audit), Webhook(webhook), Node(node), Monitor(monitor)]
+    "Check": [
+        Verify(verify::Arguments),
+        Inspect(inspect::Arguments),
+        Compare(compare::Arguments),
+        Policy(policy::Arguments),
+        Explain(explain::Arguments),
+    ]
+    "Cluster": [
+        Audit(audit::Arguments),
+        Webhook(webhook::Arguments),
+        Node(node::Arguments),
+        Monitor(monitor::Arguments),
+    ]
     "More": [
-        Anchor(anchor), Pack(pack), Resolve(resolve), Predicate(predicate), NarHash(nar_hash),
-        Completions(completions), Man(man),
+        Anchor(anchor::Arguments),
+        Pack(pack::Arguments),
+        Resolve(resolve::Arguments),
+        Predicate(predicate::Arguments),
+        NarHash(nar_hash::Arguments),
+        Completions(completions::Arguments),
+        Man(man::Arguments),
     ]
 }
 

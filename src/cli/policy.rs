@@ -15,7 +15,7 @@ use crate::clock;
 use crate::error::Error;
 use crate::files;
 use crate::oci::{Reference, Repository, Target};
-use crate::ops::withdraw::run as withdraw;
+use crate::ops::withdraw;
 use crate::policy::version::Version;
 use crate::reason::Reason;
 use crate::registry::Access;
@@ -130,7 +130,7 @@ impl Command for Arguments {
             Action::Withdraw { image, reason } => {
                 let registry = session.registry(timeouts::CHECK)?;
                 registry.announce(&image.repository, Access::Pull)?;
-                let (digest, configs) = withdraw(&registry, image).await?;
+                let (digest, configs) = withdraw::run(&registry, image).await?;
                 let version = match &image.target {
                     Target::Tag(tag) => Version::of_tag(tag).map(|_| tag.clone()),
                     Target::Digest(_) => None,

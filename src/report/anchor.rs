@@ -161,6 +161,7 @@ pub fn text(report: &Report) -> String {
 
 json_types! {
     pub(super) struct AnchorJson { anchored: Vec<ProvenJson>, logs: Vec<ReleaseLogJson> }
+    #[serde(rename = "Anchored")]
     pub(super) struct AnchoredJson {
         /// The name of the log.
         log: String,
@@ -171,6 +172,7 @@ json_types! {
         seen: Option<String>,
         action: &'static str as Words(&["added", "already", "renewed", "planned"]),
     }
+    #[serde(rename = "Proven")]
     struct ProvenJson {
         #[serde(flatten)]
         entry: AnchoredJson,

@@ -64,10 +64,10 @@ pub struct Attested {
 
 /// The place of a vote in the registry.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Attached"))]
 pub struct Attached {
     /// The manifest that carries the bundle.
-    #[cfg_attr(test, schemars(with = "String", transform = super::json::forms::Form::Digest))]
+    #[cfg_attr(test, schemars(with = "String", transform = super::json::forms::FieldForm::Digest))]
     pub manifest: Digest,
     /// `referrers`, or the tag of the vote.
     pub place: String,

@@ -317,6 +317,7 @@ json_types! {
         workloads: Vec<WorkloadJson<'a>>,
         images: Vec<AuditedJson<'a>>,
     }
+    #[serde(rename = "Answers")]
     struct AnswersJson { met: usize, exempt: usize, undecided: usize, uncovered: usize, refused: usize }
     struct UncheckedJson<'a> { kind: &'a str, objects: usize as Minimum(1) }
     struct WorkloadJson<'a> {
@@ -327,11 +328,13 @@ json_types! {
         pods: usize,
         images: Vec<UseJson<'a>>,
     }
+    #[serde(rename = "Use")]
     struct UseJson<'a> { image: &'a str, answer: &'static str as Answer, used_by: Vec<ContainerJson<'a>> }
     struct ContainerJson<'a> {
         role: &'static str as Words(&["container", "init", "ephemeral", "volume"]),
         name: &'a str,
     }
+    #[serde(rename = "Audited")]
     struct AuditedJson<'a> {
         /// The full name of the image, as the kubelet writes it.
         image: &'a str,

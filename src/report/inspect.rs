@@ -54,7 +54,7 @@ pub struct Node {
 pub struct Image {
     /// The digest of the configuration.
     #[serde(rename = "configDigest")]
-    #[cfg_attr(test, schemars(with = "String", transform = super::json::forms::Form::Digest))]
+    #[cfg_attr(test, schemars(with = "String", transform = super::json::forms::FieldForm::Digest))]
     pub config: Digest,
     /// The platform that the configuration states.
     pub platform: String,
@@ -194,6 +194,7 @@ json_types! {
         /// The tag under which cosign stores the attachment. A referrer has none.
         tag: Option<&'a String> as AddedLater,
     }
+    #[serde(rename = "Seen")]
     struct SeenJson<'a> {
         bundle: String as Digest,
         standing: &'static str as Words(&["unverified", "proven", "rejected"]),

@@ -16,7 +16,7 @@ use crate::oci::{Descriptor, Digest};
 use crate::policy::WeakSpot;
 
 /// Derives JSON with camelCase names for each type. In tests it also derives the schema, from which `schemas/` is
-/// generated. Doc comments become descriptions, and `digest: String as Digest` narrows a field to a `forms::Form`.
+/// generated. Doc comments become descriptions, and `digest: String as Digest` narrows a field to a `forms::FieldForm`.
 macro_rules! json_types {
     () => {};
     (
@@ -33,7 +33,7 @@ macro_rules! json_types {
         $(#[$attribute])*
         $visibility struct $name $(<$parameter>)? {$(
             $(#[$field_attribute])*
-            $($(#[cfg_attr(test, schemars(transform = crate::report::json::forms::Form::$form $(($argument))?))])+)?
+            $($(#[cfg_attr(test, schemars(transform = crate::report::json::forms::FieldForm::$form $(($argument))?))])+)?
             $field_visibility $field: $type,
         )*}
         json_types! { $($rest)* }
@@ -57,7 +57,7 @@ macro_rules! json_types {
             $(#[$variant_attribute])*
             $variant $(($inner))? $({$(
                 $(#[$field_attribute])*
-                $($(#[cfg_attr(test, schemars(transform = crate::report::json::forms::Form::$form $(($argument))?))])+)?
+                $($(#[cfg_attr(test, schemars(transform = crate::report::json::forms::FieldForm::$form $(($argument))?))])+)?
                 $field: $type,
             )*})?,
         )*}

@@ -294,6 +294,7 @@ json_types! {
         detail: String,
     }
     #[serde(untagged)]
+    #[serde(rename = "Signed")]
     enum SignedJson { Message { message: String as Digest }, Statement { statement: String as Digest } }
     struct TotalsJson { found: usize, waiting: usize, accounted: usize, unread: usize, entries: u64, left_out: u64 }
 

@@ -126,6 +126,7 @@ json_types! {
     struct FirstTargetJson { repository: Option<String>, digest: String as Digest }
     struct TargetJson { repository: String, tags: Vec<String>, error: Option<TargetErrorJson> }
     struct TargetErrorJson { message: String, causes: Vec<String> }
+    #[serde(rename = "Pushed")]
     struct PushedJson {
         #[serde(flatten)]
         descriptor: DescriptorJson,

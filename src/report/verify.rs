@@ -21,6 +21,7 @@ json_types! {
         verdict: Option<&'static str> as Verdict,
         images: Vec<AskedJson<'a>>,
     }
+    #[serde(rename = "Asked")]
     struct AskedJson<'a> { reference: String, result: Typed<VerifyResultJson<'a>> as VerifyDocument }
     #[serde(untagged)]
     pub(super) enum VerifyResultJson<'a> { Decided(VerifyJson<'a>), Undecided(UndecidedJson<NoVerdict>) }
@@ -36,6 +37,7 @@ json_types! {
         /// The position of the release in each release log of the policy (`[[anchor]]`).
         anchors: Vec<HeldJson<'a>>,
     }
+    #[serde(rename = "Held")]
     struct HeldJson<'a> {
         /// The name of the log.
         log: &'a str,
@@ -78,6 +80,7 @@ json_types! {
         reason: &'static str as Reason,
         detail: &'a str,
     }
+    #[serde(rename = "Row")]
     struct RowJson<'a> {
         platform: String as Platform,
         system: Option<&'static str> as System,
@@ -86,6 +89,7 @@ json_types! {
         need: usize,
         cells: Vec<CellJson<'a>>,
     }
+    #[serde(rename = "Cell")]
     struct CellJson<'a> {
         builder: &'a str,
         operator: &'a str,

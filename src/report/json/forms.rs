@@ -14,7 +14,7 @@ pub(super) const OWN_MEDIA_TYPE: &str = "OWN_MEDIA_TYPE";
 pub(super) const ADDED_LATER: &str = "x-added-later";
 
 /// The form of a field. For a list or a map, it is the form of the values. An `Option` can still be null.
-pub(crate) enum Form<'a> {
+pub(crate) enum FieldForm<'a> {
     Digest,
     NarHash,
     Commit,
@@ -49,7 +49,7 @@ pub(crate) enum Form<'a> {
     AddedLater,
 }
 
-impl Transform for Form<'_> {
+impl Transform for FieldForm<'_> {
     fn transform(&mut self, schema: &mut Schema) {
         let description = schema.remove("description");
         let mut field = std::mem::take(schema).to_value();
@@ -61,7 +61,7 @@ impl Transform for Form<'_> {
     }
 }
 
-impl Form<'_> {
+impl FieldForm<'_> {
     fn apply(&self, field: &mut Value) {
         match *self {
             Self::Digest => replace_values(field, refer_to_common("digest")),
@@ -73,7 +73,7 @@ impl Form<'_> {
             Self::Codes(topics) => {
                 let codes: Vec<&str> =
                     topics.iter().flat_map(|topic| topic.codes).map(|one| one.code).collect();
-                Form::Words(&codes).apply(field);
+                FieldForm::Words(&codes).apply(field);
             }
             Self::Verdict => {
                 Self::Words(&["refused", "equivocation", "dissent", "short", "met"]).apply(field);
