@@ -227,7 +227,11 @@ async fn transaction(image: &Reference, rules: &Rules, session: &Session) -> Res
     let (verdict, calls) = crate::ops::contract_votes::calls(&registry, &policy, &trusts, asked).await?;
     let calls: Vec<CallJson> = calls
         .iter()
-        .map(|call| CallJson { to: ethereum::shown(&call.to), chain: Some(call.chain), data: ethereum::shown(&call.data) })
+        .map(|call| CallJson {
+            to: ethereum::shown(&call.to),
+            chain: Some(call.chain),
+            data: ethereum::shown(&call.data),
+        })
         .collect();
     Ok(Finished::new(TransactionReport { calls, address: None }, refusal(&verdict)))
 }

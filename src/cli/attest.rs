@@ -118,8 +118,8 @@ impl Command for Arguments {
             let repository = &self.image.repository;
             let rules = policy.iter().flat_map(|policy| policy.rules(repository));
             let mut build = self.build.clone();
-            build.released = rules.flat_map(|rule| rule.names().iter().cloned()).collect();
-            build.released.push(repository.clone());
+            build.release_repositories = rules.flat_map(|rule| rule.names().iter().cloned()).collect();
+            build.release_repositories.push(repository.clone());
             let builds = build.builds(builder.as_deref(), &registry, session.printer).await?;
             for (policy, build) in
                 policy.iter().flat_map(|policy| builds.iter().map(move |build| (policy, build)))

@@ -51,7 +51,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FILE", env = "QUORATE_CLUSTER")]
     cluster: Option<PathBuf>,
     #[command(flatten)]
-    judgement: Judgement,
+    approval: Judgement,
     /// Print an exemption for each repository without a rule. Five or more of one owner are one exemption
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_EXEMPT", conflicts_with_all = ["pin", "report"])]
     exempt: bool,
@@ -128,7 +128,7 @@ impl Command for Arguments {
     }
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let policy = self.judgement.rules.policy()?;
+        let policy = self.approval.rules.policy()?;
         let cluster = self.cluster.as_deref().map(|path| files::cluster(path, &policy)).transpose()?;
         let (found, pods) = if self.files.is_empty() {
             (Vec::new(), Some(self.pods.list_pods().await?))
@@ -245,13 +245,13 @@ impl Arguments {
         workloads: Vec<Workload>,
     ) -> Result<Audit, Error> {
         let registry = session.registry(timeouts::AUDIT)?;
-        let evidence_from = self.judgement.rules.evidence_from(&registry)?;
+        let evidence_from = self.approval.rules.evidence_from(&registry)?;
         let images = workloads.iter().flat_map(|one| &one.uses).filter_map(|one| one.image.as_ref().ok());
         let repositories: BTreeSet<&Repository> = images.map(|image| &image.repository).collect();
         for repository in repositories.into_iter().filter(|repository| policy.image(repository).is_some()) {
             registry.announce(repository, Access::Pull)?;
         }
-        let trusts = self.judgement.rules.trust.load_for(policy, &registry, session).await?;
+        let trusts = self.approval.rules.trust.load_for(policy, &registry, session).await?;
         let request = |image: &Reference| {
             Ok(Request {
                 image: image.clone(),
@@ -259,8 +259,8 @@ impl Arguments {
                 evidence_from: evidence_from.clone(),
                 bundles: files::Bundles::default(),
                 platforms: BTreeSet::new(),
-                raised: self.judgement.raised(policy, &image.repository, &Purpose::Verify)?,
-                commit: self.judgement.expect_commit.0.clone(),
+                raised: self.approval.raised(policy, &image.repository, &Purpose::Verify)?,
+                commit: self.approval.expect_commit.0.clone(),
                 explain: false,
             })
         };

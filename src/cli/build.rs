@@ -88,10 +88,10 @@ pub(super) struct BuildArguments {
     pub(super) no_infer: bool,
     /// Repositories of the release. No build result is read from there.
     #[arg(skip)]
-    pub(super) released: Vec<Repository>,
+    pub(super) release_repositories: Vec<Repository>,
     /// Configuration digests of images that were read to find their system.
     #[arg(skip)]
-    read: Vec<Of<Digest>>,
+    known_config_digests: Vec<Of<Digest>>,
 }
 
 /// A value for one system, `SYSTEM=VALUE`, or for the system of `--system`.
@@ -121,7 +121,7 @@ struct SystemBuild<'a> {
     result: Option<&'a Built>,
     built_image: Option<&'a Built>,
     metadata: Option<&'a PathBuf>,
-    released: &'a [Repository],
+    release_repositories: &'a [Repository],
     config_digest: Option<Digest>,
     /// The configuration digest of the image, if it was read before.
     read: Option<Digest>,
@@ -156,7 +156,9 @@ impl BuildArguments {
         for of in placed.built_image.iter_mut().chain(&mut placed.result).filter(|of| of.system.is_none()) {
             let config = of.value.config(registry, None).await?;
             of.system = config.as_ref().and_then(Config::system);
-            placed.read.extend(config.map(|config| Of { system: of.system, value: config.digest }));
+            placed
+                .known_config_digests
+                .extend(config.map(|config| Of { system: of.system, value: config.digest }));
             if let Some(system) = of.system {
                 printer.talk(&format!("note: using system {system} of the image in `{}`", of.value));
             }
@@ -267,9 +269,9 @@ impl BuildArguments {
             result: self.of("--result", &self.result, system)?,
             built_image: self.of("--built-image", &self.built_image, system)?,
             metadata: self.of("--build-metadata", &self.build_metadata, system)?,
-            released: &self.released,
+            release_repositories: &self.release_repositories,
             config_digest: self.of("--config-digest", &self.config_digest, system)?.copied(),
-            read: self.read.iter().find(|of| of.system == Some(system)).map(|of| of.value),
+            read: self.known_config_digests.iter().find(|of| of.system == Some(system)).map(|of| of.value),
         })
     }
 
@@ -315,9 +317,10 @@ impl SystemBuild<'_> {
             (None, Some(built)) => ("--result", built.clone()),
             (None, None) => {
                 let read = match self.metadata {
-                    Some(path) => {
-                        Some(pushed_config::config_digest(registry, path, system, self.released).await?)
-                    }
+                    Some(path) => Some(
+                        pushed_config::config_digest(registry, path, system, self.release_repositories)
+                            .await?,
+                    ),
                     None => None,
                 };
                 return match (given, read) {

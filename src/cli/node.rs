@@ -287,6 +287,7 @@ pub(super) fn translated(arguments: impl IntoIterator<Item = OsString>) -> Progr
     };
     let [name, digest] = ["-name", "-digest"].map(|name| value(name).unwrap_or_default());
     let program = arguments.first().cloned().unwrap_or_default();
-    let arguments = vec![program, "node".into(), "verify".into(), "--".into(), format!("{name}@{digest}").into()];
+    let arguments =
+        vec![program, "node".into(), "verify".into(), "--".into(), format!("{name}@{digest}").into()];
     ProgramArguments { arguments, is_from_containerd: true }
 }

@@ -39,7 +39,7 @@ pub(super) struct Arguments {
     #[arg(value_parser = named::<Reference>)]
     image: Reference,
     #[command(flatten)]
-    judgement: Judgement,
+    approval: Judgement,
     /// Write the offline bundle to this file
     #[arg(long, value_name = "FILE", env = "QUORATE_OUT", required_unless_present = "attach")]
     out: Option<PathBuf>,
@@ -67,19 +67,19 @@ impl Command for Arguments {
     }
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let policy = self.judgement.rules.policy_at_hand(session)?;
+        let policy = self.approval.rules.policy_at_hand(session)?;
         let empty = self.page.as_deref().map(empty_page).transpose()?;
         let registry = session.registry(timeouts::CHECK)?;
         let repository = &self.image.repository;
         registry.announce(repository, if self.attach { Access::Push } else { Access::Pull })?;
         let request = Request {
             image: self.image.clone(),
-            evidence_from: self.judgement.rules.evidence_from(&registry)?,
-            raised: self.judgement.raised(&policy, repository, &Purpose::Verify)?,
-            commit: self.judgement.expect_commit.0.clone(),
+            evidence_from: self.approval.rules.evidence_from(&registry)?,
+            raised: self.approval.raised(&policy, repository, &Purpose::Verify)?,
+            commit: self.approval.expect_commit.0.clone(),
             attach: self.attach,
         };
-        let trust = &self.judgement.rules.trust;
+        let trust = &self.approval.rules.trust;
         let (trusts, roots) = trust.load_with_roots(&policy, &registry, session).await?;
         let mut notes = Vec::new();
         let keep = |bundle: &[u8]| match (&self.out, &empty) {
@@ -112,7 +112,7 @@ impl Arguments {
         bundle: &[u8],
         roots: Vec<(String, Vec<u8>)>,
     ) -> Result<PageData, Error> {
-        let path = self.judgement.rules.policy.clone().or_else(files::policy_here).unwrap_or_default();
+        let path = self.approval.rules.policy.clone().or_else(files::policy_here).unwrap_or_default();
         let mut policy_files = BTreeMap::new();
         files::policy_and(&path, |name, bytes| {
             policy_files.insert(name.to_owned(), Base64(bytes.to_vec()));

@@ -61,7 +61,7 @@ pub(super) struct Arguments {
     #[arg(long = "tag", value_name = "TAG", env = "QUORATE_PROMOTE_TAG")]
     tags: Vec<List<Tag>>,
     #[command(flatten)]
-    judgement: Judgement,
+    approval: Judgement,
     /// Move the tag only if it names this image now, or does not exist (`absent`). May be repeated
     #[arg(long, value_name = "TAG=DIGEST", env = "QUORATE_EXPECT_OLD")]
     expect_old: Vec<List<Expectation>>,
@@ -150,7 +150,7 @@ impl Command for Arguments {
     }
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let policy = self.judgement.rules.policy_at_hand(session)?;
+        let policy = self.approval.rules.policy_at_hand(session)?;
         let registry = session.registry(timeouts::CHECK)?;
         let access = if self.dry_run { Access::Pull } else { Access::Push };
         let place = self.to.as_ref().unwrap_or(&self.image.repository);
@@ -158,10 +158,10 @@ impl Command for Arguments {
             registry.announce(&self.image.repository, Access::Pull)?;
         }
         registry.announce(place, access)?;
-        let evidence_from = self.judgement.rules.evidence_from(&registry)?;
-        let raised = self.judgement.raised(&policy, place, &Purpose::Promote(members(&self.tags)))?;
+        let evidence_from = self.approval.rules.evidence_from(&registry)?;
+        let raised = self.approval.raised(&policy, place, &Purpose::Promote(members(&self.tags)))?;
         let (old, untag) = (self.old()?, self.untag(&policy)?);
-        let options = &self.judgement.rules.trust;
+        let options = &self.approval.rules.trust;
         let trusts = options.load_for(&policy, &registry, session).await?;
         let service = Service::with_client(registry.http());
         let given;
@@ -187,7 +187,7 @@ impl Command for Arguments {
             tags: members(&self.tags),
             no_attachments: self.no_attachments,
             raised_quorum: raised,
-            commit: self.judgement.expect_commit.0.clone(),
+            commit: self.approval.expect_commit.0.clone(),
             // The checkout only tells which votes to wait for.
             checkout: if self.wait.is_some() { git::find_head_commit().await } else { None },
             expect_old: old,

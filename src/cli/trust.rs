@@ -50,7 +50,7 @@ pub(super) struct TrustArguments {
     pub(super) offline: bool,
     /// The folder for a cached trusted root, and the time after which it is downloaded again.
     #[arg(skip)]
-    lasting: Option<(PathBuf, Duration)>,
+    root_cache: Option<(PathBuf, Duration)>,
     /// Whether to use only a Rekor v2 from the signing services that are published with the trusted root.
     #[arg(skip)]
     pub(super) only_v2: bool,
@@ -83,12 +83,12 @@ impl TrustArguments {
 
     /// These options with a cache in `folder`. The trusted root is downloaded again after `lasts`.
     pub(super) fn kept(self, folder: PathBuf, lasts: Duration) -> Self {
-        Self { lasting: Some((folder, lasts)), ..self }
+        Self { root_cache: Some((folder, lasts)), ..self }
     }
 
     fn roots(&self, registry: &Registry) -> Roots {
         let roots = Roots::with_client(registry.http(), self.offline);
-        match &self.lasting {
+        match &self.root_cache {
             Some((folder, lasts)) => roots.kept(folder, *lasts),
             None => roots,
         }

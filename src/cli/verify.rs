@@ -41,7 +41,7 @@ pub(super) struct Arguments {
     #[arg(value_name = "IMAGE", required = true, value_parser = named::<Reference>)]
     images: Vec<Reference>,
     #[command(flatten)]
-    judgement: Judgement,
+    approval: Judgement,
     /// Check only this platform of the index. A dissent about another platform still refuses the image
     #[arg(long, value_name = "PLATFORM", env = "QUORATE_PLATFORM")]
     platform: Vec<List<AnyPlatform>>,
@@ -97,12 +97,12 @@ impl Command for Arguments {
     }
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let policy = self.judgement.rules.policy()?;
+        let policy = self.approval.rules.policy()?;
         let source = self.source()?;
         let bundles = files::bundles(&members(&self.bundle))?;
         let registry = session.registry(timeouts::CHECK)?;
-        let evidence_from = self.judgement.rules.evidence_from(&registry)?;
-        let trust = &self.judgement.rules.trust;
+        let evidence_from = self.approval.rules.evidence_from(&registry)?;
+        let trust = &self.approval.rules.trust;
         let trusts = if matches!(source, Source::Registry | Source::AttachedPack) {
             for image in &self.images {
                 registry.announce(&image.repository, Access::Pull)?;
@@ -140,7 +140,7 @@ impl Arguments {
             (Some(pack), _) => Source::Pack(files::pack(pack)?),
             (None, Some(layout)) => Source::Layout(layout.clone()),
             (None, None) if self.evidence == Evidence::Pack => {
-                if !self.judgement.rules.evidence_from.is_empty() {
+                if !self.approval.rules.evidence_from.is_empty() {
                     return Err(Error::request("`--evidence pack` and `--evidence-from` cannot be combined")
                         .hint("leave one option out"));
                 }
@@ -164,8 +164,8 @@ impl Arguments {
             evidence_from: evidence_from.to_vec(),
             bundles: bundles.clone(),
             platforms: members(&self.platform).into_iter().map(|platform| platform.0).collect(),
-            raised: self.judgement.raised(policy, &image.repository, &Purpose::Verify)?,
-            commit: self.judgement.expect_commit.0.clone(),
+            raised: self.approval.raised(policy, &image.repository, &Purpose::Verify)?,
+            commit: self.approval.expect_commit.0.clone(),
             explain: self.explain_split,
         })
     }

@@ -189,8 +189,12 @@ async fn sign_and_store_vote(
         let written = write_bundle(request, &json);
         // A vote that was logged is attached even if its file could not be written.
         let attached = if request.attach {
-            let attached = prepared.attach(registry, &attestation, &request.store, &request.slot, &json).await;
-            Some(attached.map_err(|error| if written.is_err() { nowhere_stored(request, error) } else { error })?)
+            let attached =
+                prepared.attach(registry, &attestation, &request.store, &request.slot, &json).await;
+            Some(
+                attached
+                    .map_err(|error| if written.is_err() { nowhere_stored(request, error) } else { error })?,
+            )
         } else {
             None
         };
@@ -396,7 +400,8 @@ impl Ready {
     ) -> Result<Attached, Error> {
         let has_referrers_api = self.found.by_api;
         let target = BundleTarget { repository: store, subject: &self.subject, slot, has_referrers_api };
-        attach(registry, target, bundle, attestation.statement().predicate_type(), attestation.earliest()).await
+        attach(registry, target, bundle, attestation.statement().predicate_type(), attestation.earliest())
+            .await
     }
 }
 

@@ -67,11 +67,7 @@ pub(crate) async fn has(
     Ok(is_stored(contract, &settled, settled.proven(&roots).await))
 }
 
-fn is_stored(
-    contract: &Contract,
-    settled: &Settled<'_>,
-    answered: Result<Proven, Error>,
-) -> ContractAnswer {
+fn is_stored(contract: &Contract, settled: &Settled<'_>, answered: Result<Proven, Error>) -> ContractAnswer {
     let address = shown(&contract.address);
     let refused = |reason, detail| ContractAnswer::Unusable(LogProblem::Refused(Refusal { reason, detail }));
     match answered {

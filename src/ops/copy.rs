@@ -89,7 +89,8 @@ async fn copy_child(
             let slot = slot(context, attestation)?;
             let (kind, time) = (attestation.predicate_type(), attestation.seen().map(|(first, _)| first));
             due.push(async move {
-                let target = BundleTarget { repository: to, subject: child, slot: &slot, has_referrers_api: listed };
+                let target =
+                    BundleTarget { repository: to, subject: child, slot: &slot, has_referrers_api: listed };
                 attach(&context.registry, target, bundle, kind, time).await
             });
             copied.push(said);

@@ -122,7 +122,10 @@ impl Inspection<'_> {
                     let artifact_type = manifest.and_then(|manifest| manifest.artifact_type);
                     Ok((self.image(raw).await?, artifact_type))
                 }
-                None => Ok::<_, Error>((ManifestContent::Unreadable("the registry does not have it".to_owned()), None)),
+                None => Ok::<_, Error>((
+                    ManifestContent::Unreadable("the registry does not have it".to_owned()),
+                    None,
+                )),
             }
         };
         let collected = async { self.collect(child.digest, self.listed(child.digest).await?).await };

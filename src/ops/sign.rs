@@ -303,7 +303,8 @@ pub(super) async fn attach(
         let time = time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
         ("org.opencontainers.image.created".to_owned(), time)
     }));
-    let attached = registry.attach(has_referrers_api, repository, subject, slot, bundle, annotations.collect()).await?;
+    let attached =
+        registry.attach(has_referrers_api, repository, subject, slot, bundle, annotations.collect()).await?;
     Ok(Attached {
         manifest: attached.manifest,
         place: match attached.place {
