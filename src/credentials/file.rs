@@ -84,6 +84,25 @@ pub(super) async fn login(bytes: &[u8], repository: &Repository) -> Result<Optio
     if problems.is_empty() { Ok(None) } else { Err(problems.join("; ")) }
 }
 
+/// The entries of `auths`. Empty if the bytes are not a configuration.
+fn parse_entries(bytes: &[u8]) -> BTreeMap<String, Value> {
+    let config = serde_json::from_slice::<Config>(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes));
+    config.ok().and_then(|config| config.auths).unwrap_or_default()
+}
+
+/// A configuration with only the entries that contain a login. `None` if there is no such entry.
+pub(super) fn extract_logins(bytes: &[u8]) -> Option<Secret> {
+    let mut entries = parse_entries(bytes);
+    entries.retain(|_, entry| matches!(from_entry(entry), Ok(Some(_))));
+    (!entries.is_empty()).then(|| Secret::new(serde_json::json!({ "auths": entries }).to_string()))
+}
+
+/// The passwords and tokens of a configuration.
+pub(super) fn list_secrets(bytes: &[u8]) -> Vec<Secret> {
+    let logins = parse_entries(bytes).into_values().filter_map(|entry| from_entry(&entry).ok().flatten());
+    logins.filter_map(Login::into_secret).collect()
+}
+
 /// The login of an entry, if it has one. As in docker, `auth` has precedence over `username` and `password`.
 fn from_entry(entry: &Value) -> Result<Option<Login>, ()> {
     let Some(entry) = Option::<AuthEntry>::deserialize(entry).map_err(drop)? else {

@@ -6,6 +6,7 @@
 mod file;
 mod place;
 pub(crate) mod program;
+pub(crate) mod pull_login;
 mod secret;
 mod source;
 

@@ -48,6 +48,14 @@ impl Login {
     pub(super) fn identity(token: Secret) -> Self {
         Self::Identity(token.trimmed())
     }
+
+    /// The password or the token.
+    pub(crate) fn into_secret(self) -> Option<Secret> {
+        match self {
+            Self::Password { password: secret, .. } | Self::Identity(secret) => Some(secret),
+            Self::Anonymous => None,
+        }
+    }
 }
 
 /// Removes the newline that `echo` and editors add, and the zero bytes with which old versions of docker

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use tokio::process::Command;
 
+use super::build_log::read_end;
 use super::nix::{NO_FLAKE_HINT, Nix, nix_command, store_command};
 use super::nix_store::{Closure, check_origin, has_known_outputs};
 use super::output::BuildFolder;
@@ -106,7 +107,7 @@ impl FlakeBuild<'_> {
     }
 
     fn has_logged_difference(&self) -> bool {
-        self.folder.end_of_log(SEARCHED_LOG_BYTES).is_ok_and(|end| end.contains(NOT_DETERMINISTIC))
+        read_end(&self.folder.log(), SEARCHED_LOG_BYTES).is_ok_and(|end| end.contains(NOT_DETERMINISTIC))
     }
 
     async fn check_origins(&self) -> Result<(), Error> {

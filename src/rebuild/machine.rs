@@ -5,23 +5,26 @@ use std::path::Path;
 use std::time::Duration;
 
 use jiff::SignedDuration;
+use quorate_core::git_address::GitHost;
 use tokio::process::Command;
 
 use super::flake_build::{FlakeBuild, Repetition};
-use super::job::{Job, ResultScope};
+use super::id_mapping::IdMapping;
+use super::job::ResultScope;
 use super::mirror::Mirror;
 use super::nix::Nix;
 use super::output::{BuildFolder, remove};
 use super::programs::{command, logged, text};
-use super::sandbox::{LIMITS_HINT, Sandbox};
+use super::requirements::{require_executable_folder, require_program};
+use super::sandbox::{Conditions, Sandbox};
 use super::unwritable;
+use crate::attestation::Commit;
+use crate::credentials::pull_login::PullLogin;
 use crate::error::Error;
 use crate::image::built::Built;
-use crate::oci::Digest;
+use crate::oci::{Digest, System};
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How much of the end of a failed build's log is shown.
-const SHOWN_LOG_BYTES: u64 = 400;
 const MB: u64 = 1_000_000;
 const GB: u64 = 1_000 * MB;
 
@@ -45,12 +48,28 @@ pub(crate) enum Attempt {
     Second,
 }
 
+/// One build of a commit.
+pub(crate) struct BuildOrder<'a> {
+    pub(crate) mirror: &'a Mirror,
+    pub(crate) git_ref: &'a str,
+    pub(crate) commit: &'a Commit,
+    pub(crate) committer_time: u64,
+    pub(crate) system: System,
+    /// The package of a flake, unless the recipe names one.
+    pub(crate) target: Option<&'a str>,
+    pub(crate) attempt: Attempt,
+    pub(crate) conditions: Conditions,
+}
+
 /// The build settings of this machine.
 #[derive(Debug)]
 pub(crate) struct Machine {
     pub(crate) recipe: Recipe,
     /// `None` in a container or job without secrets.
     pub(crate) sandbox: Option<Sandbox>,
+    /// Further hosts from which submodules and LFS files are fetched.
+    pub(crate) git_hosts: Vec<GitHost>,
+    pub(crate) pull_login: Option<PullLogin>,
     pub(crate) timeout: Duration,
     /// No build starts with less free disk space. A build is stopped at a tenth of it.
     pub(crate) min_free_gb: u64,
@@ -61,7 +80,13 @@ impl Machine {
     pub(crate) fn fingerprint(&self) -> Digest {
         let sandbox =
             self.sandbox.as_ref().map(|sandbox| (sandbox.network, &sandbox.mounts, &sandbox.variables));
-        Digest::of(format!("{:?} {sandbox:?} {:?}", self.recipe, self.timeout).as_bytes())
+        let mut settings = format!("{:?} {sandbox:?} {:?}", self.recipe, self.timeout);
+        if let Recipe::Command(_) = self.recipe {
+            let has_ids =
+                self.sandbox.iter().any(|sandbox| matches!(sandbox.ids, Some(IdMapping::Subordinate(_))));
+            settings = format!("{settings} {has_ids} {:?} {}", self.git_hosts, self.pull_login.is_some());
+        }
+        Digest::of(settings.as_bytes())
     }
 
     /// The git refs for which the result of one build is valid.
@@ -72,12 +97,37 @@ impl Machine {
         }
     }
 
-    /// Checks that builds are isolated from the key.
-    pub(crate) async fn check_isolation(&self) -> Result<(), Error> {
+    /// Checks that this machine can build in the folder `builds`, isolated from the key.
+    pub(crate) async fn check(&self, builds: &Path, tell: &dyn Fn(&str)) -> Result<(), Error> {
+        require_program("git", "git")?;
         match (&self.sandbox, &self.recipe) {
-            (None, _) => Ok(()),
+            (None, Recipe::Flake(..)) => Ok(()),
+            (None, Recipe::Command(_)) => require_executable_folder(builds),
             (Some(sandbox), Recipe::Flake(..)) => Nix::check_sandbox(sandbox).await,
-            (Some(sandbox), Recipe::Command(_)) => sandbox.check().await,
+            (Some(sandbox), Recipe::Command(_)) => {
+                sandbox.check().await?;
+                if let Some(IdMapping::Unusable { fix }) = &sandbox.ids {
+                    tell(&format!("warning: builds get no subordinate IDs, so most Dockerfiles fail: {fix}"));
+                }
+                require_executable_folder(builds)
+            }
+        }
+    }
+
+    /// Removes a folder with builds. Subordinate IDs may own its files.
+    pub(crate) async fn remove_folder(&self, folder: &Path) -> Result<(), Error> {
+        if remove(folder).is_ok() {
+            return Ok(());
+        }
+        self.take_ownership(folder).await?;
+        remove(folder)
+    }
+
+    /// Makes this user the owner of all files that a build has left in a folder.
+    async fn take_ownership(&self, folder: &Path) -> Result<(), Error> {
+        match self.sandbox.as_ref().and_then(|sandbox| sandbox.command_as_owner("chown")) {
+            Some(mut chown) => text(chown.args(["-hR", "0:0"]).arg(folder)).await.map(drop),
+            None => Ok(()),
         }
     }
 
@@ -102,15 +152,14 @@ impl Machine {
         Ok(())
     }
 
-    /// Builds a job in a fresh checkout. After a failure, only the log is left in the folder.
+    /// Builds a commit in a fresh checkout. After a failure, only the log is left in the folder.
     pub(crate) async fn build(
         &self,
-        mirror: &Mirror,
-        job: &Job,
+        order: &BuildOrder<'_>,
         folder: &BuildFolder,
-        attempt: Attempt,
+        tell: &dyn Fn(&str),
     ) -> Result<(), Error> {
-        remove(folder.path())?;
+        self.remove_folder(folder.path()).await?;
         fs::create_dir_all(folder.out()).map_err(unwritable(folder.path()))?;
         let least_space = self.min_free_gb.saturating_mul(GB / 10).max(MB);
         let disk_is_full = async {
@@ -122,7 +171,7 @@ impl Machine {
             }
         };
         let built = tokio::select! {
-            built = Box::pin(self.run_recipe(mirror, job, folder, attempt)) => built,
+            built = Box::pin(self.run_recipe(order, folder, tell)) => built,
             error = disk_is_full => Err(error),
             () = tokio::time::sleep(self.timeout) => {
                 let limit = SignedDuration::try_from(self.timeout).unwrap_or_default();
@@ -131,37 +180,32 @@ impl Machine {
         };
         // On a full disk, the build cannot write the cause to its log.
         let built = built.or_else(|error| self.require_space(folder.path(), least_space).and(Err(error)));
-        let cleaned = remove(&folder.scratch());
+        let cleaned = self.remove_folder(&folder.scratch()).await;
         let Err(error) = built else { return cleaned };
         // The next build removes what is left.
-        let _ = (remove(&folder.out()), fs::remove_file(folder.store_link()));
-        Err(match folder.end_of_log(SHOWN_LOG_BYTES) {
-            Ok(end) if !end.is_empty() && error.causes().is_empty() => error.because(end),
+        let _ = (self.remove_folder(&folder.out()).await, fs::remove_file(folder.store_link()));
+        Err(match folder.last_log_lines().pop() {
+            Some(last) if error.causes().is_empty() => error.because(last),
             _ => error,
         })
     }
 
     async fn run_recipe(
         &self,
-        mirror: &Mirror,
-        job: &Job,
+        order: &BuildOrder<'_>,
         folder: &BuildFolder,
-        attempt: Attempt,
+        tell: &dyn Fn(&str),
     ) -> Result<(), Error> {
-        mirror.checkout(&job.git_ref, &job.commit, &folder.source()).await?;
+        order.mirror.checkout(order.git_ref, order.commit, &folder.source()).await?;
         match &self.recipe {
             Recipe::Command(script) => {
-                let mut shell = shell(self.sandbox.as_ref(), folder).await?;
-                shell
-                    .env("SYSTEM", job.system.as_str())
-                    .env("SOURCE_DATE_EPOCH", job.committer_time.to_string());
-                let built = logged(shell.arg(script), &folder.log()).await;
-                built.map_err(|error| if self.sandbox.is_some() { error.hint(LIMITS_HINT) } else { error })
+                order.mirror.complete_checkout(order.commit, folder, &self.git_hosts, tell).await?;
+                self.run_command(script, order, folder).await
             }
             Recipe::Flake(nix, package) => {
-                let attribute = &attribute(package.as_ref(), job)?;
+                let attribute = &attribute(package.as_deref(), order)?;
                 let flake = FlakeBuild { nix, folder, attribute, sandbox: self.sandbox.as_ref() };
-                let stored = match attempt {
+                let stored = match order.attempt {
                     Attempt::First => flake.build().await?,
                     Attempt::Retry => flake.build_again().await?,
                     Attempt::Second => match flake.repeat().await? {
@@ -178,6 +222,24 @@ impl Machine {
         }
     }
 
+    async fn run_command(
+        &self,
+        script: &str,
+        order: &BuildOrder<'_>,
+        folder: &BuildFolder,
+    ) -> Result<(), Error> {
+        if let Some(login) = &self.pull_login {
+            folder.write_login(login)?;
+        }
+        let mut shell = shell(self.sandbox.as_ref(), folder, order.conditions).await?;
+        shell.env("SYSTEM", order.system.as_str()).env("SOURCE_DATE_EPOCH", order.committer_time.to_string());
+        logged(shell.arg(script), &folder.log()).await.map_err(|error| match &self.sandbox {
+            Some(sandbox) => error.hint(sandbox.describe_limits(&folder.last_log_lines())),
+            None => error,
+        })?;
+        self.take_ownership(&folder.out()).await
+    }
+
     /// Runs the result of `streamLayeredImage`, which is code of the project.
     async fn print_image(&self, program: &Path, folder: &BuildFolder) -> Result<(), Error> {
         if let Some(sandbox) = &self.sandbox {
@@ -185,27 +247,32 @@ impl Machine {
         }
         // The result of a flake is used for all refs of the commit, so the program must not find the ref.
         remove(&folder.source().join(".git"))?;
-        let mut shell = shell(self.sandbox.as_ref(), folder).await?;
+        let mut shell = shell(self.sandbox.as_ref(), folder, Conditions::Usual).await?;
         logged(shell.arg("\"$PROGRAM\" >\"$RESULT\"").env("PROGRAM", program), &folder.log()).await
     }
 }
 
 /// A shell in the checkout. The script is its next argument.
-async fn shell(sandbox: Option<&Sandbox>, folder: &BuildFolder) -> Result<Command, Error> {
+async fn shell(
+    sandbox: Option<&Sandbox>,
+    folder: &BuildFolder,
+    conditions: Conditions,
+) -> Result<Command, Error> {
     if let Some(sandbox) = sandbox {
-        return sandbox.shell(folder).await;
+        return sandbox.shell(folder, conditions).await;
     }
     let mut shell = command("sh");
     shell.arg("-euc").current_dir(folder.source()).env("RESULT", folder.image());
+    shell.envs(folder.login_variables(&folder.login()));
     Ok(shell)
 }
 
-/// The flake attribute of a job. A name with `SYSTEM` or a system in it is a whole attribute path.
-fn attribute(package: Option<&String>, job: &Job) -> Result<String, Error> {
-    let name = package.or(job.target.as_ref()).ok_or_else(|| {
+/// The flake attribute of a build. A name with `SYSTEM` or a system in it is a whole attribute path.
+fn attribute(package: Option<&str>, order: &BuildOrder<'_>) -> Result<String, Error> {
+    let name = package.or(order.target).ok_or_else(|| {
         Error::request("the votes name no target, so the package to build is not known")
             .hint("add `--package NAME` for a flake, or `--build COMMAND`")
     })?;
-    let name = name.replace("SYSTEM", job.system.as_str());
-    Ok(if name.contains(job.system.as_str()) { name } else { format!("packages.{}.{name}", job.system) })
+    let name = name.replace("SYSTEM", order.system.as_str());
+    Ok(if name.contains(order.system.as_str()) { name } else { format!("packages.{}.{name}", order.system) })
 }

@@ -3,19 +3,18 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use tokio::process::Command;
+use quorate_core::git_address::{GitAddress, GitAddressError, GitHost};
 
+use super::checkout::{CheckoutCompletion, WorkingTree};
+use super::git::{FETCHED_REFS, create_bare_repository, local_git, local_git_in, run_fetch, user_git};
+use super::output::BuildFolder;
 use super::programs::{command, hash_output, text};
+use super::requirements::require_program;
 use crate::attestation::Commit;
 use crate::error::Error;
 use crate::oci::Digest;
-use crate::process::keep_variables;
 
-const FETCH_TIMEOUT: Duration = Duration::from_secs(30 * 60);
-/// Git hosts also serve the commits of pull requests, under other refs.
-const FETCHED_REFS: [&str; 2] = ["+refs/heads/*:refs/heads/*", "+refs/tags/*:refs/tags/*"];
 /// The name and time of a ref, and the ID and time of its commit. `*` follows an annotated tag.
 const REF_FORMAT: &str = "--format=%(refname) %(creatordate:unix) \
     %(if)%(*objectname)%(then)%(*objectname) %(*committerdate:unix)%(else)%(objectname) %(committerdate:unix)%(end)";
@@ -47,9 +46,15 @@ impl GitRef {
     }
 }
 
-/// A bare repository that has just been fetched.
+/// A repository from which checkouts are made.
 pub(crate) struct Mirror {
     folder: PathBuf,
+    /// The address that was fetched.
+    origin: Result<GitAddress, GitAddressError>,
+    /// The host in the source's name, if `origin` is a copy on another host.
+    named_host: Option<GitHost>,
+    /// The user's working tree, if `folder` belongs to it.
+    own_copy: Option<PathBuf>,
     pub(crate) refs: BTreeSet<GitRef>,
     /// The tags that were created or moved since the last fetch.
     pub(crate) new_tags: Vec<String>,
@@ -57,45 +62,84 @@ pub(crate) struct Mirror {
 
 impl Mirror {
     /// Fetches a repository into the locked state folder. Git uses the logins and settings of the user.
-    pub(crate) async fn fetch(state: &Path, url: &str) -> Result<Self, Error> {
+    pub(crate) async fn fetch(state: &Path, url: &str, source_uri: Option<&str>) -> Result<Self, Error> {
+        require_program("git", "git")?;
         let folder = state.join("git").join(Digest::of(url.as_bytes()).hex());
         remove_locks(&folder);
-        text(local_git().args(["init", "--quiet", "--bare", "--template="]).arg(&folder)).await?;
+        create_bare_repository(&folder).await?;
         let before = refs(&folder).await?;
-        let mut fetch = command("git");
-        fetch.arg("--git-dir").arg(&folder).env("GIT_TERMINAL_PROMPT", "0");
-        fetch
-            .args(["-c", "gc.autoDetach=false", "fetch", "--quiet", "--prune", "--no-tags", "--", url])
-            .args(FETCHED_REFS);
-        let fetched = tokio::time::timeout(FETCH_TIMEOUT, text(&mut fetch)).await;
-        fetched.unwrap_or_else(|_| Err(Error::undecided("git took longer than 30 minutes"))).map_err(
-            |error| {
-                // The URL may contain a login.
-                Error::undecided("cannot fetch the source")
-                    .because(error)
-                    .hint("check that `git clone` works for this user; `--source URL` names another address")
-            },
-        )?;
+        let fetch = ["fetch", "--quiet", "--prune", "--no-tags", "--", url];
+        run_fetch(user_git(&folder).args(fetch).args(FETCHED_REFS)).await.map_err(|error| {
+            // The URL may contain a login.
+            Error::undecided("cannot fetch the source")
+                .because(error)
+                .hint("check that `git clone` works for this user; `--source URL` names another address")
+        })?;
         let refs = refs(&folder).await?;
         let new_tags = refs.difference(&before).filter(|new| new.is_tag() && !before.is_empty());
         let new_tags = new_tags.map(|new| new.name.clone()).collect();
-        Ok(Self { folder, refs, new_tags })
+        let named_host = source_uri.and_then(|uri| uri.trim_start_matches("git+").parse().ok());
+        Ok(Self { folder, origin: parse_source(url), named_host, own_copy: None, refs, new_tags })
+    }
+
+    /// The repository of a working tree, and its `HEAD`: as its newest tag, or else as `HEAD`.
+    pub(crate) async fn of_checkout(checkout: &Path) -> Result<(Self, GitRef), Error> {
+        require_program("git", "git")?;
+        let read = async |arguments: &[&str]| {
+            let line = text(command("git").current_dir(checkout).args(arguments)).await?;
+            Ok::<_, Error>(line.trim_end_matches('\n').to_owned())
+        };
+        let no_commit = |error| {
+            Error::request("this folder is not a git checkout with a commit")
+                .because(error)
+                .hint("run the command in the project, after `git commit`")
+        };
+        let top = read(&["rev-parse", "--show-toplevel"]).await.map_err(no_commit)?;
+        let head = read(&["log", "-1", "--no-show-signature", "--format=HEAD %ct %H %ct"])
+            .await
+            .map_err(no_commit)?;
+        let head = GitRef::parse(&head).ok_or_else(|| no_commit(Error::request("git names no commit")))?;
+        let folder = PathBuf::from(read(&["rev-parse", "--absolute-git-dir"]).await?);
+        let url = read(&["config", "remote.origin.url"]).await.unwrap_or_else(|_| top.clone());
+        let refs = refs(&folder).await?;
+        let tag = refs.iter().rfind(|one| one.is_tag() && one.commit == head.commit).cloned();
+        let (origin, own_copy) = (parse_source(&url), Some(top.into()));
+        Ok((
+            Self { folder, origin, named_host: None, own_copy, refs, new_tags: Vec::new() },
+            tag.unwrap_or(head),
+        ))
     }
 
     /// Makes a shallow checkout of a commit, with only one ref, as CI jobs do.
     pub(super) async fn checkout(&self, git_ref: &str, commit: &Commit, folder: &Path) -> Result<(), Error> {
         text(local_git().args(["init", "--quiet", "--template="]).arg(folder)).await?;
         let fetch = ["fetch", "--quiet", "--depth=1", "--no-tags", "--update-head-ok", "--"];
-        text(
-            local_git()
-                .current_dir(folder)
-                .args(fetch)
-                .arg(&self.folder)
-                .arg(format!("+{git_ref}:{git_ref}")),
-        )
-        .await?;
+        let refspec = if git_ref == "HEAD" { git_ref.to_owned() } else { format!("+{git_ref}:{git_ref}") };
+        text(local_git_in(folder).args(fetch).arg(&self.folder).arg(refspec)).await?;
         let checkout = ["checkout", "--quiet", "--force", "--detach", commit.as_str()];
-        text(local_git().current_dir(folder).args(checkout)).await.map(drop)
+        text(local_git_in(folder).args(checkout)).await.map(drop)
+    }
+
+    /// Adds the submodules and LFS files to the checkout of a build. They come from the source's host or `other_hosts`.
+    pub(super) async fn complete_checkout(
+        &self,
+        commit: &Commit,
+        folder: &BuildFolder,
+        other_hosts: &[GitHost],
+        tell: &dyn Fn(&str),
+    ) -> Result<(), Error> {
+        let own_hosts = self.origin.iter().filter_map(GitAddress::host).chain(&self.named_host);
+        let hosts = own_hosts.chain(other_hosts).cloned().collect();
+        let project = WorkingTree {
+            folder: folder.source(),
+            prefix: String::new(),
+            commit: commit.to_string(),
+            origin: self.origin.clone(),
+            own_copy: self.own_copy.clone(),
+        };
+        CheckoutCompletion { hosts, staging: folder.scratch().join("fetched.git"), tell }
+            .complete(project)
+            .await
     }
 
     /// The digest of `flake.lock`, if the commit has this file.
@@ -107,12 +151,9 @@ impl Mirror {
     }
 }
 
-/// Git without settings, so that no filter or hook runs, and no line ends change.
-fn local_git() -> Command {
-    let mut git = command("git");
-    keep_variables(&mut git, |_| false);
-    git.env("GIT_CONFIG_NOSYSTEM", "1");
-    git
+/// The address of a source, which may be a relative path.
+fn parse_source(url: &str) -> Result<GitAddress, GitAddressError> {
+    url.parse().or_else(|error| Path::new(url).canonicalize().map_err(|_| error)?.to_string_lossy().parse())
 }
 
 async fn refs(folder: &Path) -> Result<BTreeSet<GitRef>, Error> {

@@ -2,17 +2,25 @@
 //!
 //! ```text
 //! mirror             the refs of a git repository, and fresh checkouts
+//! checkout           their submodules, LFS files and file modes
 //! machine            one build, within limits of time and disk space
+//!   requirements     what the machine needs, and the fix for each fault
 //!   sandbox          by a command
+//!   id_mapping       its users and groups
 //!   flake_build      by a flake
 //!   nix, nix_store   the Nix of this machine, and the origin of its store paths
-//! programs           runs git, Nix and the sandbox
+//! programs, git      run git, Nix and the sandbox
 //! output             the folder of a build, read as untrusted input
+//! build_log          the lines that explain a failed build
 //! state              results, failures and notifications of earlier runs
 //! work_list          the jobs that the signing half passes to the building half
 //! ```
 
+mod build_log;
+mod checkout;
 mod flake_build;
+mod git;
+pub(crate) mod id_mapping;
 pub(crate) mod job;
 pub(crate) mod machine;
 pub(crate) mod mirror;
@@ -20,6 +28,7 @@ pub(crate) mod nix;
 mod nix_store;
 pub(crate) mod output;
 mod programs;
+mod requirements;
 pub(crate) mod sandbox;
 pub(crate) mod state;
 pub(crate) mod work_list;

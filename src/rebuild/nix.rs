@@ -3,7 +3,8 @@
 use tokio::process::Command;
 
 use super::programs::{NETWORK_VARIABLES, command, text};
-use super::sandbox::{ISOLATION_HINT, Sandbox};
+use super::requirements::{describe_namespace_fix, require_program};
+use super::sandbox::Sandbox;
 use crate::error::Error;
 use crate::process::keep_variables;
 
@@ -24,10 +25,11 @@ impl Nix {
     pub(super) async fn check_sandbox(sandbox: &Sandbox) -> Result<(), Error> {
         let settings = text(nix_command(None).arg("show-config")).await;
         let settings = settings.map_err(|error| error.hint(NO_FLAKE_HINT))?;
+        require_program("bwrap", "bubblewrap")?;
         text(nix_command(Some(sandbox)).arg("--version")).await.map_err(|error| {
             Error::request("this machine cannot hide the key from a flake")
                 .because(error)
-                .hint(ISOLATION_HINT)
+                .hint(describe_namespace_fix())
         })?;
         match settings.lines().find(|line| line.starts_with("sandbox = ") && *line != "sandbox = true") {
             Some(line) => Err(Error::request(format!("Nix has `{line}`, so a build could read the key")).hint(

@@ -1,12 +1,14 @@
 //! The folder of one build. The code that was built controls its content.
 
-use std::fs::{self, File, Permissions};
-use std::io::{self, Read as _, Seek as _, SeekFrom};
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::fs::{self, DirBuilder, Permissions};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
+use super::build_log::read_last_lines;
 use super::unwritable;
 use crate::attestation::Content;
+use crate::credentials::pull_login::PullLogin;
 use crate::error::Error;
 use crate::files;
 use crate::image::built::Built;
@@ -16,6 +18,7 @@ use crate::registry::Registry;
 
 /// A larger result is refused. A sparse file needs no disk space, but hashing it could take days.
 const MAX_RESULT_GIB: u64 = 64;
+const LOGIN_FILE: &str = "config.json";
 const UNSTABLE_STEP: &str = "unstable-step";
 const NOT_REPEATABLE: &str = "not-repeatable";
 
@@ -49,6 +52,25 @@ impl BuildFolder {
 
     pub(super) fn source(&self) -> PathBuf {
         self.scratch().join("source")
+    }
+
+    /// The folder with the build's copy of `--pull-login`.
+    pub(super) fn login(&self) -> PathBuf {
+        self.scratch().join("login")
+    }
+
+    pub(super) fn write_login(&self, login: &PullLogin) -> Result<(), Error> {
+        let folder = self.login();
+        DirBuilder::new().mode(0o700).create(&folder).map_err(unwritable(&folder))?;
+        fs::write(folder.join(LOGIN_FILE), login.config().expose()).map_err(unwritable(&folder))
+    }
+
+    /// The variables with which build tools find the login, if there is one. The build sees its folder at `seen_at`.
+    pub(super) fn login_variables(&self, seen_at: &Path) -> Vec<(&'static str, PathBuf)> {
+        if files::is_absent(&self.login().join(LOGIN_FILE)) {
+            return Vec::new();
+        }
+        vec![("DOCKER_CONFIG", seen_at.to_owned()), ("REGISTRY_AUTH_FILE", seen_at.join(LOGIN_FILE))]
     }
 
     pub(super) fn out(&self) -> PathBuf {
@@ -97,12 +119,9 @@ impl BuildFolder {
         self.0.join("complete").exists()
     }
 
-    pub(super) fn end_of_log(&self, bytes: u64) -> io::Result<String> {
-        let mut log = File::open(self.log())?;
-        log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(bytes)))?;
-        let mut end = Vec::new();
-        log.take(bytes).read_to_end(&mut end)?;
-        Ok(String::from_utf8_lossy(&end).trim().to_owned())
+    /// The last whole lines of the log, safe to print.
+    pub(crate) fn last_log_lines(&self) -> Vec<String> {
+        read_last_lines(&self.log()).unwrap_or_default()
     }
 
     /// Reads the result of the build.

@@ -1,7 +1,8 @@
 //! Runs the programs of a build. Each one ends with all its children when the step that waits for it ends.
 
 use std::fs::File;
-use std::path::Path;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use ring::digest::{Context, SHA256};
@@ -37,11 +38,47 @@ pub(super) fn command(program: &str) -> Command {
     command
 }
 
+/// The file on `PATH` that a shell would run. Relative folders are left out.
+pub(super) fn find_program(name: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/local/bin:/usr/bin:/bin".into());
+    let is_program = |file: &PathBuf| {
+        file.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+    };
+    std::env::split_paths(&path)
+        .filter(|folder| folder.is_absolute())
+        .map(|folder| folder.join(name))
+        .find(is_program)
+}
+
 /// Runs a program, and returns its output.
 pub(super) async fn text(command: &mut Command) -> Result<String, Error> {
     let mut output = Vec::new();
     stream_output(command, |chunk| append_up_to(MAX_TEXT_BYTES, &mut output, chunk)).await?;
     Ok(String::from_utf8_lossy(&output).into_owned())
+}
+
+/// Runs a program that ends each record with a zero byte, and returns the records that are `kept`.
+pub(super) async fn records(
+    command: &mut Command,
+    kept: impl Fn(&str) -> bool,
+) -> Result<Vec<String>, Error> {
+    let (mut records, mut record, mut room) = (Vec::new(), Vec::new(), MAX_TEXT_BYTES);
+    stream_output(command, |chunk| {
+        for part in chunk.split_inclusive(|byte| *byte == 0) {
+            append_up_to(room, &mut record, part)?;
+            if record.pop_if(|byte| *byte == 0).is_some() {
+                let text = String::from_utf8_lossy(&record).into_owned();
+                if kept(&text) {
+                    room -= record.len() + 1;
+                    records.push(text);
+                }
+                record.clear();
+            }
+        }
+        Ok(())
+    })
+    .await?;
+    Ok(records)
 }
 
 /// Runs a program, and returns the digest of its output, which may have any size.

@@ -1,4 +1,6 @@
 //! Runs a build command where it cannot read the key, the registry login or other builds.
+//!
+//! bubblewrap makes the mounts. The command is root of a second user namespace, which cannot change them.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,29 +8,39 @@ use std::path::{Path, PathBuf};
 
 use tokio::process::Command;
 
+use super::build_log::find_missing_program;
+use super::id_mapping::{IdMapping, NOBODY, is_root};
 use super::output::BuildFolder;
-use super::programs::{NETWORK_VARIABLES, command, text};
+use super::programs::{NETWORK_VARIABLES, command, find_program, text};
+use super::requirements::{describe_namespace_fix, require_program};
 use super::unwritable;
 use crate::error::Error;
 use crate::process::keep_variables;
 
 /// The programs of the machine and their settings. A build can read these paths.
-const SYSTEM_PATHS: [&str; 25] = [
+const SYSTEM_PATHS: &[&str] = &[
     "/bin",
     "/etc/alternatives",
     "/etc/ca-certificates",
     "/etc/containers/policy.json",
     "/etc/containers/registries.conf",
     "/etc/containers/registries.conf.d",
+    "/etc/crypto-policies",
     "/etc/group",
     "/etc/hosts",
     "/etc/ld.so.cache",
+    // `settings.xml` is left out, because it can contain passwords.
+    "/etc/maven/logging",
+    "/etc/maven/m2.conf",
     "/etc/nsswitch.conf",
     "/etc/os-release",
     "/etc/passwd",
     "/etc/pki/ca-trust",
     "/etc/pki/tls/certs",
+    "/etc/protocols",
     "/etc/resolv.conf",
+    "/etc/services",
+    "/etc/ssl/cert.pem",
     "/etc/ssl/certs",
     "/etc/static/ssl",
     "/lib",
@@ -40,23 +52,33 @@ const SYSTEM_PATHS: [&str; 25] = [
     "/sys",
     "/usr",
 ];
-/// The user and group of builds that root starts. Root could change kernel settings in `/proc`, even without capabilities.
-const NOBODY: &str = "65534";
-/// Settings with which buildah and tar work in a namespace that has only one user.
-const SINGLE_USER_SETTINGS: [(&str, &str); 4] = [
-    ("BUILDAH_ISOLATION", "chroot"),
-    ("STORAGE_DRIVER", "vfs"),
-    ("STORAGE_OPTS", "vfs.ignore_chown_errors=true"),
-    ("TAR_OPTIONS", "--no-same-owner"),
-];
+/// How the folders in `/etc` begin to which Java in `/usr` has links, such as `java-17-openjdk`.
+const JAVA_SETTINGS_PREFIX: &str = "java";
+/// Programs that are often installed by hand, outside of `/usr`. A build can run those on `PATH`.
+const BUILDKIT_PROGRAMS: [&str; 4] = ["buildctl", "buildkit-runc", "buildkitd", "runc"];
+/// Settings with which buildah and tar work in a user namespace.
+const NAMESPACE_SETTINGS: [(&str, &str); 3] =
+    [("BUILDAH_ISOLATION", "chroot"), ("STORAGE_DRIVER", "vfs"), ("TAR_OPTIONS", "--no-same-owner")];
+/// The setting with which buildah works in a namespace that has only one user.
+const SINGLE_USER_SETTING: (&str, &str) = ("STORAGE_OPTS", "vfs.ignore_chown_errors=true");
+/// Removes `nodev` and `nosuid` from the writable mounts. Otherwise, the kernel refuses buildah's mounts for `RUN`. This
+/// permits nothing: a user namespace cannot create devices, and bubblewrap sets `no_new_privs`.
+const RELAX_MOUNTS: &str = "for folder in /dev /build/*/ /tmp /var /var/tmp; do \
+    test -w \"$folder\" && mount -o remount,bind,dev,suid \"$folder\" 2>/dev/null; done; exec sh \"$@\"";
+/// The folder with `--pull-login`.
+const LOGIN_FOLDER: &str = "/build/login";
 
 /// The hint for a failed command.
-pub(super) const LIMITS_HINT: &str = "the build sees only its checkout and the programs in /usr; allow more with \
+const LIMITS_HINT: &str = "the build sees only its checkout and the programs in /usr; allow more with \
     `--network`, `--mount PATH` or `--pass-env NAME`";
 
-/// The hint for a machine on which bubblewrap does not work.
-pub(super) const ISOLATION_HINT: &str = "install bubblewrap and allow user namespaces; or use two containers: \
-    `--build-only DIR` without the key, then `--sign-only DIR`";
+/// The surroundings of a build that must not change its result.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Conditions {
+    Usual,
+    /// Other paths, another host name and another time zone, as on another builder.
+    Varied,
+}
 
 /// What a build may use in addition to its checkout.
 #[derive(Debug, Clone)]
@@ -68,20 +90,36 @@ pub(crate) struct Sandbox {
     pub(crate) variables: Vec<String>,
     /// Files and folders that the build must not read.
     pub(crate) secrets: Vec<PathBuf>,
+    /// `None` for a flake, which needs only one user.
+    pub(crate) ids: Option<IdMapping>,
 }
 
 impl Sandbox {
-    fn readable(&self) -> impl Iterator<Item = &Path> {
-        let system = SYSTEM_PATHS.iter().map(Path::new).filter(|path| path.exists());
-        system.chain(self.mounts.iter().map(PathBuf::as_path))
+    fn readable(&self) -> Vec<PathBuf> {
+        let settings = fs::read_dir("/etc").into_iter().flatten().flatten();
+        let java =
+            settings.filter(|entry| entry.file_name().to_string_lossy().starts_with(JAVA_SETTINGS_PREFIX));
+        let system = SYSTEM_PATHS.iter().map(PathBuf::from).chain(java.map(|entry| entry.path()));
+        let mut paths: Vec<PathBuf> =
+            system.filter(|path| path.exists()).chain(self.mounts.clone()).collect();
+        for program in BUILDKIT_PROGRAMS.into_iter().filter_map(find_program) {
+            // The program on `PATH` can be a link to another folder.
+            for file in program.canonicalize().into_iter().chain([program.clone()]) {
+                if !paths.iter().any(|path| file.starts_with(path)) {
+                    paths.push(file);
+                }
+            }
+        }
+        paths
     }
 
     /// Checks that no secret is below a readable path, and that this machine can isolate builds.
     pub(super) async fn check(&self) -> Result<(), Error> {
+        let readable = self.readable();
         for secret in self.secrets.iter().filter_map(|path| path.canonicalize().ok()) {
             let contains_secret =
-                |path: &&Path| path.canonicalize().is_ok_and(|path| secret.starts_with(path));
-            if let Some(readable) = self.readable().find(contains_secret) {
+                |path: &&PathBuf| path.canonicalize().is_ok_and(|path| secret.starts_with(path));
+            if let Some(readable) = readable.iter().find(contains_secret) {
                 let (secret, readable) = (secret.display(), readable.display());
                 return Err(Error::request(format!(
                     "a build could read `{secret}`, because it is in `{readable}`"
@@ -89,9 +127,32 @@ impl Sandbox {
                 .hint("keep keys, logins and the state folder outside of /usr and of each `--mount`"));
             }
         }
-        text(self.bubblewrap(&[]).arg("true")).await.map(drop).map_err(|error| {
-            Error::request("this machine cannot isolate a build command").because(error).hint(ISOLATION_HINT)
+        require_program("bwrap", "bubblewrap")?;
+        require_program("unshare", "util-linux")?;
+        text(self.bubblewrap(&[], "localhost").arg("true")).await.map(drop).map_err(|error| {
+            Error::request("this machine cannot isolate a build command")
+                .because(error)
+                .hint(describe_namespace_fix())
         })
+    }
+
+    /// The hint for a command that failed with these last lines.
+    pub(super) fn describe_limits(&self, log: &[String]) -> String {
+        let readable = self.readable();
+        let hidden = find_missing_program(log).and_then(find_program).and_then(|program| {
+            let files = [program.canonicalize().ok()?, program];
+            files.into_iter().find(|file| !readable.iter().any(|path| file.starts_with(path)))
+        });
+        let mount = hidden.as_deref().and_then(|program| {
+            let (folder, program) = (program.parent()?.display(), program.display());
+            Some(format!(
+                "the build cannot see `{program}`: add `--mount {folder}`, or the folder of its toolchain"
+            ))
+        });
+        let ids = self.ids.as_ref().and_then(IdMapping::fix);
+        let ids =
+            ids.map(|fix| format!("base images, `RUN`, `USER` and `chown` need subordinate IDs: {fix}"));
+        mount.into_iter().chain(ids).chain([LIMITS_HINT.to_owned()]).collect::<Vec<_>>().join("; ")
     }
 
     /// A program that sees this machine, except for the secret files and other processes.
@@ -114,15 +175,20 @@ impl Sandbox {
     }
 
     /// A shell in the checkout of a build. The script is its next argument, and writes the image to `$RESULT`.
-    pub(super) async fn shell(&self, folder: &BuildFolder) -> Result<Command, Error> {
+    pub(super) async fn shell(&self, folder: &BuildFolder, conditions: Conditions) -> Result<Command, Error> {
+        let [source, home, host_name] = match conditions {
+            Conditions::Usual => ["/build/source", "/build/home", "localhost"],
+            Conditions::Varied => ["/build/other-checkout", "/build/other-user", "other.localhost"],
+        };
         let scratch = |name: &str| folder.scratch().join(name);
         let writable = [
-            (scratch("home"), "/build/home"),
+            (scratch("home"), home),
             (scratch("tmp"), "/tmp"),
             (scratch("run"), "/run"),
             (scratch("var"), "/var"),
             (scratch("tmp"), "/var/tmp"),
-            (folder.source(), "/build/source"),
+            (folder.login(), LOGIN_FOLDER),
+            (folder.source(), source),
             (folder.out(), "/build/out"),
         ];
         for (path, _) in &writable {
@@ -132,50 +198,63 @@ impl Sandbox {
             let owner = format!("{NOBODY}:{NOBODY}");
             text(command("chown").args(["-hR", &owner]).args([folder.scratch(), folder.out()])).await?;
         }
-        let mut shell = self.bubblewrap(&writable);
-        shell.env("HOME", "/build/home").env("RESULT", "/build/out/result").envs(SINGLE_USER_SETTINGS);
-        shell.args(["sh", "-c", "cd /build/source && exec sh -euc \"$0\""]);
+        let mut shell = self.bubblewrap(&writable, host_name);
+        shell.env("HOME", home).env("RESULT", "/build/out/result").envs(NAMESPACE_SETTINGS);
+        shell.envs(folder.login_variables(Path::new(LOGIN_FOLDER)));
+        shell.envs((conditions == Conditions::Varied).then_some(("TZ", "UTC-13")));
+        shell.args(["sh", "-c", &format!("cd {source} && exec sh -euc \"$0\"")]);
         Ok(shell)
     }
 
+    /// A program that may change all files of a build. `None` if this process may do that.
+    pub(super) fn command_as_owner(&self, program: &str) -> Option<Command> {
+        match &self.ids {
+            Some(IdMapping::Subordinate(ids)) if !is_root() => Some(ids.command_as_owner(program)),
+            _ => None,
+        }
+    }
+
     /// The sandbox, without the program to run in it.
-    fn bubblewrap(&self, writable: &[(PathBuf, &str)]) -> Command {
-        let mut sandbox = command("bwrap");
+    fn bubblewrap(&self, writable: &[(PathBuf, &str)], host_name: &str) -> Command {
+        let mut sandbox = self.command_as_owner("bwrap").unwrap_or_else(|| command("bwrap"));
         keep_variables(&mut sandbox, |name| {
             self.variables.iter().any(|kept| kept == name)
                 || self.network && NETWORK_VARIABLES.contains(&name)
         });
         sandbox.args(["--unshare-ipc", "--unshare-pid", "--unshare-uts", "--unshare-cgroup-try"]);
         sandbox.args((!self.network).then_some("--unshare-net"));
-        sandbox.args(["--die-with-parent", "--new-session", "--hostname", "localhost", "--chdir", "/"]);
+        sandbox.args(["--die-with-parent", "--new-session", "--hostname", host_name, "--chdir", "/"]);
         sandbox.args(["--proc", "/proc", "--dev", "/dev", "--chmod", "1777", "/dev/shm", "--dir", "/build"]);
         for (path, inside) in writable {
             sandbox.arg("--bind").arg(path).arg(inside);
         }
+        let readable = self.readable();
         // Without `--dir`, only their owner could enter these folders.
-        for parent in self.readable().flat_map(|path| path.ancestors().skip(1)).collect::<BTreeSet<_>>() {
+        for parent in readable.iter().flat_map(|path| path.ancestors().skip(1)).collect::<BTreeSet<_>>() {
             sandbox.arg("--dir").arg(parent);
         }
-        for path in self.readable() {
+        for path in &readable {
             sandbox.arg("--ro-bind").args([path, path]);
         }
+        if let Some(IdMapping::Subordinate(ids)) = &self.ids {
+            // bubblewrap covers parts of `/proc`. Then a container runtime cannot mount its own.
+            sandbox.args(["--dir", "/tmp", "unshare", "--mount-proc", "sh", "-c", RELAX_MOUNTS, "sh"]);
+            sandbox.args(ids.enter_build()).args(["unshare", "--mount"]);
+            return sandbox;
+        }
         if is_root() {
+            let nobody = NOBODY.to_string();
             sandbox.args([
                 "setpriv",
                 "--reuid",
-                NOBODY,
+                &nobody,
                 "--regid",
-                NOBODY,
+                &nobody,
                 "--clear-groups",
                 "--inh-caps=-all",
             ]);
         }
-        // buildah needs the capabilities of a user namespace. In a second namespace, they cannot change the mounts above.
-        sandbox.args(["unshare", "--user", "--map-root-user", "--mount"]);
+        sandbox.args(["unshare", "--user", "--map-root-user", "--mount"]).envs([SINGLE_USER_SETTING]);
         sandbox
     }
-}
-
-fn is_root() -> bool {
-    rustix::process::geteuid().is_root()
 }

@@ -27,6 +27,7 @@ mod manifest;
 mod pages;
 mod payload;
 mod presence;
+mod push_rights;
 mod realm;
 mod referrers;
 mod relay;
@@ -62,7 +63,7 @@ pub use error::{Asked, Error, Reply};
 pub use host::Access;
 pub use manifest::{Held, RawManifest};
 pub use referrers::Referrers;
-pub(crate) use run_error::{is_too_much, requested_pause};
+pub(crate) use run_error::{is_denied, is_too_much, requested_pause};
 pub use tags::Untagged;
 pub(crate) use transport::Sink;
 

@@ -20,6 +20,13 @@ pub(crate) fn is_too_much(error: &crate::error::Error) -> bool {
     matches!(source, Some(Error::TooLarge { .. } | Error::TooMany { .. }))
 }
 
+/// Whether a registry denied access, in the error or in one of its causes.
+pub(crate) fn is_denied(error: &crate::error::Error) -> bool {
+    let mut causes =
+        std::iter::successors(error.source(), |&cause: &&(dyn StdError + 'static)| cause.source());
+    causes.any(|cause| matches!(cause.downcast_ref(), Some(Error::Denied { .. })))
+}
+
 /// The pause that a registry requires with `Retry-After`, if its rate limit caused the error.
 pub(crate) fn requested_pause(error: &crate::error::Error) -> Option<Duration> {
     let mut causes =

@@ -231,7 +231,7 @@ fn chunks(length: u64, most: Option<u64>) -> impl Iterator<Item = Range<u64>> {
 }
 
 /// The URL for the next request of an upload; `None` if the response has no `Location`.
-fn location(answer: &Answer, host: &Host, asked: &Asked) -> Result<Option<Url>, Error> {
+pub(super) fn location(answer: &Answer, host: &Host, asked: &Asked) -> Result<Option<Url>, Error> {
     let Some(value) = answer.headers.get(LOCATION) else { return Ok(None) };
     let url = value.to_str().ok().and_then(|value| answer.url.join(value).ok());
     let mut url = url.map(|url| restore_https(url, &host.api)).ok_or_else(|| Error::Malformed {

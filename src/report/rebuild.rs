@@ -15,6 +15,7 @@ use super::style::{Style, count, shortened, wrap};
 use crate::attestation::Commit;
 use crate::error::{Error, Kind};
 use crate::oci::{Repository, System};
+use crate::policy::rejected_votes::RejectedVote;
 use crate::reason::RebuildCode;
 use crate::text::in_line;
 
@@ -34,6 +35,8 @@ pub(crate) enum Progress {
     Built,
     /// The image differs, and this builder has signed that.
     Dissented,
+    /// Another builder has voted, but its vote does not count.
+    Rejected,
     /// A build or a service failed.
     Failed,
     /// The policy or an option must be corrected.
@@ -46,13 +49,14 @@ pub(crate) enum Progress {
 }
 
 impl Progress {
-    const CODES: [(Self, &str); 11] = [
+    const CODES: [(Self, &str); 12] = [
         (Self::Already, "already"),
         (Self::Voted, "voted"),
         (Self::Waiting, "waiting"),
         (Self::Unbuilt, "unbuilt"),
         (Self::Built, "built"),
         (Self::Dissented, "dissented"),
+        (Self::Rejected, RebuildCode::Rejected.code()),
         (Self::Failed, RebuildCode::Failed.code()),
         (Self::Invalid, RebuildCode::Invalid.code()),
         (Self::Contradiction, RebuildCode::Contradiction.code()),
@@ -70,7 +74,7 @@ impl Progress {
             Self::Already | Self::Voted | Self::Built => ("✓", "32"),
             Self::Waiting | Self::Unbuilt => ("·", "2"),
             Self::Dissented | Self::Unstable | Self::Differs => ("≠", "31"),
-            Self::Failed | Self::Invalid | Self::Contradiction => ("✗", "31"),
+            Self::Rejected | Self::Failed | Self::Invalid | Self::Contradiction => ("✗", "31"),
         }
     }
 }
@@ -98,6 +102,8 @@ json_types! {
         hint: Option<String>,
         /// The two images of a difference, or the log of a failed build.
         files: Vec<String>,
+        /// The last lines of the log of a failed build.
+        log: Vec<String>,
     }
 
     #[derive(Debug)]
@@ -130,6 +136,7 @@ impl Row {
             detail: String::new(),
             hint: None,
             files: Vec::new(),
+            log: Vec::new(),
         }
     }
 
@@ -144,6 +151,31 @@ impl Row {
             Kind::Undecided | Kind::Interrupted => Progress::Failed,
         };
         Self { hint: error.next().map(str::to_owned), ..self.with(status, error.with_causes()) }
+    }
+
+    /// The row of a candidate without a counted vote. `rejected` begins with the most important vote.
+    pub(crate) fn waiting(self, rejected: &[RejectedVote]) -> Self {
+        const WAITING: &str = "waiting for the first vote";
+        let Some(vote @ RejectedVote { reason, detail, builder }) = rejected.first() else {
+            return self.with(Progress::Waiting, WAITING);
+        };
+        let whose = builder.as_ref().map_or("a vote".to_owned(), |builder| format!("the vote of {builder}"));
+        let more =
+            if rejected.len() > 1 { format!(", and {} more", rejected.len() - 1) } else { String::new() };
+        let detail = format!("{whose} is rejected ({reason}){more}: {detail}");
+        let hint = Some(format!(
+            "use the project's current policy, and `--trusted-root FILE` if it has a private Sigstore; `quorate explain \
+             {reason}` has more"
+        ));
+        if vote.needs_fix() {
+            Self { hint, ..self.with(Progress::Rejected, detail) }
+        } else {
+            Self { hint, ..self.with(Progress::Waiting, format!("{WAITING}; {detail}")) }
+        }
+    }
+
+    pub(crate) fn with_log(self, log: Vec<String>) -> Self {
+        Self { log, ..self }
     }
 
     pub(crate) fn keeping(self, files: impl IntoIterator<Item = PathBuf>) -> Self {
@@ -200,6 +232,9 @@ impl Rebuilt {
                 Error::request(format!("{builds} cannot start with this policy and these options"))
             }
             Progress::Failed => Error::undecided(format!("{builds} could not be finished")),
+            Progress::Rejected => {
+                Error::undecided(format!("{builds} cannot start, because the first vote is rejected"))
+            }
             _ => return None,
         };
         let hint = self.rows(self.outcome).find_map(|row| row.hint.clone());
@@ -254,6 +289,9 @@ impl Render for Rebuilt {
                 let mut line = String::new();
                 wrap(&mut line, &format!("{sign} {name:names$}  {platform:platforms$}  "), 4, &detail);
                 text.push_str(&line.replacen(sign, &style.paint(color, sign), 1));
+                for line in &row.log {
+                    let _ = writeln!(text, "    | {line}");
+                }
                 let _ = match &row.files[..] {
                     [one, other] => writeln!(text, "    quorate compare \\\n      {one} \\\n      {other}"),
                     [log] => writeln!(text, "    log: {log}"),

@@ -25,6 +25,8 @@ pub mod error;
 #[doc(hidden)]
 pub mod gather;
 #[doc(hidden)]
+pub mod git_address;
+#[doc(hidden)]
 pub mod glob;
 #[doc(hidden)]
 pub mod limits;

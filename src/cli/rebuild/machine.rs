@@ -5,12 +5,15 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_core::git_address::GitHost;
 
 use super::secrets::{Secrets, find_signing_secret};
 use crate::cli::typed::{List, PATHS, list_of, members, parse_path, time};
+use crate::credentials::pull_login::PullLogin;
 use crate::credentials::{Credentials, Login};
 use crate::error::Error;
 use crate::ops::rebuild::Project;
+use crate::rebuild::id_mapping::IdMapping;
 use crate::rebuild::machine::{Machine, Recipe};
 use crate::rebuild::nix::{NIXOS_CACHE, NIXOS_CACHE_KEY, Nix};
 use crate::rebuild::sandbox::Sandbox;
@@ -38,6 +41,14 @@ pub(super) struct MachineArguments {
     /// Pass this environment variable to the command. May be repeated
     #[arg(long, value_name = "NAME", env = "QUORATE_PASS_ENV")]
     pass_env: Vec<List<String>>,
+    /// Read-only registry login for the command's base images, as a `config.json` of docker
+    ///
+    /// The command finds it through `DOCKER_CONFIG` and `REGISTRY_AUTH_FILE`. A login that can push is refused.
+    #[arg(long, value_name = "FILE", conflicts_with = "package", env = "QUORATE_REBUILD_PULL_LOGIN")]
+    pull_login: Option<PathBuf>,
+    /// Also fetch submodules and LFS files from this host. May be repeated [default: only the host of the source]
+    #[arg(long, value_name = "HOST", env = "QUORATE_REBUILD_GIT_HOST")]
+    git_host: Vec<List<GitHost>>,
     /// Binary cache that Nix may use, or `none`. Leave out the project's cache. May be repeated
     #[arg(long, value_name = "URL", default_value = NIXOS_CACHE, env = "QUORATE_REBUILD_CACHE")]
     cache: Vec<List<String>>,
@@ -65,7 +76,7 @@ impl MachineArguments {
     }
 
     /// A machine that keeps its builds away from the secrets.
-    pub(super) fn isolated(&self, secrets: Secrets) -> Result<Machine, Error> {
+    pub(super) async fn isolated(&self, secrets: Secrets) -> Result<Machine, Error> {
         if let Some(name) = members(&self.pass_env).iter().find(|name| secrets.has_variable(name)) {
             return Err(Error::request(format!(
                 "`--pass-env {name}` would give the build a key, a login or an identity"
@@ -85,12 +96,15 @@ impl MachineArguments {
             let found = path.metadata().and_then(|_| std::path::absolute(path));
             found.map_err(|error| Error::request(format!("cannot mount `{}`", path.display())).because(error))
         };
-        Ok(self.machine(Some(Sandbox {
+        let ids = if self.build.is_some() { Some(IdMapping::detect().await) } else { None };
+        self.machine(Some(Sandbox {
             network: self.network,
             mounts: members(&self.mount).iter().map(absolute).collect::<Result<_, _>>()?,
             variables: members(&self.pass_env),
             secrets: [secrets.files, Credentials::from_environment().files()].concat(),
-        })))
+            ids,
+        }))
+        .await
     }
 
     /// A machine without a sandbox. It must have no identity, key or login that `quorate` can find.
@@ -105,11 +119,11 @@ impl MachineArguments {
                 "with `--build-only`, the build could read {secret}"
             ))
             .hint("build in a container or job without secrets; for a private registry, see `--work`")),
-            None => Ok(self.machine(None)),
+            None => self.machine(None).await,
         }
     }
 
-    fn machine(&self, sandbox: Option<Sandbox>) -> Machine {
+    async fn machine(&self, sandbox: Option<Sandbox>) -> Result<Machine, Error> {
         let flake = || {
             let (caches, mut cache_keys) = (self.caches().unwrap_or_default(), members(&self.cache_key));
             if caches.iter().any(|cache| cache.trim_end_matches('/') == NIXOS_CACHE.trim_end_matches('/')) {
@@ -118,6 +132,11 @@ impl MachineArguments {
             Recipe::Flake(Nix { caches, cache_keys }, self.package.clone())
         };
         let recipe = self.build.clone().map_or_else(flake, Recipe::Command);
-        Machine { recipe, sandbox, timeout: self.build_timeout, min_free_gb: self.min_free }
+        let pull_login = match &self.pull_login {
+            Some(path) => Some(PullLogin::read(path).await?),
+            None => None,
+        };
+        let (git_hosts, timeout) = (members(&self.git_host), self.build_timeout);
+        Ok(Machine { recipe, sandbox, git_hosts, pull_login, timeout, min_free_gb: self.min_free })
     }
 }

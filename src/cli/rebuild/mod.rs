@@ -1,5 +1,6 @@
 //! `quorate rebuild`.
 
+mod logins;
 mod machine;
 mod scope;
 mod secrets;
@@ -26,11 +27,12 @@ use crate::http::service::Service;
 use crate::oci::{Repository, Slot};
 use crate::ops::attest::{self, slot_of};
 use crate::ops::context::Context;
-use crate::ops::rebuild::{Rebuild, Sign, Voter};
+use crate::ops::rebuild::{Project, Rebuild, Sign, Voter};
 use crate::ops::sign::{Hand, Signing};
 use crate::policy::{Builder, Policy};
 use crate::process::hide_open_files_from_children;
 use crate::rebuild::job::Job;
+use crate::rebuild::machine::Machine;
 use crate::rebuild::state::StateFolder;
 use crate::rebuild::unwritable;
 use crate::rebuild::work_list::WorkList;
@@ -54,7 +56,7 @@ use secrets::Secrets;
 #[command(after_help = "\
 Examples:
   quorate rebuild --policy quorate.toml --key home.key --every 10m
-  quorate rebuild --policy quorate.toml --key home.key --build 'sh ./build'
+  quorate rebuild --policy quorate.toml --key home.key --network --build 'sh ./build-image'
   quorate rebuild --policy quorate.toml --builder home --build-only builds
   quorate rebuild --policy quorate.toml --builder home --sign-only builds
 
@@ -192,8 +194,11 @@ impl Arguments {
         let machine = match (&self.build_only, &self.sign_only) {
             (_, Some(_)) => None,
             (Some(_), None) => Some(self.machine.without_secrets(&scope.projects).await?),
-            (None, None) => Some(self.machine.isolated(self.secrets(session, folder.path()))?),
+            (None, None) => Some(self.machine.isolated(self.secrets(session, folder.path())).await?),
         };
+        if let Some(machine) = &machine {
+            self.check_logins(machine, &scope.projects, registry, session).await?;
+        }
         let trusts = match policy {
             Some(policy) => Some(self.rules.trust.load_for(policy, registry, session).await?),
             None => None,
@@ -239,6 +244,28 @@ impl Arguments {
         let error = errors.next();
         errors.for_each(|error| session.printer.error(&error));
         Ok((Finished::new(report, error), metrics))
+    }
+
+    /// Checks that a build gets no login that can push.
+    async fn check_logins(
+        &self,
+        machine: &Machine,
+        projects: &[Project],
+        registry: &Registry,
+        session: &Session,
+    ) -> Result<(), Error> {
+        let images = projects.iter().map(|project| &project.repository);
+        let vote_stores: Vec<&Repository> =
+            images.clone().map(|image| self.attach_to.as_ref().unwrap_or(image)).collect();
+        logins::refuse_own_login(machine, registry, &vote_stores).await?;
+        // With `--work`, the building half may not reach the registry.
+        match machine.pull_login.as_ref().filter(|_| self.work.is_none()) {
+            Some(login) => {
+                let repositories: Vec<&Repository> = images.chain(&self.attach_to).collect();
+                logins::refuse_push_rights(login, &repositories, registry, session).await
+            }
+            None => Ok(()),
+        }
     }
 
     /// Sends one notification for each new finding. After an error, the next run sends it again.

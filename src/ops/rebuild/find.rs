@@ -15,6 +15,7 @@ use crate::ops::attest::child;
 use crate::ops::gather::{Gathered, resolve};
 use crate::policy::Agreement;
 use crate::policy::rebuild::{Checkout, Order, Work, allows_ref, work};
+use crate::policy::rejected_votes::find_rejected_votes;
 use crate::rebuild::job::Job;
 use crate::rebuild::mirror::{GitRef, Mirror};
 use crate::report::rebuild::{Progress, Row};
@@ -167,7 +168,13 @@ impl Rebuild<'_> {
                     target: target.as_deref(),
                     system,
                 };
-                work(policy, candidate, evidence, checkout, clock::now())
+                let work = work(policy, candidate, evidence, checkout, clock::now());
+                if work == [Work::Wait] {
+                    let rejected = find_rejected_votes(policy, candidate, evidence, checkout, clock::now());
+                    tasks.push(Task::Report(row(project, git_ref, Some(system)).waiting(&rejected)));
+                    continue;
+                }
+                work
             } else {
                 // Without a policy, no vote can be verified: every candidate is work.
                 let (_, manifest) = child(&registry, &candidate, &image, system).await?;
@@ -188,7 +195,7 @@ impl Rebuild<'_> {
     fn task(&self, project: &Project, git_ref: &GitRef, system: System, work: Work) -> Task {
         let row = row(project, git_ref, Some(system));
         Task::Report(match work {
-            Work::Wait => row.with(Progress::Waiting, "waiting for the first vote"),
+            Work::Wait => row.waiting(&[]),
             Work::Voted => row.with(Progress::Already, "voted before"),
             Work::Dissented => row.with(Progress::Dissented, "differs, and the dissent is signed"),
             Work::Contradiction(detail) => row.with(Progress::Contradiction, detail),

@@ -126,9 +126,9 @@ impl Rebuild<'_> {
     /// Does all work, and also returns the jobs that still need a build. The failure of one job is a row of the report.
     pub(crate) async fn run(&self, folder: &mut StateFolder) -> Result<(Rebuilt, Vec<Job>), Error> {
         if let Some(machine) = &self.machine {
-            machine.check_isolation().await?;
+            machine.check(&self.builds, self.tell).await?;
         }
-        self.forget_old_builds(folder)?;
+        self.forget_old_builds(folder).await?;
         self.tell_other_systems();
         let (mut mirrors, mut tasks, mut rows) = (BTreeMap::new(), Vec::new(), Vec::new());
         // All votes are read before the first build, while the git refs are still current.
@@ -163,7 +163,9 @@ impl Rebuild<'_> {
     ) -> Result<Vec<Task>, Error> {
         let mirror = match mirrors.entry(project.url.clone()) {
             Entry::Occupied(fetched) => fetched.into_mut(),
-            Entry::Vacant(new) => new.insert(Mirror::fetch(folder.path(), &project.url).await?),
+            Entry::Vacant(new) => {
+                new.insert(Mirror::fetch(folder.path(), &project.url, project.source_uri.as_deref()).await?)
+            }
         };
         let now = clock::now();
         folder.state.new_tags.extend(mirror.new_tags.drain(..).map(|tag| (tag, now)));
@@ -177,18 +179,24 @@ impl Rebuild<'_> {
         Ok(own.cloned().map(Task::Run).collect())
     }
 
-    fn forget_old_builds(&self, folder: &mut StateFolder) -> Result<(), Error> {
+    async fn forget_old_builds(&self, folder: &mut StateFolder) -> Result<(), Error> {
         let (now, state) = (clock::now(), &mut folder.state);
         state.new_tags.retain(|_, seen| now.duration_since(*seen) < self.scope.since.max(FORGET_AFTER));
         let is_old = |used| !self.dry_run && (self.retry || now.duration_since(used) > FORGET_AFTER);
         for (id, _) in state.builds.iter().filter(|(_, record)| is_old(record.used)) {
             remove(&self.published.join(id))?;
-            if self.machine.is_some() {
-                remove(&self.builds.join(id))?;
-            }
+            self.remove_builds(id).await?;
         }
         state.builds.retain(|_, record| !is_old(record.used));
         Ok(())
+    }
+
+    /// Removes the builds of a job, unless they belong to the building half.
+    async fn remove_builds(&self, id: &str) -> Result<(), Error> {
+        match &self.machine {
+            Some(machine) => machine.remove_folder(&self.builds.join(id)).await,
+            None => Ok(()),
+        }
     }
 
     /// A client with a new time limit, because a build may take hours.

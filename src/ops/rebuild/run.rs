@@ -13,9 +13,10 @@ use crate::oci::{Manifest, Store};
 use crate::ops::compare::{Source, compare};
 use crate::ops::gather::resolve;
 use crate::rebuild::job::{Job, ResultScope};
-use crate::rebuild::machine::{Attempt, Machine};
+use crate::rebuild::machine::{Attempt, BuildOrder, Machine};
 use crate::rebuild::mirror::Mirror;
-use crate::rebuild::output::{BuildFolder, BuildResult, remove};
+use crate::rebuild::output::{BuildFolder, BuildResult};
+use crate::rebuild::sandbox::Conditions;
 use crate::rebuild::state::{BuildRecord, StateFolder};
 use crate::report::rebuild::{Progress, Row, short_ref};
 
@@ -28,8 +29,12 @@ impl Rebuild<'_> {
         let record = folder.state.builds.entry(self.build_id(job)).or_default();
         record.used = clock::now();
         let row = self.settle(job, mirror, record, row.clone()).await.unwrap_or_else(|error| {
-            let logs = [2, 1].map(|number| self.folder(job, number).log());
-            row.failed(&error).keeping(logs.into_iter().find(|log| log.exists()))
+            let last =
+                [2, 1].map(|number| self.folder(job, number)).into_iter().find(|last| last.log().exists());
+            // The building half could have made its log a link to the key.
+            let failed = last.as_ref().filter(|last| self.machine.is_some() && !last.is_complete());
+            let lines = failed.map(BuildFolder::last_log_lines).unwrap_or_default();
+            row.failed(&error).with_log(lines).keeping(last.map(|last| last.log()))
         });
         folder.state.identical += u64::from(row.status == Progress::Voted);
         row
@@ -48,7 +53,7 @@ impl Rebuild<'_> {
         }
         let settings = self.machine.as_ref().map(Machine::fingerprint);
         if settings.is_some() && record.settings != settings {
-            remove(&self.builds.join(self.build_id(job)))?;
+            self.remove_builds(&self.build_id(job)).await?;
             let used = record.used;
             *record = BuildRecord::default();
             (record.used, record.settings) = (used, settings);
@@ -63,8 +68,8 @@ impl Rebuild<'_> {
         let is_unstable = |second: Content| agree.part(second) != agree.part(first);
         if job.expects(first) && !record.result(2).is_some_and(is_unstable) {
             let row = self.vote(job, statement, row).await?;
-            if self.machine.is_some() && matches!(row.status, Progress::Voted | Progress::Already) {
-                remove(&self.builds.join(self.build_id(job)))?;
+            if matches!(row.status, Progress::Voted | Progress::Already) {
+                self.remove_builds(&self.build_id(job)).await?;
             }
             return Ok(row);
         }
@@ -155,9 +160,19 @@ impl Rebuild<'_> {
             1 => Attempt::First,
             _ => Attempt::Second,
         };
+        let order = BuildOrder {
+            mirror,
+            git_ref: &job.git_ref,
+            commit: &job.commit,
+            committer_time: job.committer_time,
+            system: job.system,
+            target: job.target.as_deref(),
+            attempt,
+            conditions: Conditions::Usual,
+        };
         let built = async {
             if must_build {
-                machine.build(mirror, job, &folder, attempt).await?;
+                machine.build(&order, &folder, self.tell).await?;
             }
             let result = folder.result(&self.registry(), job.system).await?;
             folder.mark_complete().map(|()| result)

@@ -13,6 +13,7 @@ use crate::policy::vote::foreseen;
 use crate::reason::Mismatch;
 use crate::rebuild::job::Job;
 use crate::rebuild::mirror::Mirror;
+use crate::registry::is_denied;
 use crate::report::attest::Report;
 use crate::report::rebuild::{Progress, Row};
 
@@ -110,12 +111,24 @@ impl Rebuild<'_> {
         // A registry can cause these by withholding or cutting a blob, so they are no finding.
         let incomplete =
             [Mismatch::ConfigAbsent, Mismatch::LayerAbsent, Mismatch::LayerMalformed].map(Mismatch::code);
-        match sign(request).await?.pop() {
-            Some(Report::Unfinished(unfinished)) => Err(unfinished.error),
+        match sign(request).await.map_err(|error| self.offer_own_repository(error))?.pop() {
+            Some(Report::Unfinished(unfinished)) => Err(self.offer_own_repository(unfinished.error)),
             Some(Report::Differs(difference)) if incomplete.contains(&difference.reason) => {
                 Err(Error::undecided(difference.detail).hint(difference.hint))
             }
             report => Ok(report),
         }
+    }
+
+    /// Extends the hint of an error with which the project's registry refuses a vote.
+    fn offer_own_repository(&self, error: Error) -> Error {
+        if self.voter.attach_to.is_some() || !is_denied(&error) {
+            return error;
+        }
+        let next = error.next().map(|next| format!("{next}; ")).unwrap_or_default();
+        error.hint(format!(
+            "{next}without write access to the project's registry, store the votes in a repository of your own with \
+             `--attach-to REPOSITORY`"
+        ))
     }
 }

@@ -42,6 +42,8 @@ pub mod question;
 #[doc(hidden)]
 pub mod rebuild;
 #[doc(hidden)]
+pub mod rejected_votes;
+#[doc(hidden)]
 pub mod requested_quorum;
 mod stated_facts;
 pub mod tag;

@@ -801,6 +801,10 @@ codes! {
             Failed = "failed",
                 meaning: "A build, git, the registry or a signing service failed.",
                 fix: "read the log of the build; `--retry` builds again at once";
+            Rejected = "rejected",
+                meaning: "Another builder has voted, but its vote does not count on this machine.",
+                fix: "use the project's current policy, and its `--trusted-root` if it has a private Sigstore; `quorate \
+                    explain` has the fix for the reason in the report";
         }
     }
 

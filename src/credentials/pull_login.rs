@@ -1,0 +1,57 @@
+//! The read-only registry login that a build gets.
+
+use std::path::{Path, PathBuf};
+
+use super::place::ConfigPlace;
+use super::{Credentials, Secret, file};
+use crate::error::Error;
+
+/// The logins of a configuration file of docker or podman, without its other settings.
+#[derive(Debug, Clone)]
+pub(crate) struct PullLogin {
+    path: PathBuf,
+    config: Secret,
+}
+
+impl PullLogin {
+    pub(crate) async fn read(path: &Path) -> Result<Self, Error> {
+        let unusable = |why: String| {
+            Error::request(format!("cannot use `{}` as `--pull-login`", path.display())).because(why).hint(
+                "write it with a read-only token, and without a credential helper: `docker --config DIR login HOST` \
+                 writes DIR/config.json",
+            )
+        };
+        let file = if path.is_dir() { path.join("config.json") } else { path.to_owned() };
+        let bytes = ConfigPlace::NamedFile(file.clone()).read().await.map_err(unusable)?;
+        let config = file::extract_logins(&bytes.unwrap_or_default());
+        Ok(Self { path: file, config: config.ok_or_else(|| unusable("it contains no login".to_owned()))? })
+    }
+
+    /// The content of `config.json` for a build.
+    pub(crate) fn config(&self) -> &Secret {
+        &self.config
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Only these logins.
+    pub(crate) fn credentials(&self) -> Credentials {
+        Credentials { places: vec![ConfigPlace::Variable(self.config.clone())], ..Credentials::none() }
+    }
+}
+
+/// A shorter password could be a part of any text by chance.
+const MIN_SEARCHED_LENGTH: usize = 8;
+
+/// Whether a text contains a password or token: as it is, or as a login of a docker configuration.
+pub(crate) fn contains_secret(text: &str, secret: &Secret) -> bool {
+    let word = secret.expose();
+    let is_plain = match word.len() {
+        0 => return false,
+        1..MIN_SEARCHED_LENGTH => text.split([':', '@', '=', ' ', '\n']).any(|part| part == word),
+        _ => text.contains(word),
+    };
+    is_plain || file::list_secrets(text.as_bytes()).contains(secret)
+}

@@ -1,0 +1,76 @@
+//! Replaces the LFS pointers of one working tree with their files, as `git lfs pull` does.
+
+use std::fs;
+use std::path::Path;
+
+use super::{CheckoutCompletion, WorkingTree, fetch_error};
+use crate::error::Error;
+use crate::rebuild::git::{find_setting, local_git_in, read_settings, run_fetch, user_git};
+use crate::rebuild::programs::{records, text};
+use crate::rebuild::requirements::require_program;
+use crate::rebuild::unwritable;
+
+/// Settings that would leave files out.
+const ALL_FILES: [&str; 4] = ["-c", "lfs.fetchinclude=", "-c", "lfs.fetchexclude="];
+/// The settings of `.lfsconfig` that name another server, in the order of precedence.
+const SERVER_KEYS: [&str; 2] = ["lfs.url", "remote.origin.lfsurl"];
+
+impl CheckoutCompletion<'_> {
+    pub(super) async fn add_lfs_files(&self, tree: &WorkingTree) -> Result<(), Error> {
+        let git = || local_git_in(&tree.folder);
+        let tracked = records(git().args(["ls-files", "-z", "--", ":(attr:filter=lfs)"]), |_| true).await?;
+        let Some(first) = tracked.first() else { return Ok(()) };
+        let what = format!("the LFS file `{}{first}`", tree.prefix);
+        require_program("git-lfs", "git-lfs").map_err(|missing| {
+            Error::request(format!("cannot fetch {what}"))
+                .hint(missing.next().unwrap_or_default())
+                .because(missing)
+        })?;
+        self.fetch_lfs_objects(tree, &what).await?;
+        text(git().args(["lfs", "install", "--local"])).await?;
+        text(git().args(ALL_FILES).args(["lfs", "checkout"])).await?;
+        // A line is `OID * PATH` for a file, and `OID - PATH` for a pointer.
+        let files = text(git().args(ALL_FILES).args(["lfs", "ls-files"])).await?;
+        match files.lines().find_map(|line| line.split_once(' ')?.1.strip_prefix("- ")) {
+            Some(path) => Err(Error::undecided(format!("the LFS file `{}{path}` is missing", tree.prefix))
+                .hint("the project must upload it with `git lfs push --all`")),
+            None => Ok(()),
+        }
+    }
+
+    async fn fetch_lfs_objects(&self, tree: &WorkingTree, what: &str) -> Result<(), Error> {
+        let repository = text(local_git_in(&tree.folder).args(["rev-parse", "--absolute-git-dir"])).await?;
+        let repository = Path::new(repository.trim_end_matches('\n'));
+        // The bare repository can read the commit, but has no `HEAD` in which git-lfs would find `.lfsconfig`.
+        let staging = self.reset_staging().await?;
+        let alternates = staging.join("objects/info/alternates");
+        fs::write(&alternates, format!("{}/objects\n", repository.display()))
+            .map_err(unwritable(&alternates))?;
+        let fetch = |origin: &str, server: Option<String>| {
+            let mut git = user_git(staging);
+            git.current_dir(staging).args(ALL_FILES).args(["-c", &format!("remote.origin.url={origin}")]);
+            git.args([
+                "-c",
+                "lfs.fetchrecentalways=false",
+                "-c",
+                &format!("lfs.storage={}/lfs", repository.display()),
+            ]);
+            git.args(server.into_iter().flat_map(|server| ["-c".to_owned(), format!("lfs.url={server}")]));
+            git.args(["lfs", "fetch", "origin", &tree.commit]);
+            git
+        };
+        if let Some(own) = &tree.own_copy
+            && run_fetch(&mut fetch(&format!("file://{}", own.display()), None)).await.is_ok()
+        {
+            return Ok(());
+        }
+        let settings = read_settings(&tree.folder, ".lfsconfig").await?;
+        let named = SERVER_KEYS.iter().find_map(|key| find_setting(&settings, key));
+        let address = self.resolve_allowed(tree, named.unwrap_or("./"), what)?;
+        let fetched = run_fetch(&mut fetch(&address.expose(), named.map(|_| address.expose()))).await;
+        fetched.map_err(|error| {
+            fetch_error("the LFS files", &address, &error)
+                .hint("check that `git lfs pull` works for this user in a clone of the project")
+        })
+    }
+}

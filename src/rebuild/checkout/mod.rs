@@ -1,0 +1,91 @@
+//! Completes a checkout as the CI jobs do: submodules, LFS files and file modes.
+//!
+//! The commit names the addresses of its submodules and LFS files, so each host is checked first. The user's git only
+//! fetches into empty bare repositories, where it reads no setting of the commit. Git without settings writes the files.
+
+mod lfs;
+mod submodules;
+
+use std::path::{Path, PathBuf};
+
+use quorate_core::git_address::{GitAddress, GitAddressError, GitHost};
+
+use super::git::create_bare_repository;
+use super::output::remove;
+use super::programs::{command, text};
+use crate::error::Error;
+
+/// The working tree of the project or of a submodule.
+pub(super) struct WorkingTree {
+    pub(super) folder: PathBuf,
+    /// The path in the project, with a final `/`. Empty for the project.
+    pub(super) prefix: String,
+    pub(super) commit: String,
+    /// The repository that has the commit. Its address may be unusable if the commit needs no other files.
+    pub(super) origin: Result<GitAddress, GitAddressError>,
+    /// The user's own working tree of this repository. It may have files that are not pushed yet.
+    pub(super) own_copy: Option<PathBuf>,
+}
+
+/// The settings with which one checkout is completed.
+pub(super) struct CheckoutCompletion<'a> {
+    /// The hosts of the source, and those of `--git-host`.
+    pub(super) hosts: Vec<GitHost>,
+    /// The folder for one bare repository at a time.
+    pub(super) staging: PathBuf,
+    pub(super) tell: &'a dyn Fn(&str),
+}
+
+impl CheckoutCompletion<'_> {
+    /// Fails if a submodule or an LFS file cannot be fetched.
+    pub(super) async fn complete(&self, project: WorkingTree) -> Result<(), Error> {
+        let (root, mut trees) = (project.folder.clone(), vec![project]);
+        while let Some(tree) = trees.pop() {
+            self.add_lfs_files(&tree).await?;
+            trees.extend(self.add_submodules(&tree).await?);
+        }
+        // A default ACL or a set-group-ID folder overrides the umask.
+        text(command("chmod").args(["-R", "u=rwX,go=rX,a-s"]).arg(root)).await?;
+        remove(&self.staging)
+    }
+
+    /// The address that a file of `tree` names for `what`, if this builder may fetch from it.
+    fn resolve_allowed(&self, tree: &WorkingTree, reference: &str, what: &str) -> Result<GitAddress, Error> {
+        let resolved = match &tree.origin {
+            Ok(origin) => origin.resolve(reference),
+            Err(error) => reference.parse().map_err(|_| *error),
+        };
+        let address = resolved.map_err(|error| {
+            Error::request(format!("cannot use the address of {what}")).because(error).hint(
+                "the address must be a URL or `user@host:path`; if it is relative, so must the address of the source",
+            )
+        })?;
+        let is_local_tree = tree.origin.as_ref().is_ok_and(|origin| origin.host().is_none());
+        match address.host() {
+            Some(host) if self.hosts.iter().any(|allowed| allowed.covers(host)) => Ok(address),
+            Some(host) => {
+                Err(Error::request(format!("{what} would be fetched from another host: `{address}`"))
+                    .hint(format!("if this builder may contact that host, add `--git-host {host}`")))
+            }
+            None if is_local_tree => Ok(address),
+            None => Err(Error::request(format!("{what} would be read from this machine: `{address}`"))
+                .hint("the project must name an address on a git host")),
+        }
+    }
+
+    /// Replaces the bare repository with an empty one.
+    async fn reset_staging(&self) -> Result<&Path, Error> {
+        remove(&self.staging)?;
+        create_bare_repository(&self.staging).await?;
+        Ok(&self.staging)
+    }
+}
+
+/// The error for a failed fetch. The messages of git can contain the login of the address.
+fn fetch_error(what: &str, address: &GitAddress, error: &Error) -> Error {
+    let exposed = address.expose();
+    let login = exposed.split_once("://").and_then(|(_, rest)| rest.split_once('@')).map(|(login, _)| login);
+    let cause =
+        login.into_iter().fold(error.with_causes(), |cause, login| cause.replace(&format!("{login}@"), ""));
+    Error::undecided(format!("cannot fetch {what} from `{address}`")).because(cause)
+}

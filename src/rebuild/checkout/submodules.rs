@@ -1,0 +1,141 @@
+//! Adds the submodules of one working tree, as `git submodule update --init --depth 1` does.
+
+use std::ffi::OsStr;
+use std::path::Path;
+
+use quorate_core::git_address::GitAddress;
+
+use super::{CheckoutCompletion, WorkingTree, fetch_error};
+use crate::error::Error;
+use crate::rebuild::git::{
+    FETCHED_REFS, find_setting, local_git, local_git_in, read_settings, run_fetch, user_git,
+};
+use crate::rebuild::programs::{records, text};
+
+/// How `git ls-files --stage` begins the line of a submodule.
+const SUBMODULE_MODE: &str = "160000 ";
+
+/// An entry of `.gitmodules`, and the commit that the tree has at its path.
+struct Submodule<'a> {
+    /// `submodule.NAME`.
+    section: &'a str,
+    path: &'a str,
+    url: &'a str,
+    commit: &'a str,
+}
+
+impl CheckoutCompletion<'_> {
+    /// Returns the working trees of the submodules.
+    pub(super) async fn add_submodules(&self, tree: &WorkingTree) -> Result<Vec<WorkingTree>, Error> {
+        let is_submodule = |entry: &str| entry.starts_with(SUBMODULE_MODE);
+        let entries =
+            records(local_git_in(&tree.folder).args(["ls-files", "--stage", "-z"]), is_submodule).await?;
+        if entries.is_empty() {
+            return Ok(Vec::new());
+        }
+        let settings = read_settings(&tree.folder, ".gitmodules").await?;
+        let mut added = Vec::new();
+        for (fields, path) in entries.iter().filter_map(|entry| entry.split_once('\t')) {
+            let what = format!("the submodule `{}{path}`", tree.prefix);
+            let commit = fields.split(' ').nth(1).unwrap_or_default();
+            let submodule = Submodule::find(&settings, path, commit).ok_or_else(|| {
+                Error::request(format!("{what} has no URL in `.gitmodules`"))
+                    .hint("the project must add the URL, or remove the entry with `git rm --cached`")
+            })?;
+            if find_setting(&settings, &format!("{}.update", submodule.section)) == Some("none") {
+                (self.tell)(&format!("note: {what} stays empty, because `.gitmodules` sets `update = none`"));
+            } else {
+                added.push(self.add_submodule(tree, &submodule, &what).await?);
+            }
+        }
+        Ok(added)
+    }
+
+    async fn add_submodule(
+        &self,
+        parent: &WorkingTree,
+        submodule: &Submodule<'_>,
+        what: &str,
+    ) -> Result<WorkingTree, Error> {
+        let Submodule { path, url, commit, .. } = *submodule;
+        let staging = self.reset_staging().await?;
+        let own_copy =
+            parent.own_copy.as_ref().map(|own| own.join(path)).filter(|own| own.join(".git").exists());
+        let is_copied = match &own_copy {
+            Some(own) => fetch_commit(staging, own.as_os_str(), commit, true).await.is_ok(),
+            None => false,
+        };
+        if !is_copied {
+            fetch_from_address(staging, &self.resolve_allowed(parent, url, what)?, commit, what).await?;
+        }
+        submodule
+            .check_out(&parent.folder, staging)
+            .await
+            .map_err(|error| Error::undecided(format!("cannot check out {what}")).because(error))?;
+        Ok(WorkingTree {
+            folder: parent.folder.join(path),
+            prefix: format!("{}{path}/", parent.prefix),
+            commit: commit.to_owned(),
+            origin: parent.origin.as_ref().map_or_else(|_| url.parse(), |origin| origin.resolve(url)),
+            own_copy,
+        })
+    }
+}
+
+impl<'a> Submodule<'a> {
+    fn find(settings: &'a [(String, String)], path: &'a str, commit: &'a str) -> Option<Self> {
+        let mut with_path =
+            settings.iter().rev().filter(|(key, value)| key.starts_with("submodule.") && value == path);
+        let section = with_path.find_map(|(key, _)| key.strip_suffix(".path"))?;
+        Some(Self { section, path, url: find_setting(settings, &format!("{section}.url"))?, commit })
+    }
+
+    /// Clones the submodule from `staging`. Without `--init`, git uses no URL of `.gitmodules`.
+    async fn check_out(&self, parent: &Path, staging: &Path) -> Result<(), Error> {
+        let key = format!("{}.url", self.section);
+        text(local_git_in(parent).args(["config", "--", &key]).arg(staging)).await?;
+        let mut update = local_git_in(parent);
+        update
+            .env("GIT_ALLOW_PROTOCOL", "file")
+            .env("GIT_LITERAL_PATHSPECS", "1")
+            .env("GIT_TEMPLATE_DIR", "");
+        text(update.args(["submodule", "--quiet", "update", "--checkout", "--", self.path])).await?;
+        text(local_git_in(parent).args(["config", "--", &key, self.url])).await?;
+        // Git skips a submodule that it cannot match with its settings.
+        let repository = parent.join(self.path).join(".git");
+        let head = text(local_git().arg("--git-dir").arg(repository).args(["rev-parse", "HEAD"])).await?;
+        if head.trim() == self.commit { Ok(()) } else { Err(Error::undecided("it has another commit")) }
+    }
+}
+
+async fn fetch_from_address(
+    staging: &Path,
+    address: &GitAddress,
+    commit: &str,
+    what: &str,
+) -> Result<(), Error> {
+    let is_remote = address.host().is_some();
+    fetch_commit(staging, address.expose().as_ref(), commit, is_remote).await.map_err(|error| {
+        fetch_error(what, address, &error).hint(if is_remote {
+            "check that `git clone` of this address works for this user, and that the commit is pushed"
+        } else {
+            "git reads a submodule on this machine only after `git config --global protocol.file.allow always`"
+        })
+    })
+}
+
+/// Makes `commit` the `HEAD` of a bare repository. Unless `is_checked`, git applies its own rules for the URLs of submodules.
+async fn fetch_commit(staging: &Path, url: &OsStr, commit: &str, is_checked: bool) -> Result<(), Error> {
+    let fetch = |options: &[&str], refs: &[&str]| {
+        let mut git = user_git(staging);
+        git.env("GIT_PROTOCOL_FROM_USER", if is_checked { "1" } else { "0" });
+        git.args(["fetch", "--quiet", "--no-tags"]).args(options).arg("--").arg(url).args(refs);
+        git
+    };
+    if run_fetch(&mut fetch(&["--depth=1"], &[commit])).await.is_err() {
+        // Some servers only send the commits of refs.
+        run_fetch(&mut fetch(&[], &FETCHED_REFS)).await?;
+    }
+    let set_head = ["update-ref", "--no-deref", "HEAD", commit];
+    text(local_git().arg("--git-dir").arg(staging).args(set_head)).await.map(drop)
+}
