@@ -50,8 +50,8 @@ impl Glob {
     /// Whether some text matches both patterns.
     pub fn meets(&self, other: &Self) -> bool {
         let (one, two): (Vec<char>, Vec<char>) = (self.0.chars().collect(), other.0.chars().collect());
-        // `row[j]` tells whether the rest of `one` and `two[j..]` have a common match. Both are compared from
-        // their ends.
+        // `row[j]` tells whether the rest of `own_chars` and `other_chars[j..]` have a common match.
+        // Both are compared from their ends.
         let mut below: Vec<bool> = Vec::new();
         for i in (0..=one.len()).rev() {
             let mut row = vec![false; two.len() + 1];

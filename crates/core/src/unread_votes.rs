@@ -24,7 +24,7 @@ impl UnreadVotes {
     }
 }
 
-/// Whether `verdict` stands without the unread votes. `own` is the verdict on only the votes of `repository`.
+/// Whether `verdict` stands without the unread votes. `local_verdict` is the verdict on only the votes of `repository`.
 ///
 /// A dissent or another refusal stands. An approval only stands behind an air gap: the repository is a mirror with a
 /// quorum of its own, and its origin is down or cannot be reached.

@@ -104,7 +104,7 @@ pub enum Proven {
     Other(B256),
 }
 
-/// Verifies a response to `eth_getProof` for the [`slot`] of each release in `roots`, as of `block`.
+/// Verifies a response to `eth_getProof` for the [`slot`] of each release in `release_roots`, as of `block`.
 ///
 /// # Errors
 /// Why the proof is rejected.
@@ -173,7 +173,7 @@ fn max_path_length(node: &[u8]) -> usize {
     }
 }
 
-/// The call that stores a release. `head` is the release's first leaf. `parts` has the hash of each other
+/// The call that stores a release. `first_leaf` is the release's first leaf. `parts` has the hash of each other
 /// leaf with its votes: one for each operator of the quorum, sorted by [`operator`].
 pub fn call(head: &[u8], parts: &[(Digest, Vec<Vec<u8>>)]) -> Vec<u8> {
     let parts: Vec<u8> = parts

@@ -217,7 +217,7 @@ impl Log {
         self.leaves.starts_with(&other.leaves)
     }
 
-    /// The consistency proof between the log's first `size` releases and the whole log.
+    /// The consistency proof between the log's first `old_size` releases and the whole log.
     pub fn growth(&self, size: usize) -> Vec<Digest> {
         merkle::growth(&self.leaves, size)
     }

@@ -146,7 +146,7 @@ impl Release {
         tree.root()
     }
 
-    /// Whether both releases have the same build input, but different results. `agree` selects the hash on
+    /// Whether both releases have the same build input, but different results. `agreement` selects the hash on
     /// which builders must agree. Another compression, git ref or index is not a contradiction.
     pub fn contradicts(&self, other: &Self, agree: Agreement) -> bool {
         let result =
@@ -272,7 +272,7 @@ fn channel(name: &Repository) -> Digest {
     Digest::of(name.to_string().as_bytes())
 }
 
-/// A length that does not fit is written as the maximum. `Release::parse` refuses the resulting record.
+/// A length that does not fit is written as the maximum. `ReleaseRecord::parse` refuses the resulting record.
 fn encoded_length(length: usize) -> [u8; 2] {
     u16::try_from(length).unwrap_or(u16::MAX).to_be_bytes()
 }
@@ -304,7 +304,7 @@ impl<'a> Reader<'a> {
         for _ in 0..count {
             let mut leaf = Reader(self.text()?);
             leaf.expect_type(IMAGE_LEAF)?;
-            // `Release::parse` checks the hash of the build when it compares the encodings.
+            // `ReleaseRecord::parse` checks the hash of the build when it compares the encodings.
             leaf.digest()?;
             let (manifest, config) = (leaf.digest()?, leaf.digest()?);
             let image = Image { manifest, config, nar_hash: NarHash::from_bytes(leaf.bytes()?) };

@@ -26,7 +26,7 @@ impl Authorities {
         Self(anchors)
     }
 
-    /// Whether a trusted authority issued `certificate`, which is valid since `from`.
+    /// Whether a trusted authority issued `certificate`, which is valid since `not_before`.
     pub(super) fn issued(&self, certificate: &[u8], from: Timestamp) -> bool {
         let der = CertificateDer::from(certificate);
         let Ok(certificate) = EndEntityCert::try_from(&der) else { return false };

@@ -35,7 +35,7 @@ impl Number {
         })
     }
 
-    /// The sum modulo `P`, for two numbers below `P`.
+    /// The sum modulo `FIELD_PRIME`, for two numbers below `FIELD_PRIME`.
     fn plus(self, other: Self) -> Self {
         let (low, carry) = self.low.overflowing_add(other.low);
         let (high, overflow) = self.high.overflowing_add(other.high);
@@ -44,7 +44,7 @@ impl Number {
         if overflow || carry_overflow || sum >= P { sum.wrapping_minus(P) } else { sum }
     }
 
-    /// The difference modulo `P`, for two numbers below `P`.
+    /// The difference modulo `FIELD_PRIME`, for two numbers below `FIELD_PRIME`.
     fn minus(self, other: Self) -> Self {
         self.plus(P.wrapping_minus(other))
     }
@@ -54,7 +54,7 @@ impl Number {
         Self { high: self.high.wrapping_sub(other.high).wrapping_sub(u128::from(borrow)), low }
     }
 
-    /// The product modulo `P`, for two numbers below `P`, by doubling and adding.
+    /// The product modulo `FIELD_PRIME`, for two numbers below `FIELD_PRIME`, by doubling and adding.
     fn times(self, other: Self) -> Self {
         let bits = |number: u128| (0..128).rev().map(move |bit| number >> bit & 1 == 1);
         bits(other.high).chain(bits(other.low)).fold(ZERO, |product, bit| {

@@ -149,7 +149,7 @@ impl Observed<'_> {
         self.head_unless(note, |_| false)
     }
 
-    /// Like [`Self::head`], but a head that is `known` needs no cosignatures.
+    /// Like [`Self::head`], but a head that is `is_known` needs no cosignatures.
     ///
     /// # Errors
     /// When the checkpoint is of another log, or lacks a valid signature of the log or the witnesses.

@@ -20,7 +20,7 @@ const LINE_WIDTH: usize = 64;
 ///
 /// - a PEM block, also in quotes, or with line ends that are escaped (`\n`), missing, or replaced by spaces
 /// - base64 of a PEM block
-/// - only the body of a PEM block, which becomes a block with the label `kind`, such as `PUBLIC KEY`
+/// - only the body of a PEM block, which becomes a block with this `label`, such as `PUBLIC KEY`
 #[doc(hidden)]
 pub fn restored<'a>(text: &'a str, kind: &str) -> Cow<'a, str> {
     let bare = text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '"' | '\''));
@@ -51,7 +51,7 @@ pub fn text(bytes: Vec<u8>) -> Option<String> {
     }
 }
 
-/// A PEM block with the label `kind`.
+/// A PEM block with this `label`.
 #[doc(hidden)]
 pub fn block(kind: &str, der: &[u8]) -> String {
     let base64 = STANDARD.encode(der);

@@ -40,7 +40,7 @@ pub fn source_uri(url: &str) -> Option<String> {
 /// The normal form of a source in a policy or a statement, for comparison. A text without a normal form stays
 /// unchanged, so that equal texts are always equal sources.
 pub(crate) fn source(text: &str) -> Cow<'_, str> {
-    // `github.com/acme/app`. `source_uri` does not accept this form, because git reads it as a local path.
+    // `github.com/acme/app`. `to_source_uri` does not accept this form, because git reads it as a local path.
     let host = text.split_once('/').map_or("", |(host, _)| host);
     let is_host = host.contains('.') && !host.starts_with('.') && !host.contains(['@', ':']);
     let with_scheme = || is_host.then(|| source_uri(&format!("https://{text}"))).flatten();

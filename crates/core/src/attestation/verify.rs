@@ -158,7 +158,7 @@ impl Rejection {
     }
 }
 
-/// Verifies a bundle with a build or dissent statement. `may_sign` has the accepted signers, each with its
+/// Verifies a bundle with a build or dissent statement. `accepted_signers` has the accepted signers, each with its
 /// trust.
 ///
 /// # Errors
@@ -181,7 +181,7 @@ pub fn verify<'a>(
     }
 }
 
-/// Verifies a bundle with a [`Provenance`] statement. `may_sign` has the accepted signers, each with its
+/// Verifies a bundle with a [`Provenance`] statement. `accepted_signers` has the accepted signers, each with its
 /// trust.
 ///
 /// # Errors
@@ -205,7 +205,7 @@ pub fn verify_provenance<'a>(
     })
 }
 
-/// Verifies a bundle without interpreting its payload. `may_sign` has the accepted signers, each with its
+/// Verifies a bundle without interpreting its payload. `accepted_signers` has the accepted signers, each with its
 /// trust.
 ///
 /// Checks, as far as the trust requires them:
@@ -236,7 +236,7 @@ pub fn prove<'a>(
                     MaySign::Certificate(_) => None,
                 })
                 .collect();
-            // Fast path: `verified_times` also checks the signature, so a correct hint saves one check.
+            // Fast path: `verify_logs_and_timestamps` also checks the signature, so a correct hint saves one check.
             // Anyone can write a wrong hint. It must not cost the verification of many timestamps.
             let timestamps =
                 &sealed.inner.verification_material.timestamp_verification_data.rfc3161_timestamps;
@@ -397,7 +397,7 @@ fn verified_times(
         }
         // A certificate is valid for minutes only. Without a time it proves nothing.
         Transparency::None if matches!(signer, Signer::Certificate(_)) => return Err(no_verified_time()),
-        // `prove` has checked the key's signature.
+        // `verify_signature` has checked the key's signature.
         Transparency::None => return Ok(Vec::new()),
     }
     times.sort();
@@ -568,7 +568,7 @@ fn run_verifier(
             run(&if entry.is_some() { policy } else { policy.skip_tlog_unsafe() })
         }
         Signer::Certificate(_) => {
-            // `trust_for` has matched the identity. This run proves that the certificate is genuine.
+            // `find_trust_for_identity` has matched the identity. This run proves that the certificate is genuine.
             let mut policy = VerificationPolicy::any_identity();
             if entry.is_none() {
                 policy = policy.skip_tlog_unsafe();
@@ -642,7 +642,7 @@ fn reason_for(error: &Error) -> Reason {
             CertificateError::Malformed(_) => Reason::CertificateMalformed,
             _ => Reason::CertificateUntrusted,
         },
-        // `Trust` accepts only usable roots, so this one lacks the certificate transparency log.
+        // `SigstoreTrust` accepts only usable roots, so this one lacks the certificate transparency log.
         Error::InvalidTrustRoot(_) => Reason::CertificateSct,
         Error::TransparencyLog(TransparencyLogError::UnknownLog { .. }) => Reason::LogUnknown,
         Error::TransparencyLog(

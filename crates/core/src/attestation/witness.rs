@@ -288,10 +288,10 @@ pub(crate) fn cosignature_time(seconds: u64) -> Timestamp {
 }
 
 impl Witnesses {
-    /// Requires cosignatures of `wanted` of the `known` witnesses.
+    /// Requires cosignatures of `required_count` of the `trusted` witnesses.
     ///
     /// # Errors
-    /// When two witnesses have the same name or key, or `known` has too few or too many.
+    /// When two witnesses have the same name or key, or `trusted` has too few or too many.
     pub fn new(wanted: NonZeroUsize, known: Vec<Witness>) -> Result<Self, WitnessError> {
         if known.len() > MAX_WITNESSES {
             return Err(WitnessError::TooMany);

@@ -117,7 +117,7 @@ impl Standing {
 }
 
 impl Open {
-    /// The status at `now`. `patience` is the time that other builders have to agree.
+    /// The status at `now`. `time_to_agree` is the time that other builders have to agree.
     pub fn standing(&self, now: Timestamp, patience: SignedDuration) -> Standing {
         match (&self.image, self.looked) {
             (Some(_), _) if now.duration_since(self.since) < patience => Standing::Waiting,

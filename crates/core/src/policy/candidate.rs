@@ -175,7 +175,7 @@ impl Candidate {
         config
     }
 
-    /// Adds the configuration of the child `of`, or `None` if the registry does not have it.
+    /// Adds the configuration of the child `descriptor`, or `None` if the registry does not have it.
     pub fn add_config(&mut self, of: &Descriptor, bytes: Option<&[u8]>) {
         let child = self.children.entry(of.digest).or_default();
         let Some(Ok(manifest)) = &child.manifest else { return };

@@ -234,7 +234,7 @@ impl<'a> CollectedVotes<'a> {
     }
 
     /// Adds votes for images that the index does not have to the ignored statements, except for those of the
-    /// `shown` group.
+    /// reported group.
     pub(super) fn ignore_other_builds(&mut self, shown: Option<&Group>) {
         let others = self.votes.iter().filter(|vote| shown != Some(&vote.group()));
         let others = others.filter(|vote| !self.in_index(vote.statement.manifest()));

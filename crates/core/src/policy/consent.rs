@@ -18,7 +18,7 @@ pub enum Said {
     Other(Provenance),
 }
 
-/// Whether the policy would count `said` together with a vote of another operator than that of `builder`.
+/// Whether the policy would count `statement` together with a vote of another operator than that of `builder`.
 ///
 /// `evidence` has the verified statements about the same image of `repository`. Their age does not matter.
 pub fn is_shared(

@@ -6,12 +6,13 @@
 //!
 //! ```text
 //! Policy               the rules and the builders, parsed from TOML           (model, parser)
-//! Evidence, Expected   statements about an image, and what the caller expects (question)
+//! ImageEvidence        the statements about an image                          (question)
+//! ReleaseExpectations  the requirements of the caller                         (question)
 //!    │
 //! CollectedVotes       each statement is a vote, or is rejected               (collected_votes, vote)
 //!    │
 //!    │                 votes are grouped by build: commit, sequence, source, target
-//! Tally                how many operators agree, for each platform            (tally, distinct_builders)
+//! PlatformTally        how many operators agree, for each platform            (tally, distinct_builders)
 //!    │
 //! CommitSet            the commits with a quorum, and their position for a tag (stated_facts, commits)
 //!    │

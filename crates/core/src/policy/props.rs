@@ -56,7 +56,7 @@ enum Fault {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct SignedVote {
     signer: usize,
-    /// The platform in the statement. `about` is the platform whose manifest it names.
+    /// The platform in the statement. `manifest_platform` is the platform whose manifest it names.
     system: usize,
     about: usize,
     push: u32,
@@ -66,7 +66,7 @@ struct SignedVote {
     config: u8,
     commit: char,
     sequence: u64,
-    /// Whether the statement names its own builder. `own_name` is the same for the repository.
+    /// Whether the statement names its own builder. `has_own_repository` is the same for the repository.
     own_id: bool,
     own_name: bool,
     /// The time of the signature: [`OLD`] or [`NEW`].
@@ -391,7 +391,7 @@ impl SignedVote {
         Content { nar_hash, config_digest }
     }
 
-    /// The statement, signed `run` seconds later and in another bundle.
+    /// The statement, signed `delay_seconds` seconds later and in another bundle.
     fn attestation(&self, run: i64) -> Attestation {
         let about = image(self.about, self.push).digest();
         let content = self.content();

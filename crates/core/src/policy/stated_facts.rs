@@ -34,7 +34,7 @@ pub(super) struct StatedFacts<'a> {
     pub need: usize,
     /// The quorum that the caller requires, if it is higher.
     pub raised: Option<NonZeroU32>,
-    /// Replaces `raised` for the git refs that a tag rule requires.
+    /// Replaces `raised_quorum` for the git refs that a tag rule requires.
     pub raised_for_refs: Option<NonZeroU32>,
 }
 

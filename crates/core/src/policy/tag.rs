@@ -92,7 +92,8 @@ impl TagRule {
     }
 
     /// The highest of the `versions` of a commit that counts for `tag`, if the tag accepts the commit. For `1.4`, only
-    /// versions of this line count. `feed_matches` tells whether the tag takes builds of the commit's target and git ref.
+    /// versions of this line count. `passes_build_filter` tells whether the tag takes builds of the commit's target
+    /// and git ref.
     ///
     /// `promote`, `verify` and the release log all use this to decide which tags a release may have.
     pub(super) fn accepted_version<'a>(
@@ -272,7 +273,7 @@ impl Pattern {
         }
     }
 
-    /// Whether the pattern matches `tag`. With `short`, a `{version}` may have fewer than three numbers.
+    /// Whether the pattern matches `tag`. With `allow_short_version`, a `{version}` may have fewer than three numbers.
     fn matches(&self, tag: &str, short: bool) -> bool {
         match self {
             Self::Glob(glob) => glob.matches(tag),

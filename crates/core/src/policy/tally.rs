@@ -109,7 +109,7 @@ impl JudgedGroup<'_> {
             .flat_map(|(_, tally)| &tally.counted_votes)
     }
 
-    /// Whether the selected votes are a quorum of `need` operators, for every platform of the index.
+    /// Whether the selected votes are a quorum of `required_operators` operators, for every platform of the index.
     pub(super) fn has_quorum(
         &self,
         images: &BTreeMap<Platform, PlatformImage>,

@@ -263,7 +263,7 @@ pub(super) struct Pushed {
 }
 
 impl Pushed {
-    /// The image `name` with a configuration for `platform` (`os/architecture[/variant]`). Each `push` has
+    /// The image `name` with a configuration for `platform` (`os/architecture[/variant]`). Each `push_number` has
     /// another manifest.
     pub(super) fn new(name: &str, push: u32, platform: &str) -> Self {
         let mut parts = platform.splitn(3, '/');

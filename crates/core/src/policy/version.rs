@@ -311,8 +311,8 @@ impl Template {
         Version::parse(&numbers.join("."))
     }
 
-    /// Whether a tag matches the template. A `{version}` has at least three numbers, unless `short` ones are
-    /// allowed.
+    /// Whether a tag matches the template. A `{version}` has at least three numbers, unless
+    /// `allow_short_version` is set.
     pub(super) fn fits(&self, tag: &str, short: bool) -> bool {
         let mut rest = tag;
         for (at, part) in self.0.iter().enumerate() {

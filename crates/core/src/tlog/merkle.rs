@@ -57,7 +57,7 @@ pub fn inclusion(leaves: &[Digest], index: usize) -> Vec<Digest> {
     proof
 }
 
-/// The consistency proof between the tree of the first `size` leaves and the tree of all `leaves` (RFC 6962,
+/// The consistency proof between the tree of the first `old_size` leaves and the tree of all `leaves` (RFC 6962,
 /// section 2.1.2).
 pub fn growth(leaves: &[Digest], size: usize) -> Vec<Digest> {
     if size == 0 { Vec::new() } else { subproof(leaves, size, true) }

@@ -59,7 +59,7 @@ impl FileAnchor {
         self.log.as_ref().or(self.address.as_ref()).map_or("", String::as_str)
     }
 
-    /// `read` returns the content of a file that the policy names.
+    /// `read_file` returns the content of a file that the policy names.
     pub(super) fn read(
         self,
         place: &str,

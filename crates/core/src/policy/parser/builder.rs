@@ -103,7 +103,7 @@ pub(super) fn check_builders(builders: &[Builder]) -> Result<(), PolicyError> {
 }
 
 impl FileBuilder {
-    /// `read` returns the text of a key file.
+    /// `read_key_file` returns the text of a key file.
     pub(super) fn read(
         self,
         place: &str,

@@ -20,7 +20,7 @@ pub enum PolicyError {
     },
 }
 
-/// The line that contains the byte at offset `at`. The first line is 1.
+/// The line that contains the byte at `offset`. The first line is 1.
 pub(crate) fn line_of(text: &str, at: usize) -> Option<usize> {
     text.get(..at).map(|before| before.matches('\n').count() + 1)
 }

@@ -128,7 +128,7 @@ fn platforms(
 }
 
 impl FileImage {
-    /// `before` has the earlier rules of the policy. If several rules are for one repository, only the first
+    /// `earlier_rules` has the earlier rules of the policy. If several rules are for one repository, only the first
     /// one gets the default tag rules.
     pub(super) fn read(
         self,

@@ -51,7 +51,7 @@ struct FileWaiver {
 }
 
 impl Policy {
-    /// Parses a policy. `read` returns the content of a key, trusted root or log file by its path in the
+    /// Parses a policy. `read_file` returns the content of a key, trusted root or log file by its path in the
     /// policy.
     ///
     /// The digest pins these files too. If the policy names no file, it is the SHA-256 of the text. Otherwise

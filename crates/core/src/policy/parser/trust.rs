@@ -41,7 +41,7 @@ enum FileTransparency {
 }
 
 impl FileTrust {
-    /// `read` returns the content of a file that the policy names.
+    /// `read_file` returns the content of a file that the policy names.
     pub(super) fn read(
         self,
         place: &str,
