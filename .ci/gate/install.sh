@@ -29,6 +29,10 @@ runc             command -v runc
 iptables         command -v iptables
 iproute2         command -v ip
 procps           command -v pgrep
+uidmap           command -v newuidmap
+mount            command -v mount
+git-lfs          command -v git-lfs
+mmdebstrap       command -v mmdebstrap
 containernetworking-plugins  test -x /usr/lib/cni/bridge
 '
 # In addition, for the stage `arm64`.
@@ -41,6 +45,7 @@ readonly CARGO_DENY=0.20.2
 readonly SIGSTORE=tests/peers/sigstore
 readonly TOOLS=tests/peers/tools
 readonly KUBERNETES=tests/peers/kubernetes
+readonly BUILDKIT=tests/peers/buildkit
 
 missing() {
     local package check
@@ -179,6 +184,21 @@ install_go_tools() {
 install_containerd() {
     compile_go containerd "$KUBERNETES" github.com/containerd/containerd/v2/cmd/containerd{,-shim-runc-v2}
     provide_programs "$made" containerd containerd-shim-runc-v2
+}
+
+# The build script of `init` checks the version, which BuildKit gets from the linker.
+install_buildkit() {
+    local version
+    version="$(awk '$1 == "github.com/moby/buildkit" { print $2 }' "$BUILDKIT/go.mod")"
+    compile_go buildkit "$BUILDKIT" -ldflags "-w -X github.com/moby/buildkit/version.Version=$version" tool
+    provide_peer buildkit "$made"
+}
+
+# Needs the programs from conda-forge.
+install_base_images() {
+    made base-images .ci/gate/base-images.sh .ci/conda.txt /etc/ssl/certs/ca-certificates.crt <(go version) -- \
+        make_base_images "$(<"$scratch/peers/node")"
+    provide_peer base-images "$made"
 }
 
 # Each of these two takes longer to compile than containerd.

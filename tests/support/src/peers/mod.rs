@@ -41,6 +41,11 @@ pub enum Peer {
     ManifestTool,
     /// A builder of images, with indexes in a store of its own.
     Buildah,
+    /// A folder with `buildkitd` and `buildctl`, in the version that `init` requires.
+    Buildkit,
+    /// A folder with the OCI layouts `debian`, `python`, `node` and `golang`.
+    BaseImages,
+    GitLfs,
     /// The plugin of docker, without docker.
     Buildx,
     /// The client of docker, without its daemon.
@@ -141,6 +146,9 @@ impl Peer {
         Self::Oras,
         Self::ManifestTool,
         Self::Buildah,
+        Self::Buildkit,
+        Self::BaseImages,
+        Self::GitLfs,
         Self::Buildx,
         Self::Docker,
         Self::Nix,
@@ -203,6 +211,9 @@ impl Peer {
             Self::Oras => "oras",
             Self::ManifestTool => "manifest-tool",
             Self::Buildah => "buildah",
+            Self::Buildkit => "buildkit",
+            Self::BaseImages => "base-images",
+            Self::GitLfs => "git-lfs",
             Self::Buildx => "buildx",
             Self::Docker => "docker",
             Self::Nix => "nix",
@@ -261,6 +272,8 @@ impl Peer {
                 | Self::NodeSigstore
                 | Self::WorkflowParser
                 | Self::ForgeModules
+                | Self::Buildkit
+                | Self::BaseImages
                 | Self::Node
                 | Self::Python
                 | Self::Vectors

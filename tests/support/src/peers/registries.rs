@@ -129,7 +129,7 @@ impl Registry {
             "RUN_MODE = prod\n\
              I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true\n\
              [server]\nHTTP_ADDR = 127.0.0.1\nHTTP_PORT = {}\nROOT_URL = http://{address}/\n\
-             OFFLINE_MODE = true\nDISABLE_SSH = true\n\
+             OFFLINE_MODE = true\nDISABLE_SSH = true\nLFS_START_SERVER = true\n\
              [database]\nDB_TYPE = sqlite3\nSQLITE_JOURNAL_MODE = WAL\nSQLITE_TIMEOUT = 60000\n\
              [security]\nINSTALL_LOCK = true\nMIN_PASSWORD_LENGTH = 6\n\
              [indexer]\nISSUE_INDEXER_TYPE = db\n\
