@@ -143,7 +143,7 @@ install_packages_of_release() {
     tar --extract --gzip --file "$1"/*.tar.gz --directory archive/bin --strip-components=1
     grep -q '^===== ring ' archive/bin/THIRD-PARTY-LICENSES
     python3 -m venv wheel
-    wheel/bin/pip install --quiet --no-index --find-links "$1" quorate
+    wheel/bin/pip install --quiet --no-index "$1"/*.whl
     npm install --prefix npm --offline --no-audit --no-fund --ignore-scripts "$1"/*.tgz
     ln -s node_modules/.bin npm/bin
     dpkg --root="$PWD/debian" --log=/dev/null --force-not-root --force-bad-path --install "$1"/*.deb

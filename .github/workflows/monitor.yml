@@ -63,7 +63,7 @@ jobs:
         with:
           cache: "true"
       # A run on the default branch never receives the cache of a pull request.
-      - uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+      - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: quorate-monitor.json
           key: quorate-monitor-${{ inputs.policy }}-${{ github.run_id }}-${{ github.run_attempt }}
@@ -87,7 +87,7 @@ jobs:
           ${LOGIN:+--creds-env=LOGIN}
       # The state is also saved if a finding fails the job.
       - if: always() && hashFiles('quorate-monitor.json') != ''
-        uses: actions/cache/save@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: quorate-monitor.json
           key: quorate-monitor-${{ inputs.policy }}-${{ github.run_id }}-${{ github.run_attempt }}

@@ -1,19 +1,19 @@
 name: publish
 
-# A version tag is built, released as an image by quorate itself, and then offered as archives and packages.
+# Builds a version tag, releases its image with quorate, and then publishes the archives and packages.
 on:
   push:
     tags: ["v*"]
 
 permissions: {}
 
-# One release after the other; one that has begun is finished.
+# Releases run one at a time, and are never cancelled.
 concurrency:
   group: publish
   cancel-in-progress: false
 
 jobs:
-  # The program that signs and promotes. It is not the one that is released, and its job has no rights either.
+  # Builds the program that signs and promotes: the previous release. This job cannot write to the repository.
   gate:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -28,7 +28,7 @@ jobs:
           fetch-depth: 0 # with the tags
           persist-credentials: false
       - id: gate
-        name: Build the program of the release before
+        name: Build the previous release
         run: |
           .ci/publish gate gate
           echo "sha256=$(sha256sum gate/bin/quorate | cut -d' ' -f1)" >>"$GITHUB_OUTPUT"
@@ -39,7 +39,7 @@ jobs:
           if-no-files-found: error
           retention-days: 1
 
-  # The build scripts of dependencies run here, so this job may write nothing.
+  # The build scripts of dependencies run here, so this job has no write permission.
   build:
     strategy:
       matrix:
@@ -64,26 +64,26 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
-      - name: Rust
+      - name: Install Rust
         run: |
           rustup toolchain install stable --profile minimal --target "$TARGET"
           rustup default stable
         env:
           TARGET: ${{ matrix.target }}
       - if: runner.os == 'Linux'
-        name: A static C library
+        name: Install musl
         run: |
           sudo apt-get update -qq
           sudo apt-get install -y -qq --no-install-recommends musl-tools
-      - name: The archive
+      - name: Build the archive
         run: .ci/dist archive dist
       - if: runner.os == 'Linux'
-        name: The image
+        name: Build the image
         run: .ci/dist image "dist/quorate-$(uname -m)" "$ARCH" "dist/image-$ARCH"
         env:
           ARCH: ${{ runner.arch == 'X64' && 'amd64' || 'arm64' }}
       - if: matrix.name == 'linux-amd64'
-        name: The empty release page
+        name: Build the empty release page
         run: |
           sudo apt-get install -y -qq --no-install-recommends clang llvm
           rustup target add wasm32-wasip1
@@ -95,7 +95,7 @@ jobs:
           if-no-files-found: error
           retention-days: 1
 
-  # Runs no code of dependencies, and starts after all jobs that do: they could replace its artifact.
+  # Runs no code of dependencies. It starts after all jobs that run such code, because they could replace its artifact.
   packages:
     needs: [build, gate]
     runs-on: ubuntu-24.04
@@ -111,7 +111,7 @@ jobs:
           pattern: dist-*
           merge-multiple: true
           path: dist
-      - name: Wheels, npm packages, Debian packages and checksums
+      - name: Create wheels, npm packages, Debian packages and checksums
         run: .ci/dist packages dist
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
@@ -127,7 +127,7 @@ jobs:
     permissions:
       contents: read
       packages: write
-      # For the certificate that the builder `github` of .ci/release.toml is known by.
+      # For the certificate that identifies the builder `github` of .ci/release.toml.
       id-token: write
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
@@ -141,7 +141,7 @@ jobs:
         with:
           name: gate
           path: gate
-      # The policy is that of the default branch: a release is never judged by its own.
+      # The policy comes from the default branch, so that a release cannot change its own policy.
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ github.event.repository.default_branch }}
@@ -173,7 +173,7 @@ jobs:
         with:
           name: gate
           path: gate
-      # The policy is that of the default branch: a release is never judged by its own.
+      # The policy comes from the default branch, so that a release cannot change its own policy.
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ github.event.repository.default_branch }}
@@ -203,14 +203,15 @@ jobs:
         with:
           name: release
           path: dist
-      - name: A release with the archives and packages
+      - name: Create the release on GitHub
         run: |
           (cd dist && sha256sum --check SHA256SUMS ./*.sha256)
+          case $GITHUB_REF_NAME in *-*) prerelease=true ;; *) prerelease=false ;; esac
           gh release create "$GITHUB_REF_NAME" dist/*.tar.gz dist/*.sha256 dist/*.{whl,tgz,deb,html} dist/SHA256SUMS \
-            --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes
+            --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes --prerelease="$prerelease"
         env:
           GH_TOKEN: ${{ github.token }}
-      - name: A tag whose CI jobs download these programs
+      - name: Push a tag whose CI jobs download these programs
         run: |
           .ci/dist pin "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME" dist/SHA256SUMS
           git -c "user.name=$GITHUB_ACTOR" -c "user.email=$GITHUB_ACTOR@users.noreply.github.com" \
@@ -220,27 +221,31 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
 
-  # With tokens instead of trusted publishing: the identity of this workflow could also vote.
+  # Uses tokens. Trusted publishing needs the identity of this workflow, with which a job could also vote.
   indexes:
     needs: archives
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     environment: release
+    permissions:
+      contents: read
     steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          persist-credentials: false
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: release
           path: dist
-      - name: PyPI
+      - name: Upload to PyPI
         run: pipx run twine upload --skip-existing dist/*.whl # zizmor: ignore[use-trusted-publishing]
         env:
           TWINE_PASSWORD: ${{ secrets.PYPI_TOKEN }}
-      - name: npm
-        run: | # zizmor: ignore[use-trusted-publishing]
+      - name: Install an npm that can stage packages
+        run: npm install --global --ignore-scripts npm@11.21.3
+      - name: Stage the packages on npm
+        run: |
           echo "//registry.npmjs.org/:_authToken=$NPM_TOKEN" >.npmrc
-          case $GITHUB_REF_NAME in *-*) tag=next ;; *) tag=latest ;; esac
-          for package in ./dist/quorate-{linux,darwin}-*.tgz ./dist/quorate-[0-9]*.tgz; do
-            npm publish --tag "$tag" "$package"
-          done
+          .ci/publish npm dist
         env:
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}

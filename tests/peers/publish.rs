@@ -30,6 +30,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("publish::archives_are_where_binstall_looks", [Peer::Bash], |_| binstall()),
         peers.trial("publish::packages_follow_from_the_archives", [Peer::Bash], |_| same_packages()),
         peers.trial("publish::jobs_download_the_pinned_program", [Peer::Bash], |_| download()),
+        peers.trial("publish::a_repeated_job_stages_the_remaining_npm_packages", [Peer::Bash], |_| stage_on_npm()),
     ]
 }
 
@@ -152,6 +153,37 @@ fn same_packages() {
     assert_eq!(one, two);
     let number = |end: &str| one.lines().filter(|line| line.ends_with(end)).count();
     assert_eq!([".tar.gz", ".whl", ".tgz", ".deb"].map(number), [4, 4, 5, 2]);
+    assert_eq!([" quorate_oci-", " quorate-oci-"].map(|name| one.matches(name).count()), [4, 5], "{one}");
+}
+
+/// A stand-in for npm has one package published and one staged, and prints what it is asked to stage.
+fn stage_on_npm() {
+    let env = TestEnv::open();
+    packages(env.folder());
+    let npm = format!(
+        r#"#!/bin/sh
+        case "$*" in
+        "view quorate-oci-linux-x64@{VERSION} version") echo {VERSION} ;;
+        "stage list --json") echo '[{{"packageName": "quorate-oci-darwin-x64", "version": "{VERSION}"}},
+            {{"packageName": "quorate-oci", "version": "0.0.1"}}]' ;;
+        "stage publish --tag latest /"*) echo "staging ${{5##*/}}" ;;
+        *) exit 1 ;;
+        esac"#
+    );
+    fs::create_dir(env.path("tools")).unwrap();
+    env.write("tools/npm", npm);
+    fs::set_permissions(env.path("tools/npm"), fs::Permissions::from_mode(0o755)).unwrap();
+    let mut publish = env.script(Path::new(ROOT).join(".ci/publish").as_path(), &["npm", "."]);
+    publish
+        .env("PATH", format!("{}:{}", env.path("tools").display(), std::env::var("PATH").unwrap()))
+        .env_remove("POLICY")
+        .env("GITHUB_REPOSITORY", PROJECT)
+        .env("GITHUB_REF_NAME", format!("v{VERSION}"))
+        .env("GITHUB_SHA", quorate_support::COMMIT);
+    let printed = Run::of(&mut publish).exits(0).stdout;
+    let mut staged: Vec<&str> = printed.lines().filter_map(|line| line.strip_prefix("staging ")).collect();
+    staged.sort_unstable();
+    assert_eq!(staged, ["", "darwin-arm64-", "linux-arm64-"].map(|platform| format!("quorate-oci-{platform}{VERSION}.tgz")));
 }
 
 /// The GitHub action and the GitLab component, on a machine without `quorate`.

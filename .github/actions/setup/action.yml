@@ -53,10 +53,11 @@ runs:
         SOURCE: ${{ github.action_path }}/../../..
       run: |
         cd "$SOURCE"
-        files="$(find . -type f -not -path './.git/*' -not -path './target/*' -print0 | sort -z | xargs -0 sha256sum)"
-        echo "sum=$(sha256sum <<<"$files" | head -c 32)" >>"$GITHUB_OUTPUT"
+        if command -v sha256sum >/dev/null; then hash=(sha256sum); else hash=(shasum -a 256); fi
+        files="$(find . -type f -not -path './.git/*' -not -path './target/*' -print0 | sort -z | xargs -0 "${hash[@]}")"
+        echo "sum=$("${hash[@]}" <<<"$files" | head -c 32)" >>"$GITHUB_OUTPUT"
     - if: steps.source.outputs.sum
-      uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+      uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate-cached
         key: quorate-${{ runner.os }}-${{ runner.arch }}-${{ steps.source.outputs.sum }}
@@ -72,7 +73,7 @@ runs:
         TEMP: ${{ runner.temp }}
       run: bash "$GITHUB_ACTION_PATH/setup.sh"
     - if: steps.setup.outputs.cached
-      uses: actions/cache/save@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+      uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate-cached
         key: quorate-${{ runner.os }}-${{ runner.arch }}-${{ steps.source.outputs.sum }}

@@ -8,9 +8,20 @@
 # 5. a build of SOURCE with BUILD_WITH (cargo or nix)
 #
 # If KEEP is set, the script prepares the program as an artifact for later jobs.
+# The script also runs on macOS, which has Bash 3.2 and no GNU utilities.
 set -euo pipefail
 built="$TEMP/quorate"
 machine="${RUNNER_OS-}-${RUNNER_ARCH-}"
+
+# copy_program SOURCE DESTINATION
+copy_program() {
+    mkdir -p "$(dirname "$2")"
+    install -m 755 "$1" "$2"
+}
+
+hash_file() {
+    { sha256sum 2>/dev/null || shasum -a 256; } <"$1" | cut -d' ' -f1
+}
 
 # The SHA-256 of each program that earlier jobs built for this kind of machine. Older versions named no machine.
 sums() {
@@ -28,11 +39,11 @@ take_earlier() {
     for sum in "$@"; do
         program="$TEMP/quorate-built/quorate-$sum"
         if [[ ! -f $program ]]; then continue; fi
-        if [[ $(sha256sum "$program") != "$sum "* ]]; then
+        if [[ $(hash_file "$program") != "$sum" ]]; then
             echo "::error title=quorate::another job replaced the program that \`built\` names; run all jobs again"
             exit 1
         fi
-        install -D --mode=755 "$program" "$built/bin/quorate"
+        copy_program "$program" "$built/bin/quorate"
         if "$built/bin/quorate" --version; then return 0; fi
     done
     return 1
@@ -69,7 +80,7 @@ build() {
         echo '::error title=quorate::this runner has no `quorate`. Install it there, or let the jobs build it: push the source of quorate to a public repository, remove the files that `quorate init` wrote, and run `quorate init --pieces HOST/OWNER/quorate@COMMIT`'
         exit 2
     fi
-    source="$(realpath "$SOURCE")"
+    source="$(cd "$SOURCE" && pwd -P)"
     case $BUILD_WITH in
     nix)
         nix --extra-experimental-features 'nix-command flakes' \
@@ -88,12 +99,12 @@ build() {
 build_once() {
     local cached="${CACHE-}/quorate"
     if [[ ${CACHE-} && -x $cached ]] && "$cached" --version; then
-        install -D "$cached" "$built/bin/quorate"
+        copy_program "$cached" "$built/bin/quorate"
         return
     fi
     build
     if [[ ${CACHE-} ]]; then
-        install -D "$built/bin/quorate" "$cached"
+        copy_program "$built/bin/quorate" "$cached"
         echo "cached=$cached" >>"$GITHUB_OUTPUT"
     fi
 }
@@ -101,13 +112,14 @@ build_once() {
 # Copies the program to a file named by its SHA-256, so that the programs of several jobs fit into one folder.
 keep() {
     local sum
-    sum="$(sha256sum <"$1" | cut -d' ' -f1)"
-    install -D "$1" "$TEMP/quorate-kept/quorate-$sum"
+    sum="$(hash_file "$1")"
+    copy_program "$1" "$TEMP/quorate-kept/quorate-$sum"
     printf 'built=%s:%s\nkeep=%s\n' "$machine" "$sum" "$TEMP/quorate-kept" >>"$GITHUB_OUTPUT"
 }
 
 if [[ -z $FOLDER ]] && { [[ $EARLIER == *[![:space:]]* ]] || ! command -v quorate; }; then
-    mapfile -t wanted < <(sums)
+    wanted=()
+    while read -r sum; do wanted+=("$sum"); done < <(sums)
     if ((${#wanted[@]})) && take_earlier "${wanted[@]}"; then
         echo "built=$EARLIER" >>"$GITHUB_OUTPUT"
         KEEP=''
@@ -122,7 +134,7 @@ if [[ -n $FOLDER ]]; then
         exit 2
     fi
     "$FOLDER/quorate" --version
-    realpath "$FOLDER" >>"$GITHUB_PATH"
+    (cd "$FOLDER" && pwd -P) >>"$GITHUB_PATH"
 else
     quorate --version
 fi
