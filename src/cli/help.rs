@@ -5,6 +5,8 @@ use std::fmt::Write as _;
 use clap::builder::styling::Styles;
 use clap::{Arg, Command};
 
+use super::timeouts;
+
 /// Options of every command that `-h` shows.
 const COMMON: [&str; 2] = ["output", "verbose"];
 
@@ -101,7 +103,14 @@ fn page(command: Command, path: &str, groups: &[HelpGroup], common: &[Arg], shor
     if let Some(help) = page.policy_help {
         command = command.mut_arg("policy", |arg| arg.help(help));
     }
-    for id in page.hidden_options.iter().copied().flatten() {
+    let hidden_options = page.hidden_options.concat();
+    if let Some(timeout) = common.iter().find(|arg| arg.get_id() == "timeout")
+        && !hidden_options.contains(&"timeout")
+        && let Some(default) = path.split(' ').next().and_then(timeouts::describe_default)
+    {
+        command = command.arg(timeout.clone().help(format!("Time limit [default: {default}]")));
+    }
+    for id in &hidden_options {
         // clap copies a common option into each command that does not have it.
         command = match common.iter().find(|arg| arg.get_id() == id) {
             Some(arg) => command.arg(arg.clone().hide(true)),

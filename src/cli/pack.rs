@@ -51,7 +51,7 @@ pub(super) struct Arguments {
     /// Write a release page, from this empty page
     ///
     /// `--out` is then one HTML file that verifies the release in a browser. It contains the offline bundle, the policy with
-    /// its public keys, and the trusted root. Each release of quorate has the empty page as `quorate-vVERSION-page.html`.
+    /// its public keys, and the trusted root. In the source of quorate, `.ci/page build FILE` creates the empty page.
     #[arg(long, value_name = "FILE", env = "QUORATE_PAGE", requires = "out")]
     page: Option<PathBuf>,
     /// With `--page`: link to this address for the page of the newest release
@@ -143,8 +143,7 @@ impl Arguments {
 }
 
 fn empty_page(path: &Path) -> Result<EmptyPage, Error> {
-    let hint =
-        concat!("use `quorate-v", env!("CARGO_PKG_VERSION"), "-page.html` from the releases of quorate");
+    let hint = "in the source of quorate, `.ci/page build FILE` creates the empty page";
     let file = files::read(path).map_err(|error| {
         Error::request(format!("cannot read the empty page `{}`", shown(path))).because(error).hint(hint)
     })?;

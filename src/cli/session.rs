@@ -63,7 +63,7 @@ pub(super) struct GlobalOptions {
     /// Whether to write step outputs, a summary and annotations for the CI job
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN", env = "QUORATE_CI")]
     pub(super) ci: ci::Setting,
-    /// Stop the run after this time [default: 60, or 600 if layers are transferred]
+    /// Time limit
     #[arg(long, global = true, value_name = "SECONDS", env = "QUORATE_TIMEOUT", value_parser = value_parser!(u64).range(..=DAY))]
     pub(super) timeout: Option<u64>,
 }

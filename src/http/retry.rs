@@ -110,7 +110,7 @@ impl Backoff {
         let delay = self.delays.next().unwrap_or(self.policy.max_delay);
         let pause = self.policy.pause(retry, self.failed_attempts, delay, self.start.elapsed());
         let Some(pause) = pause.filter(|pause| self.deadline.allows_pause(*pause)) else { return false };
-        tracing::debug!(?pause, "asking again");
+        tracing::debug!("next attempt in {} ms", pause.as_millis());
         tokio::time::sleep(pause).await;
         true
     }

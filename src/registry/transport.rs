@@ -201,10 +201,7 @@ impl Registry {
                 let error = transient(call.asked(host), host, &answer, attempts, pause);
                 (pause.map_or(Retry::Soon, Retry::After), error)
             }
-            Ok(answer) => {
-                tracing::debug!(method = %call.method, path = call.url.path(), host = %host.name, status = answer.status.as_u16(), attempts, "answered");
-                return Ok(answer);
-            }
+            Ok(answer) => return Ok(answer),
             Err(Failure::Final(error)) => (Retry::Never, error),
             Err(Failure::Broken { source }) => {
                 let retry = if is_permanent(&source) { Retry::Never } else { Retry::Soon };
@@ -212,7 +209,6 @@ impl Registry {
                 (retry, Error::Unreachable { asked: call.asked(host), attempts, tls, source })
             }
         };
-        tracing::debug!(method = %call.method, path = call.url.path(), host = %host.name, error = error.reason(), attempts, "failed");
         Err(FailedAttempt { error, retry })
     }
 
@@ -272,7 +268,12 @@ impl Registry {
         let mut foreign = false;
         for _ in 0..=MAX_REDIRECTS {
             let header = authorization.filter(|_| !foreign);
-            let mut answer = self.exchange(&asked, call, &url, route, header).await?;
+            let outcome = self.exchange(&asked, call, &url, route, header).await;
+            // A query, and the path at another host, can contain a signature that grants access.
+            let path = if foreign { "/…" } else { url.path() };
+            let status = outcome.as_ref().map_or("failed", |answer| answer.status.as_str());
+            tracing::debug!("{} {}{path} {status}", call.method, origin(&url));
+            let mut answer = outcome?;
             answer.foreign = foreign;
             let follows = match answer.status.as_u16() {
                 // These two statuses keep the method and body of the request.

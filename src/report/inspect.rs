@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::json::{DescriptorJson, ImageJson, document, json_types, optional};
 use super::render::Render;
-use super::style::{Style, commit, count, short, shortened};
+use super::style::{COLUMNS, Style, commit, count, short, shortened, wrap_to_width};
 
 use crate::attestation::{Claim, Statement};
 use crate::oci::attachment::{PREDICATE_TYPE, find_attested_image};
@@ -135,7 +135,12 @@ fn branches(text: &mut String, indent: &str, node: &Node) {
     let last = lines.len().saturating_sub(1);
     for (at, (line, below)) in lines.iter().enumerate() {
         let (branch, trunk) = if at == last { ("└─ ", "   ") } else { ("├─ ", "│  ") };
-        let _ = writeln!(text, "{indent}{branch}{}", shortened(&in_line(line)));
+        let mut wrapped = String::new();
+        let columns = COLUMNS.saturating_sub(indent.chars().count() + branch.chars().count());
+        wrap_to_width(&mut wrapped, "", 2, &shortened(&in_line(line)), columns);
+        for (number, part) in wrapped.lines().enumerate() {
+            let _ = writeln!(text, "{indent}{}{}", if number == 0 { branch } else { trunk }, part.trim_end());
+        }
         if let Some(below) = below {
             let _ = writeln!(text, "{indent}{trunk}{}", below.descriptor.digest);
             branches(text, &format!("{indent}{trunk}"), below);

@@ -59,10 +59,10 @@ pub fn text(policy: &Policy, rules: &[&ImageRule]) -> String {
         let of = if of.is_empty() { "all images".to_owned() } else { of.join(", ") };
         let witnesses: Vec<String> =
             anchor.log.witnesses().iter().map(|known| known.witness.to_string()).collect();
-        let (log, age) = (anchor.key(), anchor.max_age);
+        let (log, age) = (anchor.key(), format_age(anchor.max_age));
         let least = anchor.log.least().map_or("enough".to_owned(), |least| least.to_string());
         let witnesses = witnesses.join(", ");
-        let line = format!("{log}: for {of}; signed within {age:#} by {least} of {witnesses}");
+        let line = format!("{log}: for {of}; signed within {age} by {least} of {witnesses}");
         wrap(&mut text, "  ", 4, &in_line(&line));
     }
     for waiver in policy.waivers() {
@@ -110,7 +110,7 @@ fn settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
             release.or_else(|| one.configs.first().map(|config| format!("image with {}", short(config))));
         format!("{}: {}", release.unwrap_or_default(), one.reason)
     });
-    let age = |age: Option<SignedDuration>| age.map(|age| format!("{age:#}")).unwrap_or_default();
+    let age = |age: Option<SignedDuration>| age.map(format_age).unwrap_or_default();
     let apart = rule.distinct_by.besides().map(|also| format!(", each from another {also}"));
     let apart = format!("operators{}", apart.unwrap_or_default());
     let environments = rule.environments.iter().map(|(name, quorum)| format!("{name} {quorum}")).collect();
@@ -160,14 +160,22 @@ fn settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
     lines.into_iter().filter(|(_, value)| !value.is_empty()).collect()
 }
 
-/// The tag rules in one line, such as `{version}: fixed; {major}, latest: the newest`.
+/// A duration in the form of a policy, with the largest unit that gives a whole number: `36h`, `4w`.
+fn format_age(age: SignedDuration) -> String {
+    let seconds = age.as_secs();
+    let units = [(604_800, 'w'), (86_400, 'd'), (3_600, 'h'), (60, 'm')];
+    let (length, unit) = units.into_iter().find(|(length, _)| seconds % length == 0).unwrap_or((1, 's'));
+    format!("{}{unit}", seconds / length)
+}
+
+/// The tag rules in one line, such as `{version}: immutable; {major}, latest: newest`.
 fn tags(rule: &ImageRule) -> String {
     let mut groups: Vec<(String, Vec<String>)> = Vec::new();
     for tag in rule.tag_rules() {
         let moves = match tag.kind {
-            TagKind::Immutable => "fixed",
-            TagKind::Newest => "the newest",
-            TagKind::Forward => "only forward",
+            TagKind::Immutable => "immutable",
+            TagKind::Newest => "newest",
+            TagKind::Forward => "forward",
         };
         let is_open = tag.feed.targets.is_empty() && tag.feed.is_open();
         let moves = if is_open { moves.to_owned() } else { format!("{moves} from {}", tag.feed) };

@@ -7,6 +7,10 @@ mod width;
 use std::fmt::Write as _;
 use std::io::{IsTerminal as _, Write as _};
 
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
+
 use crate::ci;
 use crate::error::Error;
 use crate::text::printable;
@@ -51,13 +55,16 @@ impl Printer {
         }
     }
 
-    /// Writes traces to stderr from now on, including each request to a registry.
+    /// From now on, prints one line to stderr for each request to a registry, and for each retry.
     pub fn trace(&self) {
-        let _ = tracing_subscriber::fmt()
+        let lines = tracing_subscriber::fmt::layer()
             .with_writer(std::io::stderr)
             .with_ansi(self.color_stderr)
-            .with_max_level(tracing_subscriber::filter::LevelFilter::DEBUG)
-            .try_init();
+            .without_time()
+            .with_level(false)
+            .with_target(false);
+        let own_events = Targets::new().with_target(env!("CARGO_CRATE_NAME"), LevelFilter::DEBUG);
+        let _ = tracing_subscriber::registry().with(lines).with(own_events).try_init();
     }
 
     /// Whether results may be coloured.

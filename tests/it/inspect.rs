@@ -112,6 +112,8 @@ fn an_unknown_signer_is_shown_as_rejected() {
     let document = env.quorate(&["inspect", &release.reference, "-o", "json"]).exits(0).json();
     let seen = &platform(&document, "linux/amd64")["evidence"][0];
     assert_eq!((&seen["standing"], &seen["reason"]), (&json!("rejected"), &json!("signer-unknown")));
+    let tree = env.quorate(&["inspect", &release.reference]).exits(0).stdout;
+    assert!(tree.contains("signer-unknown") && tree.lines().all(|line| line.chars().count() <= 80), "{tree}");
 }
 
 #[test]
@@ -221,4 +223,15 @@ fn an_index_may_list_an_sbom() {
     let refused = env.quorate(&["assemble", &env.at("whole"), &mixed, "-o", "json"]).exits(1).json();
     assert_eq!(refused["reason"], "source-not-an-image");
     assert!(refused["detail"].as_str().unwrap().contains(&sbom), "{refused}");
+}
+
+#[test]
+fn verbose_prints_one_line_for_each_request() {
+    let env = TestEnv::open();
+    let release = env.release("git-1", "hello");
+    env.bed.registry.clear_log();
+    let run = env.quorate(&["resolve", &release.reference, "-v"]).exits(0);
+    let lines: Vec<&str> = run.stderr.lines().collect();
+    assert_eq!(lines.len(), env.bed.registry.log().len(), "{lines:?}");
+    assert_eq!(lines.last(), Some(&&*format!("GET http://{}/v2/acme/app/manifests/git-1 200", env.host())));
 }

@@ -453,7 +453,7 @@ fn a_tag_moves_only_to_releases_of_its_refs() {
     let check = env.quorate(&["policy", "check", "quorate.toml"]).exits(0).stdout;
     let words = check.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(
-        words.contains("latest: only forward from refs/tags/v*; v1: only forward from git tags of"),
+        words.contains("latest: forward from refs/tags/v*; v1: forward from git tags of"),
         "{check}"
     );
     let check = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
@@ -628,5 +628,17 @@ fn a_quorum_below_that_of_the_image_is_refused() {
             );
             env.quorate(&[command, &["--quorum", "2"]].concat()).exits(0);
         }
+    }
+}
+
+#[test]
+fn policy_check_prints_ages_and_tag_rules_in_the_words_of_a_policy() {
+    let env = TestEnv::open();
+    let ages = "quorum = 2\nmax_age = \"5200w\"\nverify_max_age = \"36h\"\n";
+    env.write("quorate.toml", env.policy(2).replacen("quorum = 2\n", ages, 1));
+    let check = env.quorate(&["policy", "check", "quorate.toml"]).exits(0).stdout;
+    let words = check.split_whitespace().collect::<Vec<_>>().join(" ");
+    for part in ["max age 5200w", "to verify 36h", "latest: newest", ": immutable"] {
+        assert!(words.contains(part), "{part}: {check}");
     }
 }

@@ -180,9 +180,9 @@ fn mounted(program: &Path, start: Start) {
     complete(&registry, "c", &index, &builds);
     let lines = |all: &[&str]| said.lines().filter(|line| all.iter().all(|part| line.contains(part))).count();
     // Each image has a configuration and a layer. 201: it is there; 202 would ask for its bytes.
-    assert_eq!(lines(&["method=POST", "/v2/mirror/app/blobs/uploads/", "status=201"]), 4, "{said}");
-    assert_eq!(lines(&["method=POST"]), 4, "{said}");
-    assert_eq!(lines(&["method=PUT", "/blobs/"]), 0, "{said}");
+    assert_eq!(lines(&["POST http", "/v2/mirror/app/blobs/uploads/", " 201"]), 4, "{said}");
+    assert_eq!(lines(&["POST http"]), 4, "{said}");
+    assert_eq!(lines(&["PUT http", "/blobs/"]), 0, "{said}");
     for Build { image, .. } in &builds {
         assert_eq!(lines(&["method=GET", &image.layer_digest]), 0, "{said}");
     }

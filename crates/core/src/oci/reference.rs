@@ -45,7 +45,7 @@ pub struct Reference {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReferenceError {
     /// The reference has no registry host.
-    #[error("`{0}` names no registry host: write it out, for example `ghcr.io/acme/app:1.4.2`")]
+    #[error("`{0}` names no registry host: begin the name with the host, as in `ghcr.io/acme/app`")]
     NoHost(String),
     /// The host has invalid characters, or an invalid port.
     #[error("`{0}` is not a registry host")]
