@@ -1,0 +1,279 @@
+//! Two releases against servers inside this process. The builders agree on the first release, and disagree on the second.
+//!
+//! Run it with `cargo run --example quickstart`. Options follow after `--`:
+//!
+//! - `--keep` leaves the servers running, and prepares the trial of `docs/first-release.md`.
+//! - `--program PATH` uses an installed `quorate`.
+//! - `--picture FILE` draws the refusal of the second release as an SVG image, for the README.
+
+// An example prints to stdout, and ends at the first unexpected result.
+#![allow(clippy::print_stdout, clippy::expect_used, clippy::panic)]
+
+mod picture;
+mod shell;
+
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::{env, fs};
+
+use quorate_bed::image::{self, Image};
+use quorate_bed::{Bed, RegistryOptions, client};
+
+use self::shell::Shell;
+
+/// Each architecture with its Nix system.
+const PLATFORMS: [(&str, &str); 2] = [("amd64", "x86_64-linux"), ("arm64", "aarch64-linux")];
+
+/// A git tag, and the content of its images.
+struct Release {
+    version: &'static str,
+    commit: &'static str,
+    /// The committer time of the commit.
+    sequence: &'static str,
+    content: &'static str,
+}
+
+const FIRST: Release = Release {
+    version: "1.4.2",
+    commit: "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392",
+    sequence: "1763700000",
+    content: "hello",
+};
+const SECOND: Release = Release {
+    version: "1.5.0",
+    commit: "a83e07b41c95d26f70e8b3a4c1d59f62087e4b3c",
+    sequence: "1764300000",
+    content: "hello again",
+};
+
+impl Release {
+    fn candidate_tag(&self) -> String {
+        format!("git-{}", &self.commit[..7])
+    }
+}
+
+#[derive(Default)]
+struct Options {
+    keep: bool,
+    program: Option<PathBuf>,
+    picture: Option<PathBuf>,
+}
+
+fn main() -> ExitCode {
+    // Cargo builds no binary for an example, so this program is also `quorate`, if it is called by that name.
+    if env::args_os().next().is_some_and(|name| Path::new(&name).file_stem() == Some("quorate".as_ref())) {
+        return quorate::cli::main(env::args_os());
+    }
+    let options = parse_options();
+    let program = options.program.unwrap_or_else(|| env::current_exe().expect("the path of this program"));
+    let bed = Bed::start(RegistryOptions::default());
+    let project = Project::create(&bed, &program, "acme/app");
+
+    create_keys(&project);
+    release_with_quorum(&project);
+    let refusal = release_with_dissent(&project);
+    move_latest_by_hand(&project);
+    println!("\nAll steps went as they should.");
+
+    if let Some(file) = options.picture {
+        // The port differs in each run.
+        let transcript = refusal.replace(&bed.registry.host(), "registry.example");
+        fs::write(file, picture::draw_terminal(&transcript)).expect("write the picture");
+    }
+    if options.keep {
+        let trial = Project::create(&bed, &program, "acme/trial");
+        prepare_trial(&trial);
+        let _ = std::io::stdin().read(&mut [0]);
+    }
+    ExitCode::SUCCESS
+}
+
+fn parse_options() -> Options {
+    let mut options = Options::default();
+    let mut arguments = env::args_os().skip(1);
+    while let Some(argument) = arguments.next() {
+        match argument.to_str() {
+            Some("--keep") => options.keep = true,
+            Some("--program") => options.program = Some(arguments.next().expect("a path").into()),
+            Some("--picture") => options.picture = Some(arguments.next().expect("a path").into()),
+            _ => panic!("unknown option {}: use --keep, --program PATH or --picture FILE", argument.display()),
+        }
+    }
+    options
+}
+
+fn create_keys(project: &Project) {
+    print_title("A registry, a transparency log and a timestamp authority run on this machine");
+    print!("{}", project.shell.format_exports());
+
+    print_title("Three builders have keys, and the policy requires two of them");
+    for builder in ["github", "garnix", "basement"] {
+        project.shell.run(0, &format!("key generate {builder}.key"));
+    }
+    print!("\n{}", project.format_policy());
+}
+
+fn release_with_quorum(project: &Project) {
+    let Project { shell, image, .. } = project;
+    let candidate = format!("{image}:{}", FIRST.candidate_tag());
+    let promote = format!("promote {candidate}");
+
+    print_title("CI pushed an image of version 1.4.2 for each platform. One index combines them");
+    project.push_images(&FIRST);
+    shell.run(0, &format!("assemble {candidate}"));
+
+    print_title("The first builder votes for its build");
+    project.attest(0, &FIRST, "github", "");
+
+    print_title("One vote is not enough, so no tag moves");
+    assert_eq!(shell.run(1, &promote).matches("1 of 2").count(), 2);
+    assert_eq!(project.resolve_tag("latest"), None);
+
+    print_title("The second builder got the same images");
+    project.attest(0, &FIRST, "garnix", "");
+
+    print_title("Two builders agree, so the same command moves the tags");
+    assert_eq!(shell.run(0, &promote).matches("2 of 2").count(), 2);
+    for tag in ["latest", FIRST.version] {
+        assert_eq!(project.resolve_tag(tag), project.resolve_tag(&FIRST.candidate_tag()));
+    }
+
+    print_title("A deploy job verifies the image before it runs");
+    shell.run(0, &format!("verify {image}:latest"));
+}
+
+/// Returns the last commands with their output.
+fn release_with_dissent(project: &Project) -> String {
+    let Project { shell, image, .. } = project;
+    let candidate = format!("{image}:{}", SECOND.candidate_tag());
+
+    print_title("Two builders agree on version 1.5.0");
+    project.push_images(&SECOND);
+    shell.run(0, &format!("assemble {candidate}"));
+    project.attest(0, &SECOND, "github", "");
+    project.attest(0, &SECOND, "garnix", "");
+
+    print_title("The third builder got another image for amd64, and signs a dissent");
+    project.build_image("amd64", "other content");
+    project.attest(0, &SECOND, "basement", "--record-dissent");
+
+    print_title("The release stops, and `latest` stays on 1.4.2");
+    let refusal = shell.run(1, &format!("promote {candidate}"));
+    assert!(refusal.contains("a builder disagrees"));
+    assert_eq!(project.resolve_tag(SECOND.version), None);
+    assert_eq!(project.resolve_tag("latest"), project.resolve_tag(FIRST.version));
+    refusal
+}
+
+fn move_latest_by_hand(project: &Project) {
+    let Project { shell, image, .. } = project;
+
+    print_title("An attacker with push access moves `latest` to another image");
+    project.push_images(&Release { commit: "0000000", content: "malware", ..SECOND });
+    shell.run(0, &format!("assemble {image}:git-0000000"));
+    let host = project.bed.registry.host();
+    let index = client::manifest(&host, project.path, "git-0000000").expect("read the index").body;
+    let status = client::put_manifest(&host, project.path, "latest", "application/vnd.oci.image.index.v1+json", &index);
+    assert_eq!(status.expect("move the tag"), 201);
+    println!("\n`latest` now names {}", image::digest(&index));
+
+    print_title("The deploy job refuses this image");
+    assert_eq!(shell.run(1, &format!("verify {image}:latest")).matches("0 of 2").count(), 2);
+}
+
+/// Creates the state in which the trial of `docs/first-release.md` begins.
+fn prepare_trial(trial: &Project) {
+    trial.push_image(&trial.build_image("amd64", "from before"), "latest");
+    trial.push_images(&FIRST);
+    print_title("The servers run until you press Enter. For the trial in docs/first-release.md, paste this into a second terminal");
+    println!("cd '{}'", trial.shell.folder().display());
+    println!("export PATH=\"$PWD/bin:$PATH\"");
+    println!("export IMAGE={}", trial.image);
+    print!("{}", trial.shell.format_exports());
+}
+
+fn print_title(text: &str) {
+    println!("\n── {text}");
+}
+
+/// A repository in the registry, and a folder with its policy, keys and build results.
+struct Project<'a> {
+    bed: &'a Bed,
+    /// The repository without its host.
+    path: &'static str,
+    /// The repository with its host.
+    image: String,
+    shell: Shell,
+}
+
+impl<'a> Project<'a> {
+    fn create(bed: &'a Bed, program: &Path, path: &'static str) -> Self {
+        let variables = vec![
+            ("QUORATE_POLICY", "quorate.toml".to_owned()),
+            ("QUORATE_TRUSTED_ROOT", "trusted_root.json".to_owned()),
+            ("QUORATE_REKOR_URL", bed.log.url()),
+            ("QUORATE_TSA_URL", bed.tsa.url()),
+            ("QUORATE_SOURCE_URI", "git+https://github.com/acme/app".to_owned()),
+        ];
+        let image = format!("{}/{path}", bed.registry.host());
+        let project = Self { bed, path, image, shell: Shell::create(program, variables) };
+        project.shell.write_file("trusted_root.json", bed.trusted_root().to_string());
+        project.shell.write_file("quorate.toml", project.format_policy());
+        project
+    }
+
+    fn format_policy(&self) -> String {
+        let builders = [("github", "GitHub"), ("garnix", "Garnix"), ("basement", "Acme")].map(|(name, operator)| {
+            format!("\n[[builder]]\nname = \"{name}\"\noperator = \"{operator}\"\nkey = \"{name}.key.pub\"\n")
+        });
+        format!(
+            "version = 1\n\n[[image]]\nrepository = \"{}\"\nplatforms = [\"linux/amd64\", \"linux/arm64\"]\nquorum = 2\n\
+             sources = [\"git+https://github.com/acme/app\"]\n{}",
+            self.image,
+            builders.concat()
+        )
+    }
+
+    /// Does the work of a build tool: writes an image archive to `result-SYSTEM`.
+    fn build_image(&self, architecture: &str, content: &str) -> Image {
+        let program = image::minimal_elf(architecture);
+        let files: [(&str, &[u8], u32); 2] = [("bin/app", &program, 0o755), ("message", content.as_bytes(), 0o644)];
+        let image = Image::build("linux", architecture, None, &files);
+        let (_, system) = PLATFORMS.iter().find(|(known, _)| *known == architecture).expect("a known architecture");
+        self.shell.write_file(&format!("result-{system}"), image.docker_archive());
+        image
+    }
+
+    fn push_image(&self, image: &Image, tag: &str) {
+        image.push(&self.bed.registry.host(), self.path, tag).expect("push an image");
+    }
+
+    /// Does the work of the CI jobs: builds the image of each platform, and pushes it.
+    fn push_images(&self, release: &Release) {
+        for (architecture, _) in PLATFORMS {
+            let image = self.build_image(architecture, release.content);
+            self.push_image(&image, &format!("{}-{architecture}", release.candidate_tag()));
+        }
+    }
+
+    /// Votes with the current build results. In a checkout or a CI job, `attest` finds the commit, its time and the git
+    /// tag itself.
+    fn attest(&self, exit_code: i32, release: &Release, builder: &str, options: &str) {
+        let Release { version, commit, sequence, .. } = release;
+        let results = PLATFORMS.map(|(_, system)| format!("--result {system}=result-{system}")).join(" ");
+        let command = format!(
+            "attest {}:{} --key {builder}.key {options} \\\n    {results} \\\n    \
+             --commit {commit} --sequence {sequence} --ref refs/tags/v{version}",
+            self.image,
+            release.candidate_tag()
+        );
+        self.shell.run(exit_code, &command);
+    }
+
+    /// The digest that a tag names, read without `quorate`.
+    fn resolve_tag(&self, tag: &str) -> Option<String> {
+        let answer = client::manifest(&self.bed.registry.host(), self.path, tag).expect("read a tag");
+        (answer.status == 200).then(|| image::digest(&answer.body))
+    }
+}

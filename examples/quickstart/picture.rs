@@ -1,0 +1,60 @@
+//! Draws terminal output as an SVG image.
+
+use std::fmt::Write as _;
+
+/// The width of the terminal. Longer lines break between words.
+const COLUMNS: usize = 96;
+// Sizes in pixels.
+const COLUMN_WIDTH: usize = 9;
+const LINE_HEIGHT: usize = 21;
+const MARGIN: usize = 20;
+
+const STYLE: &str = "\
+text { font: 15px ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace; fill: #c9d1d9 }
+.s1 { font-weight: bold; fill: #ffffff }
+.s31 { fill: #ff7b72 }
+.s32 { fill: #56d364 }
+.s33 { fill: #e3b341 }";
+
+/// Splits text at its ANSI colour sequences. Each part comes with its codes, such as `1;31`, or `0` for plain text.
+pub(crate) fn split_by_style(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    let mut parts = text.split("\x1b[");
+    let first = parts.next().map(|plain| ("0", plain));
+    first.into_iter().chain(parts.filter_map(|part| part.split_once('m')))
+}
+
+/// The image of a terminal that shows this text. Lines that begin with `$` are commands.
+pub(crate) fn draw_terminal(transcript: &str) -> String {
+    let rows: Vec<String> = transcript.lines().flat_map(draw_line).collect();
+    let (width, height) = (COLUMNS * COLUMN_WIDTH + 2 * MARGIN, rows.len() * LINE_HEIGHT + 2 * MARGIN);
+    let mut svg = format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\">\n\
+         <style>\n{STYLE}\n</style>\n<rect width=\"100%\" height=\"100%\" rx=\"8\" fill=\"#161b22\"/>\n"
+    );
+    for (number, row) in (1..).zip(&rows).filter(|(_, row)| !row.is_empty()) {
+        let _ = writeln!(svg, "<text y=\"{}\">{row}</text>", MARGIN + number * LINE_HEIGHT - 6);
+    }
+    svg + "</svg>\n"
+}
+
+/// The rows of one line. Each word has its own position, so that columns align with any font.
+fn draw_line(line: &str) -> Vec<String> {
+    let (mut rows, mut row, mut column) = (Vec::new(), String::new(), 0);
+    for (codes, text) in split_by_style(line) {
+        let codes = if line.starts_with("$ ") { "1" } else { codes };
+        let class = if codes == "0" { String::new() } else { format!(" class=\"s{}\"", codes.replace(';', " s")) };
+        for word in text.split_inclusive(' ') {
+            if column + word.trim_end().chars().count() > COLUMNS {
+                rows.push(std::mem::take(&mut row));
+                column = 2;
+            }
+            if word != " " {
+                let escaped = word.replace('&', "&amp;").replace('<', "&lt;");
+                let _ = write!(row, "<tspan x=\"{}\"{class}>{escaped}</tspan>", MARGIN + column * COLUMN_WIDTH);
+            }
+            column += word.chars().count();
+        }
+    }
+    rows.push(row);
+    rows
+}
