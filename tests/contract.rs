@@ -347,7 +347,7 @@ fn counted(tools: &Path) {
         "{seen:?}"
     );
 
-    // The costs in examples/contract/README.md.
+    // The costs in docs/contract.md.
     for (systems, operators, said) in [(2, 2, 106_000_u64), (4, 3, 205_000)] {
         let address = chain.create(&hex(&contract::creation(operators, &known).unwrap())).unwrap();
         let mut who: Vec<usize> = (1..4).collect();

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::reason::{Explanation, all_topics};
 
-pub(super) const PAGE: &str = "src/report/reasons.md";
+pub(super) const PAGE: &str = "docs/reasons.md";
 
 const INTRODUCTION: &str = "\
 <!-- Generated from crates/core/src/reason/table.rs. -->
@@ -32,7 +32,7 @@ pub(super) fn generate_page() -> String {
         });
         for Explanation { code, meaning, cause, fix, manual } in topic.codes {
             let cause = if has_causes { format!(" {} |", cause.unwrap_or_default()) } else { String::new() };
-            let link = manual.map(|section| format!(" ([more](../../docs/{section}))")).unwrap_or_default();
+            let link = manual.map(|section| format!(" ([more]({section}))")).unwrap_or_default();
             let _ = writeln!(page, "| `{code}` | {meaning} |{cause} {fix}{link} |");
         }
     }

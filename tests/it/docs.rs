@@ -12,8 +12,10 @@ use quorate::policy::{Glob, Policy};
 use quorate_bed::image::{self, Image};
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Bed, Fulcio, Issuer, RegistryOptions, Witness, keyless_root};
+use quorate_support::git;
 use serde_json::Value;
 
+const README: &str = "README.md";
 /// The page whose command lines run first. Those of the other pages continue from there.
 const FIRST_RELEASE: &str = "docs/first-release.md";
 const RELEASE: &str = "docs/promote.md";
@@ -24,6 +26,7 @@ const POLICY: &str = "docs/policy.md";
 const COMMANDS: &str = "docs/commands.md";
 const SECURITY: &str = "docs/threat-model.md";
 const PREDICATES: &str = "docs/predicates.md";
+const CONTRACT: &str = "docs/contract.md";
 
 /// A chapter of `RELEASE` about several releases, with its own policy.
 const VERSIONS: &str = "Maintain several versions";
@@ -35,12 +38,15 @@ const DISAGREEMENT: &str = "A builder disagrees";
 /// The README and the manual, in the order in which their command lines are run. `OPERATIONS` is the last one,
 /// because it blocks the release.
 const PAGES: &[&str] = &[
-    "README.md",
+    README,
     FIRST_RELEASE,
+    "docs/reproducible.md",
+    "docs/rebuilder.md",
     "docs/images.md",
     "docs/attest.md",
     RELEASE,
     "docs/verify.md",
+    "docs/release-page.md",
     KUBERNETES,
     POLICY,
     "docs/github-actions.md",
@@ -53,27 +59,21 @@ const PAGES: &[&str] = &[
     COMMANDS,
     SECURITY,
     PREDICATES,
+    CONTRACT,
+    "docs/reasons.md",
     OPERATIONS,
 ];
 
-const REBUILDER: &str = "examples/rebuilder/README.md";
-const CONTRACT: &str = "examples/contract/README.md";
 const BENCHMARKS: &str = "benches/README.md";
-const REASONS: &str = "src/report/reasons.md";
-const THREATS: &str = "tests/threats.md";
 
 /// Pages outside of the manual, to which it links.
 const OTHER_PAGES: &[&str] = &[
     "CHANGELOG.md",
     "CONTRIBUTING.md",
-    REBUILDER,
     "SECURITY.md",
-    CONTRACT,
     BENCHMARKS,
-    REASONS,
-    THREATS,
+    "tests/threats.md",
     "crates/page/README.md",
-    "nix/README.md",
     "tests/peers/README.md",
 ];
 
@@ -142,24 +142,28 @@ fn sections(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_section_about_keys_that_vote_has_the_warning() {
-    let mut warned = BTreeSet::new();
-    for page in PAGES.iter().chain([&REBUILDER]) {
-        for section in sections(&read(page)) {
+fn every_section_that_creates_a_key_links_to_the_warning() {
+    let creates_key = |section: &String| section.contains("quorate key generate");
+    for page in PAGES {
+        for section in sections(&read(page)).iter().filter(|section| creates_key(section)) {
             let heading = section.lines().next().unwrap_or_default();
-            let needed = section.contains("quorate key generate") || heading == "## Keys that vote";
-            let words = section.split_whitespace().collect::<Vec<_>>().join(" ");
-            let there = words.contains("No signature policy may trust a key that votes");
-            assert_eq!(there, needed, "{page}: {heading}");
-            if there {
-                let explained = words.contains("threat-model.md#keys-that-vote)");
-                assert!(explained || *page == SECURITY, "{page}: {heading}");
-                warned.insert(*page);
-            }
+            assert!(section.contains("threat-model.md#keys-that-vote)"), "{page}: {heading}");
         }
     }
-    for page in ["README.md", FIRST_RELEASE, "docs/attest.md", POLICY, SECURITY] {
-        assert!(warned.contains(page), "{page}");
+    for page in [README, FIRST_RELEASE, SECURITY] {
+        assert!(read(page).contains("No signature policy may trust a key that votes"), "{page}");
+    }
+}
+
+/// Other projects own the name `quorate` on PyPI and npm, and this project has published no package or file yet.
+#[test]
+fn no_page_names_a_package_or_a_download() {
+    let help_pages = fs::read_dir(path("tests/cmd")).unwrap().map(|entry| entry.unwrap().path());
+    for page in PAGES.iter().chain(&["CHANGELOG.md", "SECURITY.md"]).map(|page| path(page)).chain(help_pages) {
+        let text = fs::read_to_string(&page).unwrap();
+        for name in ["uvx ", "npx quorate", "install quorate\n", "quorate-oci", "quorate-v0", "quorate-vVERSION", "ci-v"] {
+            assert!(!text.contains(name), "{}: {name}", page.display());
+        }
     }
 }
 
@@ -181,7 +185,9 @@ fn links_are_valid() {
     let moved = moved_pages();
     for page in PAGES.iter().chain(OTHER_PAGES).copied().chain(moved.iter().map(String::as_str)) {
         let text = read(page);
-        for link in text.split("](").skip(1).filter_map(|rest| rest.split_once(')')).map(|(link, _)| link) {
+        let forms = [("](", ')'), (" href=\"", '"'), (" src=\"", '"')];
+        let links = forms.iter().flat_map(|&(start, end)| text.split(start).skip(1).filter_map(move |rest| rest.split(end).next()));
+        for link in links {
             if link.starts_with("https://") {
                 continue;
             }
@@ -211,6 +217,10 @@ fn moved_pages() -> Vec<String> {
 
 #[test]
 fn every_page_is_listed_or_has_moved() {
+    let readme = read(README);
+    for page in PAGES.iter().filter(|page| **page != README) {
+        assert!(readme.contains(&format!("]({page})")), "the README does not link to {page}");
+    }
     for page in moved_pages() {
         let text = read(&page);
         assert!(
@@ -223,7 +233,7 @@ fn every_page_is_listed_or_has_moved() {
 /// The README compares `quorate` with the fastest other tool of each table.
 #[test]
 fn the_figures_in_the_readme_are_measured() {
-    let (readme, benchmarks) = (read("README.md"), read(BENCHMARKS));
+    let (readme, benchmarks) = (read(README), read(BENCHMARKS));
     for (what, table) in [
         ("assemble 2 platforms", "assemble, 2 platforms"),
         ("assemble 8 platforms", "assemble, 8 platforms"),
@@ -350,12 +360,20 @@ const CANDIDATE: &str = "git-5f1c2d9";
 impl Walk {
     fn start() -> Self {
         let issuer = Issuer::start("https://token.actions.githubusercontent.com");
-        let walk = Self {
+        let mut walk = Self {
             bed: Bed::start(RegistryOptions::default()),
             fulcio: Fulcio::start(&[&issuer]),
             folder: tempfile::tempdir().unwrap(),
             environment: BTreeMap::new(),
         };
+        // The variables that the quickstart prints.
+        let variables = [
+            ("QUORATE_POLICY", "quorate.toml".to_owned()),
+            ("QUORATE_TRUSTED_ROOT", "trusted_root.json".to_owned()),
+            ("QUORATE_REKOR_URL", walk.bed.log.url()),
+            ("QUORATE_TSA_URL", walk.bed.tsa.url()),
+        ];
+        walk.environment.extend(variables.map(|(name, value)| (name.to_owned(), value)));
         for (architecture, system) in [("amd64", "x86_64-linux"), ("arm64", "aarch64-linux")] {
             let pushed = walk.build("result", architecture, system, b"hello");
             pushed
@@ -401,7 +419,7 @@ impl Walk {
 
     /// Replaces the placeholders by the addresses of the servers.
     fn real(&self, text: &str) -> String {
-        text.replace("ghcr.io/acme/", &format!("{}/acme/", self.bed.registry.host()))
+        text.replace("${IMAGE}", "ghcr.io/acme/app").replace("ghcr.io/acme/", &format!("{}/acme/", self.bed.registry.host()))
             .replace("https://rekor.example", &self.bed.log.url())
             .replace("https://tsa.example/api/v1/timestamp", &self.bed.tsa.url())
             .replace("https://fulcio.example", &self.fulcio.url())
@@ -455,8 +473,8 @@ fn command_lines_print_what_the_pages_show() {
         let text = match *page {
             RELEASE => chapter(RELEASE, VERSIONS).1,
             MONITOR => chapter(MONITOR, RELEASE_LOG).1,
-            // `cmd` runs its only command line.
-            COMMANDS => continue,
+            // `cmd` runs the command line of `COMMANDS`, and the README has its own test.
+            COMMANDS | README => continue,
             page => read(page),
         };
         for block in blocks(&text, "console") {
@@ -469,6 +487,41 @@ fn command_lines_print_what_the_pages_show() {
     assert!(others >= 40, "only {others} command lines of other pages were run");
 }
 
+/// The commands run in a checkout, in a repository without `latest`, and with no options for the commit.
+#[test]
+fn the_release_commands_of_the_readme_give_the_shown_result() {
+    let mut walk = Walk::start();
+    walk.run(FIRST_RELEASE, &blocks(&read(FIRST_RELEASE), "console")[0]);
+    walk.environment.remove("QUORATE_POLICY");
+    walk.environment.insert("PATH".to_owned(), std::env::var("PATH").unwrap());
+    let folder = walk.folder.path().to_owned();
+    let section = chapter(README, "Release an image").0.replace("acme/app", "acme/new");
+    fs::write(folder.join("quorate.toml"), walk.real(&blocks(&section, "toml")[0])).unwrap();
+    git(&folder, &["init", "--quiet"]);
+    git(&folder, &["add", "quorate.toml"]);
+    git(&folder, &["commit", "--quiet", "--message", "Add the policy"]);
+    let candidate = format!("git-{}", &git(&folder, &["rev-parse", "HEAD"])[..7]);
+    for (architecture, system) in [("amd64", "x86_64-linux"), ("arm64", "aarch64-linux")] {
+        let image = walk.build("result", architecture, system, b"hello");
+        fs::write(folder.join(format!("{architecture}.tar")), image.docker_archive()).unwrap();
+        image.push(&walk.bed.registry.host(), "acme/new", &format!("{candidate}-{architecture}")).unwrap();
+    }
+    assert_eq!(walk.run(README, &blocks(&section, "console")[0].replace(CANDIDATE, &candidate)), 5);
+}
+
+#[test]
+fn the_manual_names_the_fields_of_a_notification() {
+    let example: Value = serde_json::from_str(&blocks(&read(MONITOR), "json")[0]).unwrap();
+    let schema: Value = serde_json::from_str(&read("schemas/monitor.v1.json")).unwrap();
+    for (object, described) in [(&example, &schema["oneOf"][0]), (&example["findings"][0], &schema["$defs"]["signature"])] {
+        for (name, value) in object.as_object().unwrap() {
+            let field = &described["properties"][name];
+            assert!(field.is_object(), "{name}");
+            assert!(field["enum"].as_array().is_none_or(|values| values.contains(value)), "{name}");
+        }
+    }
+}
+
 /// The loop does what the CI jobs of the page have done before.
 #[test]
 fn the_chapter_about_several_versions_is_correct() {
@@ -476,7 +529,7 @@ fn the_chapter_about_several_versions_is_correct() {
     let (versions, _) = chapter(RELEASE, VERSIONS);
     let policy = walk.real(&blocks(&versions, "toml").remove(0));
     fs::write(walk.folder.path().join("quorate.toml"), &policy).unwrap();
-    walk.run(FIRST_RELEASE, &blocks(&read(FIRST_RELEASE), "console")[..2].join("\n"));
+    walk.run(FIRST_RELEASE, &blocks(&read(FIRST_RELEASE), "console")[0]);
     for (name, candidate, git_tag, sequence) in [
         ("web", "git-3f6a", "web-v1.5.0", 1_763_700_000),
         ("web", "git-91bc", "web-v1.4.3", 1_764_300_000),

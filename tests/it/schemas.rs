@@ -192,7 +192,7 @@ fn policies_that_load_are_accepted() {
 /// Only the schema is tested, with the examples of two pages: a build without `anchor-evm` refuses contracts.
 #[test]
 fn a_release_log_and_a_contract_have_different_fields() {
-    let pages = ["docs/monitor.md", "examples/contract/README.md"]
+    let pages = ["docs/monitor.md", "docs/contract.md"]
         .map(|page| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(page)).unwrap())
         .concat();
     let blocks = pages.split("\n```toml\n").skip(1).filter_map(|rest| rest.split("\n```").next());

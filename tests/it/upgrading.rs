@@ -1,4 +1,4 @@
-//! Runs the lines in the last column of `CHANGELOG.md`: each restores the old result.
+//! Runs the settings in `CHANGELOG.md` that restore an old result.
 //!
 //! `tests/peers/caches.rs` runs the line for the cache of a Forgejo job, because it needs Nix.
 
@@ -14,7 +14,7 @@ const PAGE: &str = include_str!("../../CHANGELOG.md");
 /// The code on the page that begins with this text.
 fn line(begins: &str) -> String {
     let found = PAGE.split('`').skip(1).step_by(2).find(|code| code.starts_with(begins));
-    found.unwrap_or_else(|| panic!("the page has no line `{begins}`")).replace("\\|", "|")
+    found.unwrap_or_else(|| panic!("the page has no line `{begins}`")).to_owned()
 }
 
 /// Writes a policy for images of one platform that one builder releases, with one more line.
@@ -108,7 +108,7 @@ fn push_gives_the_old_digest_again() {
     let digest = |run: Run| run.exits(0).json()["image"]["digest"].as_str().unwrap().to_owned();
     let push = ["push", "image.tar", "r.example/app", "--dry-run", "-o", "json"];
     assert_ne!(digest(env.quorate(&push)), PLAIN);
-    let option = line("--compress");
+    let option = line("--compress none");
     assert_eq!(digest(env.quorate(&[&push[..], &option.split(' ').collect::<Vec<_>>()].concat())), PLAIN);
     let variable = line("QUORATE_COMPRESS");
     assert_eq!(digest(env.quorate_with(&push, &[variable.split_once('=').unwrap()])), PLAIN);
@@ -151,7 +151,7 @@ fn only_the_refs_that_are_named_count() {
     let verify = || env.quorate(&["verify", &other]);
     write_policy(&env, "refs = [\"refs/heads/*\"]");
     verify().exits(0);
-    write_policy(&env, &line("refs = "));
+    write_policy(&env, &line("refs = [\"refs/heads"));
     verify().exits(1);
     let main = push_and_attest(&env, "20", "refs/heads/main");
     env.quorate(&["verify", &main]).exits(0);

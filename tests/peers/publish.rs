@@ -125,10 +125,11 @@ fn release(crane: &Path) {
     let verified = env.quorate(&["verify", &format!("{image}:{VERSION}"), "-o", "json"]).exits(0).json();
     assert_eq!(cell(&verified, "linux/arm64", "github"), "counted");
 
-    // The votes cover every package, as SECURITY.md describes.
+    // The votes cover every package, as CONTRIBUTING.md describes.
     fs::copy(env.path("quorate.toml"), env.path("release.toml")).unwrap();
-    let page = fs::read_to_string(format!("{ROOT}/SECURITY.md")).unwrap();
-    let check = page.split("```").nth(1).unwrap().strip_prefix("sh").unwrap().replace("VERSION", VERSION);
+    let page = fs::read_to_string(format!("{ROOT}/CONTRIBUTING.md")).unwrap();
+    let (_, section) = page.split_once("### Check the published files").unwrap();
+    let check = section.split("```").nth(1).unwrap().strip_prefix("sh").unwrap().replace("VERSION", VERSION);
     let check = check.replace("ghcr.io/OWNER/quorate", &image).replace("crane", crane.to_str().unwrap());
     let run = || Run::of(&mut env.script("bash".as_ref(), &["-c", &check]));
     assert!(run().exits(0).stdout.contains("_amd64.deb: OK"));
