@@ -24,6 +24,8 @@ use self::shell::Shell;
 
 /// Each architecture with its Nix system.
 const PLATFORMS: [(&str, &str); 2] = [("amd64", "x86_64-linux"), ("arm64", "aarch64-linux")];
+const BOTH_RESULTS: &str =
+    "--result x86_64-linux=result-x86_64-linux --result aarch64-linux=result-aarch64-linux";
 
 /// A git tag, and the content of its images.
 struct Release {
@@ -97,7 +99,9 @@ fn parse_options() -> Options {
             Some("--keep") => options.keep = true,
             Some("--program") => options.program = Some(arguments.next().expect("a path").into()),
             Some("--picture") => options.picture = Some(arguments.next().expect("a path").into()),
-            _ => panic!("unknown option {}: use --keep, --program PATH or --picture FILE", argument.display()),
+            _ => {
+                panic!("unknown option {}: use --keep, --program PATH or --picture FILE", argument.display())
+            }
         }
     }
     options
@@ -124,14 +128,14 @@ fn release_with_quorum(project: &Project) {
     shell.run(0, &format!("assemble {candidate}"));
 
     print_title("The first builder votes for its build");
-    project.attest(0, &FIRST, "github", "");
+    project.attest(&FIRST, "github", BOTH_RESULTS);
 
     print_title("One vote is not enough, so no tag moves");
     assert_eq!(shell.run(1, &promote).matches("1 of 2").count(), 2);
     assert_eq!(project.resolve_tag("latest"), None);
 
     print_title("The second builder got the same images");
-    project.attest(0, &FIRST, "garnix", "");
+    project.attest(&FIRST, "garnix", BOTH_RESULTS);
 
     print_title("Two builders agree, so the same command moves the tags");
     assert_eq!(shell.run(0, &promote).matches("2 of 2").count(), 2);
@@ -143,7 +147,7 @@ fn release_with_quorum(project: &Project) {
     shell.run(0, &format!("verify {image}:latest"));
 }
 
-/// Returns the last commands with their output.
+/// Returns the last commands with their output, without the hashes of the dissent.
 fn release_with_dissent(project: &Project) -> String {
     let Project { shell, image, .. } = project;
     let candidate = format!("{image}:{}", SECOND.candidate_tag());
@@ -151,19 +155,25 @@ fn release_with_dissent(project: &Project) -> String {
     print_title("Two builders agree on version 1.5.0");
     project.push_images(&SECOND);
     shell.run(0, &format!("assemble {candidate}"));
-    project.attest(0, &SECOND, "github", "");
-    project.attest(0, &SECOND, "garnix", "");
+    project.attest(&SECOND, "github", BOTH_RESULTS);
+    project.attest(&SECOND, "garnix", BOTH_RESULTS);
 
     print_title("The third builder got another image for amd64, and signs a dissent");
     project.build_image("amd64", "other content");
-    project.attest(0, &SECOND, "basement", "--record-dissent");
+    project.attest(&SECOND, "basement", "--result x86_64-linux=result-x86_64-linux --record-dissent");
 
-    print_title("The release stops, and `latest` stays on 1.4.2");
-    let refusal = shell.run(1, &format!("promote {candidate}"));
-    assert!(refusal.contains("a builder disagrees"));
+    print_title("The release stops");
+    let refusal = shell.run(1, &format!("promote {candidate} --tag 1.5.0,latest"));
     assert_eq!(project.resolve_tag(SECOND.version), None);
+
+    let title = "latest stays on the previous release";
+    print_title(title);
+    let digests = ["latest", FIRST.version].map(|tag| shell.run(0, &format!("resolve {image}:{tag}")));
     assert_eq!(project.resolve_tag("latest"), project.resolve_tag(FIRST.version));
-    refusal
+
+    let (votes, _) =
+        refusal.split_once("\nlinux/amd64 basement: signed-dissent").expect("the dissent is named");
+    format!("{votes}…\n\n# {title}\n{}", digests.concat())
 }
 
 fn move_latest_by_hand(project: &Project) {
@@ -174,7 +184,13 @@ fn move_latest_by_hand(project: &Project) {
     shell.run(0, &format!("assemble {image}:git-0000000"));
     let host = project.bed.registry.host();
     let index = client::manifest(&host, project.path, "git-0000000").expect("read the index").body;
-    let status = client::put_manifest(&host, project.path, "latest", "application/vnd.oci.image.index.v1+json", &index);
+    let status = client::put_manifest(
+        &host,
+        project.path,
+        "latest",
+        "application/vnd.oci.image.index.v1+json",
+        &index,
+    );
     assert_eq!(status.expect("move the tag"), 201);
     println!("\n`latest` now names {}", image::digest(&index));
 
@@ -186,7 +202,9 @@ fn move_latest_by_hand(project: &Project) {
 fn prepare_trial(trial: &Project) {
     trial.push_image(&trial.build_image("amd64", "from before"), "latest");
     trial.push_images(&FIRST);
-    print_title("The servers run until you press Enter. For the trial in docs/first-release.md, paste this into a second terminal");
+    print_title(
+        "The servers run until you press Enter. For the trial in docs/first-release.md, paste this into a second terminal",
+    );
     println!("cd '{}'", trial.shell.folder().display());
     println!("export PATH=\"$PWD/bin:$PATH\"");
     println!("export IMAGE={}", trial.image);
@@ -224,9 +242,12 @@ impl<'a> Project<'a> {
     }
 
     fn format_policy(&self) -> String {
-        let builders = [("github", "GitHub"), ("garnix", "Garnix"), ("basement", "Acme")].map(|(name, operator)| {
-            format!("\n[[builder]]\nname = \"{name}\"\noperator = \"{operator}\"\nkey = \"{name}.key.pub\"\n")
-        });
+        let builders =
+            [("github", "GitHub"), ("garnix", "Garnix"), ("basement", "Acme")].map(|(name, operator)| {
+                format!(
+                    "\n[[builder]]\nname = \"{name}\"\noperator = \"{operator}\"\nkey = \"{name}.key.pub\"\n"
+                )
+            });
         format!(
             "version = 1\n\n[[image]]\nrepository = \"{}\"\nplatforms = [\"linux/amd64\", \"linux/arm64\"]\nquorum = 2\n\
              sources = [\"git+https://github.com/acme/app\"]\n{}",
@@ -238,9 +259,11 @@ impl<'a> Project<'a> {
     /// Does the work of a build tool: writes an image archive to `result-SYSTEM`.
     fn build_image(&self, architecture: &str, content: &str) -> Image {
         let program = image::minimal_elf(architecture);
-        let files: [(&str, &[u8], u32); 2] = [("bin/app", &program, 0o755), ("message", content.as_bytes(), 0o644)];
+        let files: [(&str, &[u8], u32); 2] =
+            [("bin/app", &program, 0o755), ("message", content.as_bytes(), 0o644)];
         let image = Image::build("linux", architecture, None, &files);
-        let (_, system) = PLATFORMS.iter().find(|(known, _)| *known == architecture).expect("a known architecture");
+        let (_, system) =
+            PLATFORMS.iter().find(|(known, _)| *known == architecture).expect("a known architecture");
         self.shell.write_file(&format!("result-{system}"), image.docker_archive());
         image
     }
@@ -259,16 +282,15 @@ impl<'a> Project<'a> {
 
     /// Votes with the current build results. In a checkout or a CI job, `attest` finds the commit, its time and the git
     /// tag itself.
-    fn attest(&self, exit_code: i32, release: &Release, builder: &str, options: &str) {
+    fn attest(&self, release: &Release, builder: &str, options: &str) {
         let Release { version, commit, sequence, .. } = release;
-        let results = PLATFORMS.map(|(_, system)| format!("--result {system}=result-{system}")).join(" ");
         let command = format!(
-            "attest {}:{} --key {builder}.key {options} \\\n    {results} \\\n    \
+            "attest {}:{} --key {builder}.key \\\n    {options} \\\n    \
              --commit {commit} --sequence {sequence} --ref refs/tags/v{version}",
             self.image,
             release.candidate_tag()
         );
-        self.shell.run(exit_code, &command);
+        self.shell.run(0, &command);
     }
 
     /// The digest that a tag names, read without `quorate`.

@@ -2,16 +2,17 @@
 
 use std::fmt::Write as _;
 
-/// The width of the terminal. Longer lines break between words.
-const COLUMNS: usize = 96;
+/// The width of the terminal.
+const COLUMNS: usize = 80;
 // Sizes in pixels.
-const COLUMN_WIDTH: usize = 9;
-const LINE_HEIGHT: usize = 21;
-const MARGIN: usize = 20;
+const COLUMN_WIDTH: usize = 8;
+const LINE_HEIGHT: usize = 18;
+const MARGIN: usize = 16;
 
 const STYLE: &str = "\
-text { font: 15px ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace; fill: #c9d1d9 }
+text { font: 13.3px ui-monospace, Menlo, Consolas, 'DejaVu Sans Mono', monospace; fill: #c9d1d9 }
 .s1 { font-weight: bold; fill: #ffffff }
+.s2 { fill: #8b949e }
 .s31 { fill: #ff7b72 }
 .s32 { fill: #56d364 }
 .s33 { fill: #e3b341 }";
@@ -23,38 +24,39 @@ pub(crate) fn split_by_style(text: &str) -> impl Iterator<Item = (&str, &str)> {
     first.into_iter().chain(parts.filter_map(|part| part.split_once('m')))
 }
 
-/// The image of a terminal that shows this text. Lines that begin with `$` are commands.
+/// The image of a terminal that shows this text. Lines that begin with `$` are commands, and `#` begins a comment.
 pub(crate) fn draw_terminal(transcript: &str) -> String {
-    let rows: Vec<String> = transcript.lines().flat_map(draw_line).collect();
+    let rows: Vec<String> = transcript.lines().map(draw_line).collect();
     let (width, height) = (COLUMNS * COLUMN_WIDTH + 2 * MARGIN, rows.len() * LINE_HEIGHT + 2 * MARGIN);
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\">\n\
          <style>\n{STYLE}\n</style>\n<rect width=\"100%\" height=\"100%\" rx=\"8\" fill=\"#161b22\"/>\n"
     );
     for (number, row) in (1..).zip(&rows).filter(|(_, row)| !row.is_empty()) {
-        let _ = writeln!(svg, "<text y=\"{}\">{row}</text>", MARGIN + number * LINE_HEIGHT - 6);
+        let _ = writeln!(svg, "<text y=\"{}\">{row}</text>", MARGIN + number * LINE_HEIGHT - 5);
     }
     svg + "</svg>\n"
 }
 
-/// The rows of one line. Each word has its own position, so that columns align with any font.
-fn draw_line(line: &str) -> Vec<String> {
-    let (mut rows, mut row, mut column) = (Vec::new(), String::new(), 0);
+/// The words of one line. Each has its own position, so that columns align with any font.
+fn draw_line(line: &str) -> String {
+    let (mut row, mut column) = (String::new(), 0);
     for (codes, text) in split_by_style(line) {
-        let codes = if line.starts_with("$ ") { "1" } else { codes };
-        let class = if codes == "0" { String::new() } else { format!(" class=\"s{}\"", codes.replace(';', " s")) };
+        let codes = match line.chars().next() {
+            Some('$') => "1",
+            Some('#') => "2",
+            _ => codes,
+        };
+        let class =
+            if codes == "0" { String::new() } else { format!(" class=\"s{}\"", codes.replace(';', " s")) };
         for word in text.split_inclusive(' ') {
-            if column + word.trim_end().chars().count() > COLUMNS {
-                rows.push(std::mem::take(&mut row));
-                column = 2;
-            }
             if word != " " {
                 let escaped = word.replace('&', "&amp;").replace('<', "&lt;");
-                let _ = write!(row, "<tspan x=\"{}\"{class}>{escaped}</tspan>", MARGIN + column * COLUMN_WIDTH);
+                let _ =
+                    write!(row, "<tspan x=\"{}\"{class}>{escaped}</tspan>", MARGIN + column * COLUMN_WIDTH);
             }
             column += word.chars().count();
         }
     }
-    rows.push(row);
-    rows
+    row
 }

@@ -159,9 +159,18 @@ fn every_section_that_creates_a_key_links_to_the_warning() {
 #[test]
 fn no_page_names_a_package_or_a_download() {
     let help_pages = fs::read_dir(path("tests/cmd")).unwrap().map(|entry| entry.unwrap().path());
-    for page in PAGES.iter().chain(&["CHANGELOG.md", "SECURITY.md"]).map(|page| path(page)).chain(help_pages) {
+    for page in PAGES.iter().chain(&["CHANGELOG.md", "SECURITY.md"]).map(|page| path(page)).chain(help_pages)
+    {
         let text = fs::read_to_string(&page).unwrap();
-        for name in ["uvx ", "npx quorate", "install quorate\n", "quorate-oci", "quorate-v0", "quorate-vVERSION", "ci-v"] {
+        for name in [
+            "uvx ",
+            "npx quorate",
+            "install quorate\n",
+            "quorate-oci",
+            "quorate-v0",
+            "quorate-vVERSION",
+            "ci-v",
+        ] {
             assert!(!text.contains(name), "{}: {name}", page.display());
         }
     }
@@ -186,7 +195,9 @@ fn links_are_valid() {
     for page in PAGES.iter().chain(OTHER_PAGES).copied().chain(moved.iter().map(String::as_str)) {
         let text = read(page);
         let forms = [("](", ')'), (" href=\"", '"'), (" src=\"", '"')];
-        let links = forms.iter().flat_map(|&(start, end)| text.split(start).skip(1).filter_map(move |rest| rest.split(end).next()));
+        let links = forms.iter().flat_map(|&(start, end)| {
+            text.split(start).skip(1).filter_map(move |rest| rest.split(end).next())
+        });
         for link in links {
             if link.starts_with("https://") {
                 continue;
@@ -419,7 +430,8 @@ impl Walk {
 
     /// Replaces the placeholders by the addresses of the servers.
     fn real(&self, text: &str) -> String {
-        text.replace("${IMAGE}", "ghcr.io/acme/app").replace("ghcr.io/acme/", &format!("{}/acme/", self.bed.registry.host()))
+        text.replace("${IMAGE}", "ghcr.io/acme/app")
+            .replace("ghcr.io/acme/", &format!("{}/acme/", self.bed.registry.host()))
             .replace("https://rekor.example", &self.bed.log.url())
             .replace("https://tsa.example/api/v1/timestamp", &self.bed.tsa.url())
             .replace("https://fulcio.example", &self.fulcio.url())
@@ -496,7 +508,10 @@ fn the_release_commands_of_the_readme_give_the_shown_result() {
     walk.environment.insert("PATH".to_owned(), std::env::var("PATH").unwrap());
     let folder = walk.folder.path().to_owned();
     let section = chapter(README, "Release an image").0.replace("acme/app", "acme/new");
-    fs::write(folder.join("quorate.toml"), walk.real(&blocks(&section, "toml")[0])).unwrap();
+    let whole_policy = blocks(&read(FIRST_RELEASE), "toml").remove(0);
+    let other_builders = &whole_policy[whole_policy.find("[[builder]]\nname = \"garnix\"").unwrap()..];
+    let policy = format!("{}\n{other_builders}", blocks(&section, "toml")[0]);
+    fs::write(folder.join("quorate.toml"), walk.real(&policy)).unwrap();
     git(&folder, &["init", "--quiet"]);
     git(&folder, &["add", "quorate.toml"]);
     git(&folder, &["commit", "--quiet", "--message", "Add the policy"]);
@@ -513,7 +528,9 @@ fn the_release_commands_of_the_readme_give_the_shown_result() {
 fn the_manual_names_the_fields_of_a_notification() {
     let example: Value = serde_json::from_str(&blocks(&read(MONITOR), "json")[0]).unwrap();
     let schema: Value = serde_json::from_str(&read("schemas/monitor.v1.json")).unwrap();
-    for (object, described) in [(&example, &schema["oneOf"][0]), (&example["findings"][0], &schema["$defs"]["signature"])] {
+    for (object, described) in
+        [(&example, &schema["oneOf"][0]), (&example["findings"][0], &schema["$defs"]["signature"])]
+    {
         for (name, value) in object.as_object().unwrap() {
             let field = &described["properties"][name];
             assert!(field.is_object(), "{name}");

@@ -452,10 +452,7 @@ fn a_tag_moves_only_to_releases_of_its_refs() {
 
     let check = env.quorate(&["policy", "check", "quorate.toml"]).exits(0).stdout;
     let words = check.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(
-        words.contains("latest: forward from refs/tags/v*; v1: forward from git tags of"),
-        "{check}"
-    );
+    assert!(words.contains("latest: forward from refs/tags/v*; v1: forward from git tags of"), "{check}");
     let check = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
     let rules = check["images"][0]["tags"].as_array().unwrap();
     let rule = |tags: &str| rules.iter().find(|rule| rule["tags"] == tags).unwrap();

@@ -30,7 +30,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("publish::archives_are_where_binstall_looks", [Peer::Bash], |_| binstall()),
         peers.trial("publish::packages_follow_from_the_archives", [Peer::Bash], |_| same_packages()),
         peers.trial("publish::jobs_download_the_pinned_program", [Peer::Bash], |_| download()),
-        peers.trial("publish::a_repeated_job_stages_the_remaining_npm_packages", [Peer::Bash], |_| stage_on_npm()),
+        peers.trial("publish::a_repeated_job_stages_the_remaining_npm_packages", [Peer::Bash], |_| {
+            stage_on_npm()
+        }),
     ]
 }
 
@@ -184,7 +186,10 @@ fn stage_on_npm() {
     let printed = Run::of(&mut publish).exits(0).stdout;
     let mut staged: Vec<&str> = printed.lines().filter_map(|line| line.strip_prefix("staging ")).collect();
     staged.sort_unstable();
-    assert_eq!(staged, ["", "darwin-arm64-", "linux-arm64-"].map(|platform| format!("quorate-oci-{platform}{VERSION}.tgz")));
+    assert_eq!(
+        staged,
+        ["", "darwin-arm64-", "linux-arm64-"].map(|platform| format!("quorate-oci-{platform}{VERSION}.tgz"))
+    );
 }
 
 /// The GitHub action and the GitLab component, on a machine without `quorate`.
