@@ -49,7 +49,7 @@ impl Shell {
         let mut child = Command::new(self.folder().join("bin/quorate"))
             .args(arguments.split_whitespace().filter(|word| *word != "\\"))
             .envs(self.variables.iter().map(|(name, value)| (name, value)))
-            // A CI job that runs this example has another commit.
+            // In a CI job, these commands write no step outputs or annotations.
             .envs([("QUORATE_COLOR", "always"), ("QUORATE_CI", "none")])
             .current_dir(self.folder())
             .stdin(Stdio::null())
