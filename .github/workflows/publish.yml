@@ -241,8 +241,9 @@ jobs:
         run: pipx run twine upload --skip-existing dist/*.whl # zizmor: ignore[use-trusted-publishing]
         env:
           TWINE_PASSWORD: ${{ secrets.PYPI_TOKEN }}
+      # npm bundles its dependencies, so this version pins all of its code.
       - name: Install an npm that can stage packages
-        run: npm install --global --ignore-scripts npm@11.21.3
+        run: npm install --global --ignore-scripts npm@11.21.3 # zizmor: ignore[adhoc-packages]
       - name: Stage the packages on npm
         run: |
           echo "//registry.npmjs.org/:_authToken=$NPM_TOKEN" >.npmrc
