@@ -1,10 +1,9 @@
-# Builds images for each system, pushes them as candidates, and attests them: the votes of one builder.
-# To be called by a workflow of your own; docs/github-actions.md says how. The job that calls it needs
-# `permissions: {contents: read, packages: write, id-token: write}`, also with a key: GitHub refuses a
-# call that grants less than the jobs below ask for.
+# Builds the images of each system, pushes them as candidates, and attests them as one builder. docs/github-actions.md
+# describes how to call it. The calling job needs `permissions: {contents: read, packages: write, id-token: write}`, even
+# with a key: GitHub refuses a call that grants fewer permissions than the jobs below declare.
 #
-# The job `build` runs the code of the commit, and has no secret. The job `image` has the key and the logins, and runs
-# nothing of the commit.
+# The job `build` runs the code of the commit, and has only read-only logins. The job `image` has the key and the login that
+# pushes, and runs no code of the commit.
 name: images
 
 on:
@@ -12,19 +11,19 @@ on:
     inputs:
       package-name:
         description: >-
-          The package of the flake; `packages.<system>.<package-name>` is built. With `build`, how what is
-          built is called, on all systems. Without it, every package whose name ends in `-image`
+          The flake package. The job builds `packages.<system>.<package-name>`. With `build`, the target of the votes.
+          If empty, all packages whose names end in `-image` are built
         type: string
         default: ""
       build:
         description: >-
-          For a project without a flake: the command that leaves an image at `result`, run by bash. SYSTEM says
-          for which, and SOURCE_DATE_EPOCH is the time of the commit
+          For a project without a flake, a bash command that writes the image to `$RESULT`. It gets SYSTEM, and the time
+          of the commit as SOURCE_DATE_EPOCH
         type: string
         default: ""
       image-name:
         description: >-
-          The last part of the repository's name. Images that are found are called as their packages are,
+          The last part of the repository's name. Without `package-name`, each image has the name of its package,
           without `-image`
         type: string
         default: ""
@@ -34,19 +33,19 @@ on:
         required: true
       key:
         description: >-
-          `env:BUILDER_KEY` signs with the secret `builder-key`. Without it the job's identity signs
+          With `env:BUILDER_KEY`, the job signs with the secret `builder-key`. If empty, it signs with its identity
         type: string
         default: ""
       systems:
-        description: The Nix systems to build for, and the runner of each, a JSON list
+        description: A JSON list of the Nix systems to build for, each with its runner
         type: string
         default: >-
           [{"system": "x86_64-linux", "runs-on": "ubuntu-24.04"},
           {"system": "aarch64-linux", "runs-on": "ubuntu-24.04-arm"}]
       runs-on:
         description: >-
-          The runner that pushes and signs. Without it, this is the runner that builds. If that machine is kept between
-          jobs, name another runner: a build could leave a program that reads the key
+          The runner that pushes and signs. The default is the runner that builds. If that machine is kept between jobs,
+          name another runner, because a build could leave a program that reads the key
         type: string
         default: ""
       registry:
@@ -54,54 +53,52 @@ on:
         type: string
         default: ghcr.io
       namespace:
-        description: The path before the name of the image, in lower case; `""` if there is none
+        description: The path before the name of the image, in lower case, or `""`
         type: string
         default: ${{ github.repository }}
       tags:
-        description: Further candidate tags, with commas between them
+        description: Further candidate tags, separated by commas
         type: string
         default: ""
       policy:
-        description: The policy of the commit. Its release tags are not written, and it chooses the log of the vote
+        description: >-
+          The policy of the commit. It selects the log of the vote, and its release tags are refused as candidate tags
         type: string
         default: ""
       trusted-root:
-        description: >-
-          The Sigstore trusted root, a file, instead of that of the public instance
+        description: A file with the trusted root of a private Sigstore
         type: string
         default: ""
       signing-config:
-        description: >-
-          The services that certify and witness, a Sigstore SigningConfig, a file, instead of
-          those of the public instance
+        description: A file with the SigningConfig of a private Sigstore
         type: string
         default: ""
       quorate:
         description: >-
-          What the action `setup` built in earlier jobs of the run, its outputs `built`, with spaces between
-          them. Without it, one is built here for each system
+          The outputs `built` of the action `setup` in earlier jobs, separated by spaces. If empty, `setup` runs for
+          each system
         type: string
         default: ""
       nix-conf:
-        description: More lines of `nix.conf`
+        description: Further lines of `nix.conf`
         type: string
         default: ""
       cachix-name:
         description: >-
-          A cache of Cachix with earlier builds. Like all caches here, for this builder only: any account that can write to it
-          has a say in what this builder votes for
+          The name of a Cachix cache with earlier builds. Only this builder may have write access to the cache, because
+          its contents change the votes
         type: string
         default: ""
       cache-name:
-        description: A cache of Attic; it is used if there is the secret ATTIC_TOKEN
+        description: The name of an Attic cache. It is used if the secret ATTIC_TOKEN is set
         type: string
         default: ci
       attic-endpoint:
-        description: Where Attic is
+        description: The URL of the Attic server
         type: string
         default: ""
       github-cache:
-        description: Whether to keep builds in the cache that GitHub has for the repository
+        description: Whether to keep builds in the GitHub cache of the repository
         type: boolean
         default: false
     secrets:
@@ -109,19 +106,27 @@ on:
         description: The builder's key, for `key`
         required: false
       CACHIX_AUTH_TOKEN:
-        description: To write to the cache of Cachix, or to read one that is private
+        description: The token that writes the Cachix cache, or reads a private cache
         required: false
       CACHIX_SIGNING_KEY:
-        description: The key of that cache, where Cachix does not have it
+        description: The signing key of the Cachix cache, if Cachix does not manage the key
         required: false
       ATTIC_TOKEN:
-        description: For the cache of Attic
+        description: The token of the Attic cache
         required: false
       REGISTRY_USERNAME:
-        description: Who logs in to another registry than ghcr.io
+        description: The user for a registry other than ghcr.io
         required: false
       REGISTRY_PASSWORD:
-        description: With which password
+        description: The password of this user
+        required: false
+      PULL_LOGIN:
+        description: >-
+          Read-only logins for private base images, submodules and LFS files, each as HOST=USER:PASSWORD. The build can read
+          them
+        required: false
+      PULL_SECRET:
+        description: A read-only login for private dependencies, in any format. The build gets it as a variable
         required: false
 
     outputs:
@@ -136,8 +141,7 @@ on:
 
 permissions: {}
 
-# If there are images, no job is skipped: GitHub also skips what needs a call with a skipped job. So conditions are at
-# steps.
+# If a called workflow has a skipped job, GitHub skips the jobs that need the call. So the conditions are on steps.
 jobs:
   find:
     name: find images
@@ -166,7 +170,7 @@ jobs:
         uses: $/.github/actions/find-images
         with:
           systems: ${{ inputs.systems }}
-  # In a job of its own, because the jobs that build images run code of the commit.
+  # A separate job, because the jobs that build images run code of the commit.
   quorate:
     needs: find
     if: needs.find.outputs.images != '[]'
@@ -196,7 +200,7 @@ jobs:
       fail-fast: false
       matrix:
         include: ${{ fromJSON(needs.find.outputs.builds || inputs.systems) }}
-    # Every job of the run can replace an artifact, but not an output of another job. So these have a SHA-256 for each image.
+    # Every job of the run can replace an artifact, but not an output of another job. So the outputs have a SHA-256 of each image.
     # The jobs of a matrix share their outputs, so each system has its own.
     outputs:
       x86_64-linux: ${{ matrix.system == 'x86_64-linux' && steps.build.outputs.built || '' }}
@@ -228,7 +232,9 @@ jobs:
           github-cache: ${{ inputs.github-cache }}
         env:
           SYSTEM: ${{ matrix.system }}
-          # The command in `build` could read them. What Nix builds cannot.
+          PULL_LOGIN: ${{ secrets.PULL_LOGIN }}
+          PULL_SECRET: ${{ secrets.PULL_SECRET }}
+          # A build command could read these tokens. A build in the sandbox of Nix cannot.
           CACHIX_AUTH_TOKEN: ${{ inputs.build == '' && secrets.CACHIX_AUTH_TOKEN || '' }}
           CACHIX_SIGNING_KEY: ${{ inputs.build == '' && secrets.CACHIX_SIGNING_KEY || '' }}
           ATTIC_TOKEN: ${{ inputs.build == '' && secrets.ATTIC_TOKEN || '' }}
@@ -241,7 +247,7 @@ jobs:
     permissions:
       contents: read
       packages: write # to push, and to attach the attestation
-      id-token: write # to sign without a key; with one it must be granted, and is not used
+      id-token: write # to sign without a key
     strategy:
       fail-fast: false
       matrix:

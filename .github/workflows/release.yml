@@ -74,6 +74,10 @@ on:
           policy
         type: string
         default: any
+      evidence-from:
+        description: Further repositories with votes, separated by commas
+        type: string
+        default: ""
       trusted-root:
         description: >-
           A Sigstore trusted root file to use instead of the public Sigstore instance. It is read from the same branch
@@ -238,6 +242,7 @@ jobs:
           quorum: ${{ inputs.quorum }}
           adopt: ${{ inputs.adopt }}
           dry-run: ${{ inputs.dry-run }}
+          evidence-from: ${{ inputs.evidence-from }}
           trusted-root: ${{ inputs.trusted-root }}
           wait: ${{ inputs.release == '' && inputs.wait || '' }}
           anchor-key: ${{ secrets.anchor-key }}
@@ -258,6 +263,7 @@ jobs:
           current-url: ${{ inputs.current-url }}
           policy: ${{ inputs.policy }}
           policy-digest: ${{ inputs.policy-digest }}
+          evidence-from: ${{ inputs.evidence-from }}
           trusted-root: ${{ inputs.trusted-root }}
           registry-username: ${{ secrets.REGISTRY_USERNAME || github.actor }}
           registry-password: ${{ secrets.REGISTRY_PASSWORD }}

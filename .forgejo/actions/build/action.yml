@@ -1,16 +1,17 @@
 name: Build an image in a job of its own
 description: >-
-  Builds an image and keeps it for the action `image`, which pushes and signs it in a later job. So the code that is built
-  never sees the builder's key or the login of the registry. Needs `nix` for a flake, and no secrets but those of a cache.
+  Builds an image. A `build` command gets submodules and LFS files. The action `image` pushes and signs it in a later job, so the
+  build never sees the builder's key or the login that pushes. A flake needs `nix`. The variable PULL_LOGIN can have
+  read-only logins, as HOST=USER:PASSWORD.
 
 inputs:
   flake-output:
-    description: The output of the flake, such as `.#app-image`; not needed with `build`
+    description: The flake output, such as `.#app-image`. Not needed with `build`
     default: ""
   build:
     description: >-
-      For a project without a flake: the command that leaves an image at `$RESULT`, run by bash.
-      SOURCE_DATE_EPOCH is the time of the commit
+      For a project without a flake, a bash command that writes the image to `$RESULT`. It gets SYSTEM, and the time of
+      the commit as SOURCE_DATE_EPOCH
     default: ""
   system:
     description: The system to build for, such as `aarch64-linux`. The command in `build` gets it as SYSTEM
@@ -19,19 +20,19 @@ inputs:
     description: The name of the artifact with the image
     default: build
   cache-name:
-    description: A cache of Attic; it is used if the variable ATTIC_TOKEN is set
+    description: The name of an Attic cache. It is used if the variable ATTIC_TOKEN is set
     default: ci
   attic-endpoint:
-    description: Where Attic is
+    description: The URL of the Attic server
     default: ""
   cachix-name:
     description: >-
-      A cache of Cachix. It is written if the variable CACHIX_AUTH_TOKEN is set, or CACHIX_SIGNING_KEY
+      The name of a Cachix cache. With the variable CACHIX_AUTH_TOKEN or CACHIX_SIGNING_KEY, builds are uploaded to it
     default: ""
   read-cache:
     description: >-
-      Whether to take earlier builds from the cache, too. Then it must belong to this builder only: anyone who can write to
-      it can change what this builder votes for
+      Whether to reuse earlier builds from the cache. Only this builder may have write access to the cache, because its
+      contents change the votes
     default: "false"
 
 outputs:
@@ -44,11 +45,13 @@ runs:
   steps:
     - shell: bash
       env:
-        # With `build` there is no flake; then this only names the image.
+        # With `build`, this is only the name of the image.
         OUTPUT: ${{ inputs.flake-output || 'image' }}
         BUILD: ${{ inputs.build }}
         BUILD_SYSTEM: ${{ inputs.system }}
         RESULT: ${{ runner.temp }}/result
+        SOURCE_SERVER: ${{ github.server_url }}
+        SOURCE_LOGIN: x-access-token:${{ github.token }}
         KEEP: ${{ runner.temp }}/quorate-images
         CACHIX_NAME: ${{ inputs.cachix-name }}
         CACHE_NAME: ${{ inputs.cache-name }}
@@ -61,7 +64,7 @@ runs:
       env:
         FOLDER: ${{ runner.temp }}/quorate-images
       run: bash "$GITHUB_ACTION_PATH/../../../.github/actions/build/sums.sh" >>"$GITHUB_OUTPUT"
-    # Forgejo and Gitea do not have the protocol of newer versions.
+    # Forgejo and Gitea do not support the protocol of newer versions.
     - uses: actions/upload-artifact@ff15f0306b3f739f7b6fd43fb5d26cd321bd4de5 # v3.2.1
       with:
         name: ${{ inputs.keep }}

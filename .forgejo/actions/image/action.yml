@@ -1,24 +1,25 @@
 name: Push and attest an image
 description: >-
   Pushes an image without a daemon, and signs it with the builder's key or the job's identity. Needs `quorate` on the
-  runner. The image comes from the action `build` in an earlier job. Without one, this action builds an output of a flake
-  itself, which needs `nix`.
+  runner. The image comes from the action `build` in an earlier job. Without that job, this action builds a flake
+  output, which needs `nix`.
 
 inputs:
   built:
     description: The output `built` of the action `build`, as an output of its job
     default: ""
   keep:
-    description: The name of the artifact with the image, as the action `build` was told
+    description: The input `keep` of the action `build`
     default: build
   flake-output:
     description: >-
-      The output of the flake, such as `.#app-image`, if there is no earlier job. Nix builds as another user, so the build
-      does not see the key; programs that the flake chooses for its caches could
+      If there is no earlier job, the flake output, such as `.#app-image`. Nix builds as another user, so the build does
+      not see the key. Cache clients from the flake can see it
     default: ""
   build:
     description: >-
-      Refused: a command in this job could read the key and the login. Give it to the action `build`, in a job of its own
+      Refused, because a command in this job could read the key and the login. Pass it to the action `build`, in a
+      separate job
     default: ""
   image-name:
     description: The repository, such as `acme/app`
@@ -27,45 +28,46 @@ inputs:
     description: The password or token for the registry
     required: true
   image-tag:
-    description: A candidate tag; `latest` and the tags of releases are moved by `quorate promote` alone
+    description: A candidate tag. Only `quorate promote` moves `latest` and the tags of releases
     default: main
   policy:
-    description: The policy of the commit. Its release tags are not written, and it chooses the log of the vote
+    description: >-
+      The policy of the commit. It selects the log of the vote, and its release tags are refused as candidate tags
     default: ""
   system:
     description: The system of the image, such as `aarch64-linux`. An image for another system is refused
     default: ""
   suffix:
-    description: How the tag ends where there are several systems, `arch` (`-amd64`) or `system`
+    description: The suffix of the tag if there are several systems, `arch` (`-amd64`) or `system`
     default: ""
   registry:
-    description: The host of the registry; without it, that of the forge
+    description: The host of the registry. The default is the host of the forge
     default: ""
   registry-username:
-    description: Who logs in to it
+    description: The user for `registry-password`
     default: ${{ github.actor }}
   cache-name:
-    description: The cache of Attic; it is used if the variable ATTIC_TOKEN is set
+    description: The name of an Attic cache. It is used if the variable ATTIC_TOKEN is set
     default: ci
   attic-endpoint:
-    description: Where Attic is
+    description: The URL of the Attic server
     default: ""
   cachix-name:
     description: >-
-      A cache of Cachix. It is written if the variable CACHIX_AUTH_TOKEN is set, or CACHIX_SIGNING_KEY
+      The name of a Cachix cache. With the variable CACHIX_AUTH_TOKEN or CACHIX_SIGNING_KEY, builds are uploaded to it
     default: ""
   read-cache:
     description: >-
-      Whether to take from the cache, too, what was built before. Then it must be for this builder only: any account that can
-      write to it has a say in what this builder votes for
+      Whether to reuse earlier builds from the cache. Only this builder may have write access to the cache, because its
+      contents change the votes
     default: "false"
   builder:
-    description: The builder's name in the policy; without it, nothing is signed
+    description: The builder's name in the policy. If empty, nothing is signed
     default: ""
   key:
     description: >-
-      The builder's key, `env:NAME` for the variable that holds it, or a file. With `""` the job's
-      identity signs; the workflow needs `enable-openid-connect: true`
+      The builder's key, as `env:NAME` or a file. With `""`, the job signs with its identity, and the workflow needs
+      `enable-openid-connect: true`
     default: env:BUILDER_KEY
 
 outputs:

@@ -1,37 +1,35 @@
 name: Build an image
 description: >-
-  Leaves an image at `result`. Needs `nix` for a flake. Earlier builds can come from a cache, which must belong to this
-  builder only: anyone who can write to it can change what this builder votes for. Run this action in a job without
-  secrets and without write permissions, because it runs the code of the commit.
+  Builds an image at `result`. A command gets submodules and LFS files; a flake needs `nix`. The action runs the code of
+  the commit, so use it in a job without write permissions. The variable PULL_LOGIN can have read-only logins, as
+  HOST=USER:PASSWORD. Only this builder may have write access to its caches, because their contents change the votes.
 
 inputs:
   output:
     description: >-
-      The output of the flake, such as `.#packages.x86_64-linux.app-image`; several with spaces between them. With
-      `build`, its last part names the image for `take-build`
+      The flake outputs, separated by spaces, such as `.#packages.x86_64-linux.app-image`. With `build`, the last part
+      is the name of the image for `take-build`
     default: ""
   build:
     description: >-
-      For a project without a flake: the command that leaves an image at `result`, run by bash. SOURCE_DATE_EPOCH is the
-      time of the commit
+      For a project without a flake, a bash command that writes the image to `$RESULT`. It gets SYSTEM, and the time of
+      the commit as SOURCE_DATE_EPOCH
     default: ""
   keep:
-    description: >-
-      Keeps the images for the job that pushes and signs them, in an artifact of this name. The action `take-build`
-      takes them there
+    description: The name of an artifact that passes the images to the action `take-build` in the signing job
     default: ""
   cachix-name:
     description: >-
-      A cache of Cachix. It is written if the variable CACHIX_AUTH_TOKEN is set, or CACHIX_SIGNING_KEY
+      The name of a Cachix cache. With the variable CACHIX_AUTH_TOKEN or CACHIX_SIGNING_KEY, builds are uploaded to it
     default: ""
   cache-name:
-    description: A cache of Attic; it is used if the variable ATTIC_TOKEN is set
+    description: The name of an Attic cache. It is used if the variable ATTIC_TOKEN is set
     default: ci
   attic-endpoint:
-    description: Where Attic is
+    description: The URL of the Attic server
     default: ""
   github-cache:
-    description: Whether to use the cache that GitHub has for each repository
+    description: Whether to use the GitHub cache of the repository
     default: "false"
 
 outputs:
@@ -44,7 +42,7 @@ runs:
   steps:
     - id: before
       if: inputs.github-cache == 'true'
-      uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+      uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate-builds
         key: quorate-builds-${{ inputs.keep || inputs.output }}-
@@ -54,6 +52,8 @@ runs:
         OUTPUT: ${{ inputs.output }}
         BUILD: ${{ inputs.build }}
         RESULT: result
+        SOURCE_SERVER: ${{ github.server_url }}
+        SOURCE_LOGIN: x-access-token:${{ github.token }}
         KEEP: ${{ inputs.keep && format('{0}/quorate-images', runner.temp) }}
         TAKE: "yes"
         CACHIX_NAME: ${{ inputs.cachix-name }}
@@ -61,7 +61,7 @@ runs:
         ATTIC_ENDPOINT: ${{ inputs.attic-endpoint }}
         FOLDER: ${{ inputs.github-cache == 'true' && format('{0}/quorate-builds', runner.temp) || '' }}
       run: exec bash "$GITHUB_ACTION_PATH/build.sh"
-    # Of several images, one can have failed. The others are kept.
+    # If one image failed, the other images are still kept.
     - id: keep
       if: ${{ !cancelled() && inputs.keep != '' }}
       shell: bash
@@ -75,9 +75,9 @@ runs:
         path: ${{ runner.temp }}/quorate-images
         if-no-files-found: error
         retention-days: 1
-        # A job that is run again replaces what it kept.
+        # A repeated job replaces its artifact.
         overwrite: true
-    # Named by its content, so that it is sent only if something was added.
+    # The key depends on the content, so the cache is only uploaded if it has new paths.
     - id: cache
       if: inputs.github-cache == 'true'
       shell: bash
@@ -88,7 +88,7 @@ runs:
     - if: >-
         steps.cache.outputs.content != '' && steps.before.outputs.cache-matched-key
         != format('quorate-builds-{0}-{1}', inputs.keep || inputs.output, steps.cache.outputs.content)
-      uses: actions/cache/save@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+      uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
       with:
         path: ${{ runner.temp }}/quorate-builds
         key: quorate-builds-${{ inputs.keep || inputs.output }}-${{ steps.cache.outputs.content }}

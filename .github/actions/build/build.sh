@@ -1,21 +1,92 @@
 #!/usr/bin/env bash
-# Leaves an image at RESULT: each OUTPUT of a flake, with spaces between them, or the result of the command BUILD. For a
-# flake, earlier builds can come from caches, if TAKE is set: CACHIX_NAME of Cachix, CACHE_NAME of the Attic at
-# ATTIC_ENDPOINT, and FOLDER. They only save time, so one that fails is a warning.
+# Builds an image at RESULT: the result of the command BUILD, or each flake output in the list OUTPUT.
 #
-# If KEEP names a folder, each image is packed there for the job that signs it, as NAME.tar: `result`, and beside it the
-# store paths that an image of nix2container consists of. NAME is the last part of OUTPUT.
+# If TAKE is set, a flake reuses earlier builds from caches: CACHIX_NAME of Cachix, CACHE_NAME of the Attic at
+# ATTIC_ENDPOINT, and FOLDER. Caches only save time, so a failure of a cache is a warning.
 #
-# The component of GitLab has no files of its own: it contains this text, and a test compares them.
+# If KEEP names a folder, each image is packed there as NAME.tar, for the job that signs it. The archive contains `result`,
+# and the store paths of a nix2container image. NAME is the last part of OUTPUT.
+#
+# PULL_LOGIN has read-only logins for registries and git hosts, as a list of HOST=USER:PASSWORD. SOURCE_LOGIN has
+# USER:PASSWORD for the forge at SOURCE_SERVER, and is only used for submodules and LFS files.
+#
+# The GitLab component cannot have files, so it contains a copy of this script. A test compares the two.
+# shellcheck disable=SC2016,SC2153 # single quotes contain messages and code for other shells; callers set the inputs
 set -euo pipefail
 
-# The code of the commit gets no login: neither the token of the job, in whichever variables it is, nor others. A program
-# can read the variables that its parents were started with, so this script starts again without them.
+fail() {
+    echo "${GITHUB_ACTIONS:+::error title=quorate::}error: $1" >&2
+    echo "hint: $2" >&2
+    exit 2
+}
+
+warn() { echo "${GITHUB_ACTIONS:+::warning title=quorate::}$1, and the build continues without it" >&2; }
+
+# Runs git with the logins of the job. They are in no argument and in no file.
+git_with_logins() {
+    local server="${SOURCE_SERVER-}" host settings
+    local print_login='printf "username=%s\npassword=%s\n" "${login%%:*}" "${login#*:}"'
+    settings=(-c 'credential.helper=!f() { set -f; host=$(sed -n s/^host=//p); for entry in ${PULL_LOGIN-}; do
+        login=${entry#*=}; if [ "${entry%%=*}" = "$host" ]; then '"$print_login"'; fi; done; }; f')
+    if [ -n "$server" ]; then
+        host="${server#*://}" host="${host%%[:/]*}"
+        settings+=(-c "url.$server/.insteadOf=git@$host:" -c "url.$server/.insteadOf=ssh://git@$host/")
+        settings+=(-c "credential.$server.helper=!login=\${SOURCE_LOGIN-}; $print_login; :")
+    fi
+    GIT_TERMINAL_PROMPT=0 git "${settings[@]}" "$@"
+}
+
+# Replaces all LFS pointers of the repository in the current folder.
+fetch_lfs_files() {
+    if [ -z "$(git ls-files -- ':(attr:filter=lfs)')" ]; then return; fi
+    git lfs version >/dev/null 2>&1 || fail "$PWD has LFS files, and git-lfs is missing" 'install git-lfs on the runner'
+    git lfs install --local --skip-repo
+    git_with_logins lfs pull --include= --exclude= ||
+        fail "cannot fetch the LFS files of $PWD" 'run `git lfs push --all origin`; another host may need PULL_LOGIN'
+    if git lfs ls-files | grep '^[0-9a-f]* - ' >&2; then fail 'these LFS files are missing' 'run `git lfs push --all origin`'; fi
+}
+
+# Gives the tracked files of the repository in the current folder the modes of umask 022.
+reset_modes() {
+    local entry
+    git ls-tree -r -t -z HEAD | while IFS= read -rd '' entry; do
+        if [[ $entry != 120000* ]]; then printf '%s\0' "${entry#*$'\t'}"; fi
+    done | xargs -0 chmod u=rwX,go=rX,a-s -- . || warn 'resetting the modes of the checkout failed'
+}
+
+# Makes the checkout equal to the checkout of `quorate rebuild`.
+prepare_checkout() {
+    local origin repositories repository
+    # A GitLab runner leaves the token of the job in this URL.
+    origin="$(git config remote.origin.url || :)"
+    if [[ $origin =~ ^(https?://)[^/]*@(.*) && -n ${SOURCE_LOGIN-} ]]; then
+        git config remote.origin.url "${BASH_REMATCH[1]}${BASH_REMATCH[2]}"
+    fi
+    repositories=.
+    if [ -f .gitmodules ]; then
+        git_with_logins submodule update --init --recursive --depth=1 || fail 'cannot fetch the submodules' \
+            'add a read-only login to the secret PULL_LOGIN. To leave out a submodule, set `update = none` in .gitmodules'
+        repositories+=$'\n'"$(git submodule foreach --quiet --recursive pwd)"
+    fi
+    while IFS= read -r repository; do
+        if [ -n "$repository" ]; then (cd "$repository"; fetch_lfs_files; reset_modes) </dev/null; fi
+    done <<<"$repositories"
+}
+
+# The code of the commit gets no login that can write. A program can read the variables that its parents were started with,
+# so this script restarts without them.
 if [ -z "${QUORATE_BUILD_STARTED-}" ]; then
-    logins=(ACTIONS_RUNTIME_TOKEN ACTIONS_ID_TOKEN_REQUEST_TOKEN CI_DEPLOY_PASSWORD DOCKER_AUTH_CONFIG)
+    umask 022
+    read -rd '' -a pull_logins <<<"${PULL_LOGIN-}" || :
+    for login in "${pull_logins[@]}"; do
+        [[ $login =~ ^[A-Za-z0-9.:-]+=[^:]+:. ]] || fail 'PULL_LOGIN has an invalid entry' 'write HOST=USER:PASSWORD for each host'
+    done
+    if [ -n "$BUILD" ] && [ -e .git ]; then prepare_checkout; fi
+    logins=(ACTIONS_RUNTIME_TOKEN ACTIONS_ID_TOKEN_REQUEST_TOKEN CI_DEPLOY_PASSWORD DOCKER_AUTH_CONFIG SOURCE_LOGIN)
     if [ -n "${QUORATE_CREDS_ENV-}" ]; then logins+=("${QUORATE_CREDS_ENV##*=}"); fi
     if [ -n "$BUILD" ]; then logins+=(ATTIC_TOKEN CACHIX_AUTH_TOKEN CACHIX_SIGNING_KEY); fi
-    for token in "${GITHUB_TOKEN-}" "${CI_JOB_TOKEN-}" "${CI_REGISTRY_PASSWORD-}"; do
+    forge_login="${SOURCE_LOGIN-}"
+    for token in "${GITHUB_TOKEN-}" "${CI_JOB_TOKEN-}" "${CI_REGISTRY_PASSWORD-}" "${forge_login#*:}"; do
         for name in $(compgen -e); do
             if [ -n "$token" ] && [[ ${!name} == *"$token"* ]]; then logins+=("$name"); fi
         done
@@ -23,8 +94,41 @@ if [ -z "${QUORATE_BUILD_STARTED-}" ]; then
     exec env "${logins[@]/#/--unset=}" QUORATE_BUILD_STARTED=yes bash "${BASH_SOURCE[0]}"
 fi
 
+# Prints the logins of PULL_LOGIN in the format of docker's config.json.
+print_docker_config() {
+    local pull_logins login host entries=''
+    read -rd '' -a pull_logins <<<"$PULL_LOGIN" || :
+    for login in "${pull_logins[@]}"; do
+        host="${login%%=*}"
+        if [ "$host" = docker.io ]; then host=https://index.docker.io/v1/; fi
+        entries+="${entries:+,}\"$host\":{\"auth\":\"$(printf %s "${login#*=}" | base64 | tr -d '\n')\"}"
+    done
+    echo "{\"auths\":{$entries}}"
+}
+
+# Runs BUILD as `quorate rebuild` does: its RESULT is an absolute path outside of the checkout.
+run_build_command() {
+    work="$(mktemp -d "${RUNNER_TEMP:-${TMPDIR:-/tmp}}/quorate-build.XXXXXX")"
+    trap 'rm -rf "$work"' EXIT
+    if [ -n "${PULL_LOGIN-}" ]; then
+        export DOCKER_CONFIG="$work/docker" REGISTRY_AUTH_FILE="$work/docker/config.json"
+        mkdir "$DOCKER_CONFIG"
+        print_docker_config >"$REGISTRY_AUTH_FILE"
+    fi
+    SOURCE_DATE_EPOCH="$(git log -1 --format=%ct)"
+    export SOURCE_DATE_EPOCH
+    RESULT="$work/result" bash -euo pipefail -c "$BUILD"
+    # A command can also write `result` in the checkout.
+    if [ -e "$work/result" ] || [ -L "$work/result" ]; then
+        rm -rf -- "$RESULT"
+        mv -- "$work/result" "$RESULT"
+    elif [ -n "$KEEP" ] && [ ! -e "$RESULT" ]; then
+        fail 'the build wrote no image' "the command must write an OCI layout or an image archive to \$RESULT"
+    fi
+}
+
 # Packs the image of an OUTPUT.
-pack() {
+pack_image() {
     local name="${1##*[./#]}" root="${QUORATE_STORE_ROOT:-/}" image path paths=()
     if [ -z "$KEEP" ]; then return; fi
     image="$(realpath -- "$RESULT")" || return
@@ -40,17 +144,13 @@ pack() {
 
 if [ -n "$KEEP" ]; then rm -rf "$KEEP"; fi
 if [ -n "$BUILD" ]; then
-    SOURCE_DATE_EPOCH="$(git log -1 --format=%ct)"
-    export SOURCE_DATE_EPOCH
-    bash -euo pipefail -c "$BUILD"
-    pack "$OUTPUT"
+    run_build_command
+    pack_image "$OUTPUT"
     exit
 fi
 
-warn() { echo "${GITHUB_ACTIONS:+::warning title=quorate::}$1, and the build goes on without it" >&2; }
-
-# Runs the client of a cache, that of the machine or else that of the flake's own nixpkgs: PACKAGE PROGRAM ARGUMENT...
-client() {
+# Runs the client of a cache, from PATH or else from the nixpkgs of the flake: PACKAGE PROGRAM ARGUMENT...
+run_cache_client() {
     local run=("${@:2}")
     if ! type -P "$2" >/dev/null; then
         run=(nix shell --inputs-from "${OUTPUT%%#*}" "nixpkgs#$1" --command "${run[@]}")
@@ -58,20 +158,20 @@ client() {
     "${run[@]}" || warn "$2 $3 failed"
 }
 
-# Has Nix take from the caches what is there, beside those that the machine knows.
-take() {
+# Adds the caches to the substituters of the machine.
+add_substituters() {
     local added="$login/nix/nix.conf" line name value
     touch "$added"
-    # That a cache does not answer is no reason not to build.
+    # If a cache fails, Nix builds the path.
     NIX_CONFIG+=$'\nfallback = true'
-    # Both clients add their login to a file that is read instead of that of the machine.
+    # Both clients add their login to a file that replaces the netrc file of the machine.
     while read -r name _ value; do
         if [ "$name" = netrc-file ] && { [ ! -e "$value" ] || cat "$value" >"$login/nix/netrc"; }; then
             NIX_CONFIG+=$'\nnetrc-file = '"$login/nix/netrc"
         fi
     done < <(nix show-config 2>/dev/null || nix config show)
-    if [ -n "$CACHIX_NAME" ]; then client cachix cachix use --output-directory "$login/nix" -- "$CACHIX_NAME"; fi
-    if [ -n "${ATTIC_TOKEN-}" ]; then XDG_CONFIG_HOME="$login" client attic-client attic use -- "ci:$CACHE_NAME"; fi
+    if [ -n "$CACHIX_NAME" ]; then run_cache_client cachix cachix use --output-directory "$login/nix" -- "$CACHIX_NAME"; fi
+    if [ -n "${ATTIC_TOKEN-}" ]; then XDG_CONFIG_HOME="$login" run_cache_client attic-client attic use -- "ci:$CACHE_NAME"; fi
     while read -r line || [ -n "$line" ]; do
         case $line in substituters* | trusted-public-keys*) NIX_CONFIG+=$'\nextra-'"$line" ;; esac
     done <"$added"
@@ -80,8 +180,8 @@ take() {
     fi
 }
 
-# All that was built here for the image. What came from elsewhere is signed, or named by its content.
-built() {
+# Prints the store paths that this machine built for the image. Substituted paths are signed or content-addressed.
+list_built_paths() {
     local all outputs=() path from
     all="$(nix-store --query --deriver "$RESULT")" || return
     all="$(nix-store --query --requisites --include-outputs "$all")" || return
@@ -93,23 +193,23 @@ built() {
     done
 }
 
-# It is fetched whole, which takes longer than it saves once it is large.
+# Each job downloads the whole folder, so a large folder costs more time than it saves.
 drop_if_large() {
     if [ -d "$FOLDER" ] && [ "$(du -sm "$FOLDER" | cut -f1)" -gt 2000 ]; then rm -r "$FOLDER"; fi
 }
 
-# Gives the caches what they lack.
-give() {
+# Uploads the built store paths to the caches.
+upload_to_caches() {
     local paths
     if [ -z "$caches" ]; then return; fi
-    if ! paths="$(built)"; then warn 'the built store paths are not known' && return; fi
+    if ! paths="$(list_built_paths)"; then warn 'the built store paths are not known' && return; fi
     if [ -z "$paths" ]; then return; fi
     mapfile -t paths <<<"$paths"
     if [ -n "$CACHIX_NAME" ] && [ -n "${CACHIX_AUTH_TOKEN-}${CACHIX_SIGNING_KEY-}" ]; then
-        client cachix cachix push -- "$CACHIX_NAME" "${paths[@]}"
+        run_cache_client cachix cachix push -- "$CACHIX_NAME" "${paths[@]}"
     fi
     if [ -n "${ATTIC_TOKEN-}" ]; then
-        XDG_CONFIG_HOME="$login" client attic-client attic push -- "ci:$CACHE_NAME" "${paths[@]}"
+        XDG_CONFIG_HOME="$login" run_cache_client attic-client attic push -- "ci:$CACHE_NAME" "${paths[@]}"
     fi
     if [ -n "$FOLDER" ]; then
         drop_if_large
@@ -121,22 +221,22 @@ give() {
 export NIX_CONFIG="${NIX_CONFIG-}"$'\nextra-experimental-features = nix-command flakes'
 caches="$CACHIX_NAME$FOLDER${ATTIC_TOKEN-}"
 if [ -n "$caches" ]; then
-    # A secret that is not there comes as an empty one, which Cachix would take for a key.
+    # A missing secret is an empty variable, which Cachix would use as a key.
     if [ -z "${CACHIX_SIGNING_KEY-}" ]; then unset CACHIX_SIGNING_KEY; fi
     if [ -z "${CACHIX_AUTH_TOKEN-}" ]; then unset CACHIX_AUTH_TOKEN; fi
-    # Cachix asks who this is.
+    # Cachix requires USER.
     export USER="${USER:-$(id -un)}"
     login="$(mktemp -d)"
     trap 'rm -rf "$login"' EXIT
     mkdir "$login/attic" "$login/nix"
-    # Not as an argument: those can be seen by others on the machine.
+    # The token is in a file, because other users of the machine can read arguments.
     printf "[servers.ci]\nendpoint = '%s'\ntoken = '%s'\n" "$ATTIC_ENDPOINT" "${ATTIC_TOKEN-}" >"$login/attic/config.toml"
-    if [ -n "$TAKE" ]; then take; fi
+    if [ -n "$TAKE" ]; then add_substituters; fi
 fi
 read -rd '' -a outputs <<<"$OUTPUT" || :
 failed=0
-# All are tried, and one that fails fails the build.
+# A failed output fails the job, after the other outputs are built.
 for OUTPUT in "${outputs[@]:-}"; do
-    { nix build --out-link "$RESULT" -- "$OUTPUT" && give && pack "$OUTPUT"; } || failed=$?
+    { nix build --out-link "$RESULT" -- "$OUTPUT" && upload_to_caches && pack_image "$OUTPUT"; } || failed=$?
 done
 exit "$failed"

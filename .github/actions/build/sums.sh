@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Prints the step output `built`: a SHA-256 for each image that build.sh packed into FOLDER, of its name and its content. The
-# names themselves stay out of it, because GitHub drops an output that contains a secret, such as the name of a user.
+# Prints the step output `built`: for each image in FOLDER, a SHA-256 of its name and its content. The output has no names,
+# because GitHub drops an output that contains a secret, such as a user name.
 set -euo pipefail
 built=()
 for image in "$FOLDER"/*.tar; do

@@ -29,6 +29,9 @@ inputs:
   policy-digest:
     description: The SHA-256 digest that the policy must have. `any` accepts every policy
     default: any
+  evidence-from:
+    description: Further repositories with votes, separated by commas
+    default: ""
   trusted-root:
     description: A Sigstore trusted root file to use instead of the public Sigstore instance
     default: ""
@@ -59,13 +62,14 @@ runs:
         CURRENT_URL: ${{ inputs.current-url }}
         POLICY: ${{ inputs.policy }}
         POLICY_DIGEST: ${{ inputs.policy-digest }}
+        EVIDENCE_FROM: ${{ inputs.evidence-from }}
         TRUSTED_ROOT: ${{ inputs.trusted-root }}
         PAGE_LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: |
         folder="$(mktemp -d "$TEMP/quorate-page.XXXXXX")"
         quorate pack "--page=$PAGE" "--out=$folder/${NAME//\//-}" "--policy=$POLICY" "--policy-digest=$POLICY_DIGEST" \
           ${CURRENT_URL:+"--current-url=$CURRENT_URL"} ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"} \
-          ${PAGE_LOGIN:+--creds-env=PAGE_LOGIN} -- "$IMAGE"
+          ${EVIDENCE_FROM:+"--evidence-from=$EVIDENCE_FROM"} ${PAGE_LOGIN:+--creds-env=PAGE_LOGIN} -- "$IMAGE"
         echo "folder=$folder" >>"$GITHUB_OUTPUT"
     - if: inputs.release != ''
       shell: bash

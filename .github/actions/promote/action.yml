@@ -59,6 +59,9 @@ inputs:
   page-url:
     description: The URL of the release page, for the job log and the job summary
     default: ""
+  evidence-from:
+    description: Further repositories with votes, separated by commas
+    default: ""
   trusted-root:
     description: A Sigstore trusted root file to use instead of the public Sigstore instance
     default: ""
@@ -114,6 +117,7 @@ runs:
         PROMOTE_KEY: ${{ inputs.record-key }}
         SIGNING_CONFIG: ${{ inputs.signing-config }}
         PAGE_URL: ${{ inputs.page-url }}
+        EVIDENCE_FROM: ${{ inputs.evidence-from }}
         TRUSTED_ROOT: ${{ inputs.trusted-root }}
         LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: >-
@@ -132,6 +136,7 @@ runs:
         ${PROMOTE_KEY:+--key=env:PROMOTE_KEY}
         ${SIGNING_CONFIG:+"--signing-config=$SIGNING_CONFIG"}
         ${PAGE_URL:+"--page-url=$PAGE_URL"}
+        ${EVIDENCE_FROM:+"--evidence-from=$EVIDENCE_FROM"}
         ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"}
         ${LOGIN:+--creds-env=LOGIN}
         -- "$IMAGE"

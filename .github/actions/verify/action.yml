@@ -23,6 +23,9 @@ inputs:
   report:
     description: A file that receives an HTML report
     default: ""
+  evidence-from:
+    description: Further repositories with votes, separated by commas
+    default: ""
   trusted-root:
     description: A Sigstore trusted root file to use instead of the public Sigstore instance
     default: ""
@@ -62,6 +65,7 @@ runs:
         QUORUM: ${{ inputs.quorum }}
         COMMIT: ${{ inputs.expect-commit }}
         REPORT: ${{ inputs.report }}
+        EVIDENCE_FROM: ${{ inputs.evidence-from }}
         TRUSTED_ROOT: ${{ inputs.trusted-root }}
         LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: >-
@@ -71,6 +75,7 @@ runs:
         "--quorum=$QUORUM"
         "--expect-commit=$COMMIT"
         ${REPORT:+"--report=$REPORT"}
+        ${EVIDENCE_FROM:+"--evidence-from=$EVIDENCE_FROM"}
         ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"}
         ${LOGIN:+--creds-env=LOGIN}
         -- "$IMAGE"
