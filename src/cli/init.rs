@@ -20,8 +20,8 @@ use crate::http::service::Service;
 use crate::oci::{Platform, Reference, Repository, System};
 use crate::ops::init::{self, BuilderKey, Checkout, ForgeApi, PrivateSigstore, checkout, free, home, plan};
 use crate::project::{
-    Derived, Extras, FlakeImage, Forge, Home, Latest, NewBuild, NewFile, OldJobs, POLICY, Package, Pieces,
-    Project, ProjectError, SIGNING_CONFIG, TRUSTED_ROOT,
+    BUILDKIT_VERSION, Derived, Extras, FlakeImage, Forge, Home, Latest, LinkedSources, NewBuild, NewFile, OldJobs, POLICY, Package, Pieces,
+    Project, ProjectError, RequiredSettings, SIGNING_CONFIG, TRUSTED_ROOT,
 };
 use crate::report::init::{self as report, ForgeChanges, InitAdvice, ShownSetting};
 use crate::terminal::{Printer, is_attended};
@@ -33,19 +33,14 @@ const MAX_QUESTIONS: usize = 3;
 const REGISTRY_TIMEOUT_SECONDS: u64 = 10;
 /// Seconds to wait for the API of the forge.
 const FORGE_TIMEOUT_SECONDS: u64 = 60;
-/// How to make the image of `--job-image`.
-const JOB_IMAGE: &str = "
-a Dockerfile for the job image (for a flake: `FROM nixos/nix`, without `RUN`):
-  FROM quay.io/buildah/stable
-  RUN dnf install -y git-core
-  COPY quorate /opt/bin/
-  ENV PATH=/opt/bin:$PATH";
 
 /// Create the policy and the CI workflow of a project
 ///
 /// Afterwards, each git tag such as `v1.4.2` is released by the CI jobs of the project. `init` derives the settings from
 /// the flake or Dockerfile, the git tags, the workflows that push images today, and the current `latest`. It shows each
 /// setting with its source. On a terminal, it asks for values that it cannot find. Existing files are not overwritten.
+///
+/// For a Dockerfile, `init` also writes the script `build-image`, which the CI jobs and `quorate rebuild` run.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -100,6 +95,7 @@ struct Detected {
     home: Home,
     old: OldJobs,
     flake_images: Vec<FlakeImage>,
+    linked_sources: LinkedSources,
     sigstore: PrivateSigstore,
 }
 
@@ -134,13 +130,15 @@ impl Command for Arguments {
         let extras = Extras { key: public_key, job_image: answers.job_image, ..Extras::default() };
         let project = self.build_project(forge, &found, &settings, extras, origin.clone())?;
         if project.build_lacks_result() {
-            session.warn(&format!(
-                "`--build` does not mention `$RESULT`, and the job fails if the image is not there. For a \
-                 Dockerfile, use: {}",
-                forge.compose_dockerfile_build("", ".")
-            ));
+            session.warn(
+                "`--build` does not mention `$RESULT`, and the job fails if the image is not there. For a Dockerfile, leave \
+                 out `--build`: `init` then writes a build script",
+            );
         }
         let mut files = plan(&project)?.to_vec();
+        if let NewBuild::Dockerfile(build) = &settings.build.value {
+            files.push(build.render_script());
+        }
         let shown = report::shown(&files);
         files.extend(init::without_existing(top, self.collect_copies(&project, &found, origin).await));
 
@@ -160,6 +158,8 @@ impl Command for Arguments {
             project: &project,
             settings: &settings.describe(&project),
             old: &found.old,
+            linked_sources: &found.linked_sources,
+            has_new_script: matches!(settings.build.value, NewBuild::Dockerfile(_)),
             latest: settings.latest,
             key_file: new_key.as_ref().map(|key| key.file.as_path()),
             forge_changes: &forge_changes,
@@ -190,7 +190,8 @@ impl Arguments {
         }
         let old = init::find_old_jobs(&checkout.top, &home, &checkout.tags);
         let flake_images = init::find_image_packages(&checkout.top);
-        Ok(Detected { checkout, home, old, flake_images, sigstore })
+        let linked_sources = LinkedSources::find(&home, |path| init::read_checkout_file(&checkout.top, path).ok());
+        Ok(Detected { checkout, home, old, flake_images, linked_sources, sigstore })
     }
 
     /// The forge, and the values that cannot be derived.
@@ -237,9 +238,9 @@ impl Arguments {
         need(
             self.job_image.is_none() && forge == Forge::GitLab,
             "--job-image",
-            "the container image of the jobs, with bash, git, quorate, and nix or buildah",
+            "the container image of the jobs, with bash, git, quorate, and nix or BuildKit",
         );
-        if let Err(finding) = self.choose_build(forge, image.as_ref(), found, None) {
+        if let Err(finding) = self.choose_build(image.as_ref(), found, None) {
             let finding = finding.map(|finding| format!(" ({})", in_line(&finding))).unwrap_or_default();
             let about = "the command that builds the image as `$RESULT`; or `--package`, the flake package of the image";
             need(true, "--build", &format!("{about}{finding}"));
@@ -250,7 +251,6 @@ impl Arguments {
     /// The build from the options, the user's answer or the checkout. The error describes what was found instead.
     fn choose_build(
         &self,
-        forge: Forge,
         image: Option<&Repository>,
         found: &Detected,
         answer: Option<&str>,
@@ -261,8 +261,8 @@ impl Arguments {
             (Some(command), _) => Ok(Derived::from_option(NewBuild::Command(command.to_owned()), "--build")),
             (None, Some(package)) => Ok(Derived::from_option(NewBuild::Flake(package.clone()), "--package")),
             (None, None) => {
-                let has_file = |path: &str| found.checkout.top.join(path).is_file();
-                found.old.select_release_jobs(image).derive_build(forge, &found.flake_images, has_file)
+                let read_file = |path: &str| init::read_checkout_file(&found.checkout.top, path).ok();
+                found.old.select_release_jobs(image).derive_build(&found.flake_images, read_file)
             }
         }
     }
@@ -278,7 +278,7 @@ impl Arguments {
         let image = given.map(|image| Derived::from_option(image, "--image"));
         let image = image.or_else(|| found.old.derive_image(forge, &found.home));
         let image = image.ok_or_else(|| Error::request("`--image` is missing"))?;
-        let build = self.choose_build(forge, Some(&image.value), found, answers.build.as_deref());
+        let build = self.choose_build(Some(&image.value), found, answers.build.as_deref());
         let build = build.map_err(|finding| {
             Error::request("`--build` or `--package` is missing").hint(finding.unwrap_or_default())
         })?;
@@ -330,14 +330,12 @@ impl Arguments {
         origin: Option<Pieces>,
     ) -> Result<Project, Error> {
         let (image, systems) = (settings.image.value.clone(), settings.systems.value.clone());
-        let (package, build) = match settings.build.value.clone() {
-            NewBuild::Flake(package) => (package, None),
-            NewBuild::Command(command) => {
-                (self.package.clone().unwrap_or_else(|| Package::name_after(&image)), Some(command))
-            }
+        let package = match &settings.build.value {
+            NewBuild::Flake(package) => package.clone(),
+            _ => self.package.clone().unwrap_or_else(|| Package::name_after(&image)),
         };
         let extras = Extras {
-            build,
+            build: settings.build.value.command().map(str::to_owned),
             adopt: if let Latest::Names(digest) = settings.latest { Some(digest) } else { None },
             trusted_root: sigstore.has(TRUSTED_ROOT),
             signing_config: sigstore.has(SIGNING_CONFIG),
@@ -347,7 +345,8 @@ impl Arguments {
             Some(origin) if !forge.reaches(home, &origin) => (None, Some(origin)),
             origin => (self.pieces.clone().or(origin), None),
         };
-        let project = Project::with_pieces(forge, home.clone(), image, systems, package, pieces, extras)
+        let required = RequiredSettings { forge, home: home.clone(), image, systems, package };
+        let project = Project::from_settings(required, pieces, extras)
             .map_err(|why| settings.explain_refusal(why))?;
         let project = project.with_tags(checkout.tags.clone()).with_source(source);
         Ok(project.with_image_tag_prefix(&settings.image_tag_prefix.value))
@@ -400,7 +399,7 @@ impl Settings {
     fn describe(&self, project: &Project) -> [ShownSetting; 5] {
         let (build, build_option) = match &self.build.value {
             NewBuild::Flake(package) => (format!("nix build .#{}", package.as_str()), "`--package`"),
-            NewBuild::Command(command) => (command.clone(), "`--build`"),
+            build => (build.command().unwrap_or_default().to_owned(), "`--build`"),
         };
         let tags = project.tags();
         let tags_source = tags.highest_tag().map(|tag| format!("from the git tag `{tag}`"));
@@ -532,12 +531,26 @@ impl Prompt {
     }
 }
 
+/// How to make the image of `--job-image`.
+fn describe_job_image() -> String {
+    format!(
+        "
+a Dockerfile for the job image (for a flake: `FROM nixos/nix`, without `RUN`):
+  FROM moby/buildkit:{BUILDKIT_VERSION}
+  RUN apk add --no-cache bash coreutils git git-lfs grep tar
+  COPY quorate /opt/bin/
+  ENV PATH=/opt/bin:$PATH
+  ENTRYPOINT []"
+    )
+}
+
 /// The error for options that must be given.
 fn missing_options(missing: &[Missing]) -> Error {
     let options: Vec<String> = missing.iter().map(|(option, _)| format!("`{option}`")).collect();
     let lines: Vec<String> = missing.iter().map(|(option, about)| format!("\n  {option}: {about}")).collect();
     let verb = if missing.len() == 1 { "is" } else { "are" };
-    let job_image = if missing.iter().any(|(option, _)| *option == "--job-image") { JOB_IMAGE } else { "" };
+    let needs_job_image = missing.iter().any(|(option, _)| *option == "--job-image");
+    let job_image = if needs_job_image { describe_job_image() } else { String::new() };
     Error::request(format!("{} {verb} missing", options.join(", ")))
         .hint(format!("add these options:{}{job_image}", lines.concat()))
 }

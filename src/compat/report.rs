@@ -30,14 +30,21 @@ pub(crate) mod html {
 }
 
 pub(crate) mod init {
-    use crate::project::{Latest, OldJobs, Project};
+    use crate::project::{Latest, LinkedSources, OldJobs, Project};
     use crate::report::init::{ForgeChanges, InitAdvice};
 
     /// The next steps of a project that released no images before.
     pub fn next(project: &Project) -> String {
-        let (old, forge_changes) = (&OldJobs::default(), &ForgeChanges::default());
-        let advice =
-            InitAdvice { project, settings: &[], old, latest: Latest::Absent, key_file: None, forge_changes };
+        let advice = InitAdvice {
+            project,
+            settings: &[],
+            old: &OldJobs::default(),
+            linked_sources: &LinkedSources::default(),
+            has_new_script: false,
+            latest: Latest::Absent,
+            key_file: None,
+            forge_changes: &ForgeChanges::default(),
+        };
         advice.render_steps(usize::MAX).trim_end().to_owned()
     }
 }

@@ -564,7 +564,7 @@ fn a_project_with_a_dockerfile_needs_no_options() {
         let run = checkout.run(&[&["init"], more].concat()).exits(0);
         let line = "\n       .github/workflows/docker.yml:9: tags: ghcr.io/acme/app:latest\n";
         assert!(run.stderr.contains(line), "{}", run.stderr);
-        for step in ["(from .github/workflows/docker.yml:4; to change: `--platform`)", "--every 10m --build "]
+        for step in ["(from .github/workflows/docker.yml:4; to change: `--platform`)", "--every 10m --network --build 'sh ./build-image'\n"]
         {
             assert!(run.stderr.contains(step), "{step}: {}", run.stderr);
         }
@@ -579,7 +579,10 @@ fn a_project_with_a_dockerfile_needs_no_options() {
             run.stderr
         );
         let text = checkout.read(jobs);
-        assert!(text.contains("build: '") && text.contains("oci"), "{text}");
+        assert!(text.contains("build: 'sh ./build-image'\n"), "{text}");
+        assert!(checkout.read("build-image").contains("rewrite-timestamp=true"));
+        let positions = ["commit the files", "quorate rebuild --check --network\n", "git tag v1.0.0"];
+        assert!(positions.map(|text| run.stderr.find(text).expect(text)).is_sorted(), "{}", run.stderr);
         // The old workflow builds for the platform of its runner.
         let policy = checkout.run(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
         assert_eq!(policy["images"][0]["platforms"], serde_json::json!(["linux/amd64"]));
@@ -812,13 +815,71 @@ fn a_build_command_that_leaves_no_image_gets_a_warning() {
 }
 
 #[test]
-fn buildx_gets_the_name_of_a_containerfile() {
+fn the_script_gets_the_name_of_a_containerfile() {
     let checkout = Checkout::of("https://github.com/acme/app");
     for (file, is_named) in [("Containerfile", true), ("Dockerfile", false)] {
         fs::write(checkout.top().join(file), "FROM scratch\n").unwrap();
         let stderr = checkout.run(&["init", "--dry-run"]).exits(0).stderr;
-        assert_eq!(stderr.contains("buildx build --file Containerfile "), is_named, "{stderr}");
+        assert_eq!(stderr.contains("dockerfile=Containerfile\n"), is_named, "{stderr}");
     }
+}
+
+#[test]
+fn a_project_keeps_its_build_script() {
+    for (script, text, command, is_doubted) in [
+        ("build", "buildah push app \"oci:$RESULT\"\n", "sh ./build", false),
+        ("build-image", "#!/bin/bash\nmake \"$RESULT\"\n", "bash ./build-image", false),
+        ("build-image", "docker build .\n", "sh ./build-image", true),
+    ] {
+        let checkout = Checkout::of("https://github.com/acme/app");
+        checkout.write("Dockerfile", "FROM scratch\n");
+        checkout.write(script, text);
+        let run = checkout.run(&["init", "--pieces", PIECES]).exits(0).notes(&format!("--build '{command}'\n"));
+        assert_eq!(run.stdout, format!("quorate.toml\n{GITHUB_JOBS}\n"));
+        assert_eq!(run.stderr.contains("check the build"), is_doubted, "{}", run.stderr);
+        assert_eq!(checkout.read(script), text);
+        assert!(checkout.read(GITHUB_JOBS).contains(&format!("build: '{command}'\n")));
+    }
+}
+
+#[test]
+fn submodules_and_lfs_files_get_their_steps() {
+    let checkout = Checkout::of("https://codeberg.org/acme/app");
+    checkout.write("Dockerfile", "FROM scratch\n");
+    let init = |options: &[&str]| checkout.run(&[&["init", "--dry-run"], options].concat()).exits(0);
+    let notes = ["the jobs fetch all submodules", "git-lfs", " --git-host git.example ", "fetch neither"];
+    let list_notes = |run: Run| notes.map(|note| run.stderr.contains(note));
+    assert_eq!(list_notes(init(&[])), [false; 4]);
+    checkout.write(".gitmodules", "[submodule \"theme\"]\n\tpath = theme\n\turl = git@git.example:a/theme\n");
+    checkout.write(".gitattributes", "*.bin filter=lfs diff=lfs merge=lfs -text\n");
+    assert_eq!(list_notes(init(&[])), [true, true, true, false]);
+    assert_eq!(list_notes(init(&["--package", "app-image"])), [false, false, false, true]);
+}
+
+#[test]
+fn each_forge_can_read_votes_from_the_repository_of_the_second_builder() {
+    for (origin, setting) in [
+        ("https://github.com/acme/app", "`evidence-from: REGISTRY/OWNER/votes`"),
+        ("https://gitlab.com/acme/app", "`QUORATE_EVIDENCE_FROM: REGISTRY/OWNER/votes`"),
+        ("https://codeberg.org/acme/app", "`QUORATE_EVIDENCE_FROM: REGISTRY/OWNER/votes`"),
+    ] {
+        let run = Checkout::of(origin).run(&["init", "--package", "app-image", "--job-image", "a.example/b:1"]);
+        let run = run.exits(0).notes(setting).notes("--every 10m --attach-to REGISTRY/OWNER/votes\n");
+        run.notes("--policy quorate.toml --evidence-from REGISTRY/OWNER/votes\n");
+    }
+}
+
+#[test]
+fn workflows_that_cannot_be_searched_are_named() {
+    let checkout = Checkout::of("https://github.com/acme/app");
+    checkout.write(".github/workflows/a.yml", &format!("{DOCKER}{}", "#\n".repeat(200_000)));
+    let init = || checkout.run(&[&INIT[..], &["--dry-run"]].concat()).exits(0);
+    let run = init().notes("check whether .github/workflows/a.yml pushes images").notes("larger than 256 KiB");
+    assert!(!run.stderr.contains("or a later file"), "{}", run.stderr);
+    for number in 100..300 {
+        checkout.write(&format!(".github/workflows/b{number}.yml"), "on: push\n");
+    }
+    init().notes("check whether .github/workflows/b299.yml or a later file pushes images");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 pub(crate) use self::builder_key::BuilderKey;
 pub(crate) use self::forge_settings::ForgeApi;
-pub(crate) use self::search::{detect_forge, find_image_packages, find_old_jobs};
+pub(crate) use self::search::{detect_forge, find_image_packages, find_old_jobs, read_checkout_file};
 use crate::ci::git;
 use crate::clock;
 use crate::error::Error;

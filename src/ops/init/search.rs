@@ -14,6 +14,7 @@ const MAX_FOLDERS: usize = 2000;
 /// The folders with CI files, and how many levels of subfolders are searched in each.
 const CI_FOLDERS: [(&str, usize); 4] =
     [(".github/workflows", 0), (".forgejo/workflows", 0), (".gitea/workflows", 0), (".gitlab", 2)];
+const GITLAB_PIPELINE: &str = ".gitlab-ci.yml";
 /// How many levels of folders are searched for Nix files.
 const NIX_LEVELS: usize = 3;
 /// Folders with the code of other projects.
@@ -21,7 +22,7 @@ const FOREIGN_FOLDERS: [&str; 5] = ["node_modules", "vendor", "target", "templat
 
 /// The forge of a checkout, if its CI files show that.
 pub(crate) fn detect_forge(top: &Path) -> Option<Forge> {
-    [(".gitlab-ci.yml", Forge::GitLab), (".forgejo", Forge::Forgejo), (".gitea", Forge::Gitea)]
+    [(GITLAB_PIPELINE, Forge::GitLab), (".forgejo", Forge::Forgejo), (".gitea", Forge::Gitea)]
         .into_iter()
         .find_map(|(file, forge)| top.join(file).exists().then_some(forge))
 }
@@ -30,12 +31,15 @@ pub(crate) fn detect_forge(top: &Path) -> Option<Forge> {
 pub(crate) fn find_old_jobs(top: &Path, home: &Home, tags: &ReleaseTags) -> OldJobs {
     let listed =
         CI_FOLDERS.iter().flat_map(|(folder, levels)| list_files(top, folder, *levels, &["yml", "yaml"]));
-    let mut texts = read_texts(top, listed.chain([".gitlab-ci.yml".to_owned()]));
+    let gitlab = top.join(GITLAB_PIPELINE).symlink_metadata().ok().map(|_| GITLAB_PIPELINE.to_owned());
+    let FileTexts { mut texts, unreadable } = read_texts(top, gitlab.into_iter().chain(listed));
     texts.retain(|path, text| {
         let is_generated = path.ends_with("/release-images.yml") && text.contains("quorate");
         !is_generated && !path.contains("/quorate")
     });
-    OldJobs::find(texts, home, tags)
+    let mut jobs = OldJobs::find(texts, home, tags);
+    jobs.unreadable.extend(unreadable);
+    jobs
 }
 
 /// The image packages of the checkout's flake.
@@ -43,16 +47,41 @@ pub(crate) fn find_image_packages(top: &Path) -> Vec<FlakeImage> {
     if !top.join("flake.nix").is_file() {
         return Vec::new();
     }
-    find_flake_images(&read_texts(top, list_files(top, "", NIX_LEVELS, &["nix"])))
+    find_flake_images(&read_texts(top, list_files(top, "", NIX_LEVELS, &["nix"])).texts)
 }
 
-fn read_texts(top: &Path, paths: impl IntoIterator<Item = String>) -> BTreeMap<String, String> {
-    let read_text = |path: String| {
-        let file = Some(top.join(&path)).filter(|file| file.is_file())?;
-        let bytes = files::read(&file).ok().filter(|bytes| bytes.len() <= MAX_FILE_BYTES)?;
-        Some((path, String::from_utf8_lossy(&unmarked(bytes)).into_owned()))
-    };
-    paths.into_iter().filter_map(read_text).take(MAX_FILES).collect()
+/// The text of a file in the checkout.
+///
+/// # Errors
+/// The reason why the file cannot be searched.
+pub(crate) fn read_checkout_file(top: &Path, path: &str) -> Result<String, String> {
+    let file = Some(top.join(path)).filter(|file| file.is_file()).ok_or("it is not a regular file")?;
+    let bytes = files::read(&file).map_err(|error| error.to_string())?;
+    if bytes.len() > MAX_FILE_BYTES {
+        return Err(format!("it is larger than {} KiB", MAX_FILE_BYTES >> 10));
+    }
+    Ok(String::from_utf8_lossy(&unmarked(bytes)).into_owned())
+}
+
+/// Files of the checkout, by their paths.
+#[derive(Default)]
+struct FileTexts {
+    texts: BTreeMap<String, String>,
+    /// The files that were not read, each with the reason.
+    unreadable: Vec<(String, String)>,
+}
+
+fn read_texts(top: &Path, paths: impl IntoIterator<Item = String>) -> FileTexts {
+    let (mut files, mut paths) = (FileTexts::default(), paths.into_iter());
+    for path in paths.by_ref().take(MAX_FILES) {
+        match read_checkout_file(top, &path) {
+            Ok(text) => files.texts.extend([(path, text)]),
+            Err(why) => files.unreadable.push((path, why)),
+        }
+    }
+    let why = || format!("`init` only reads the first {MAX_FILES} files");
+    files.unreadable.extend(paths.next().map(|path| (format!("{path} or a later file"), why())));
+    files
 }
 
 /// The paths of the files with one of these extensions, upper levels first. Links to folders are not followed.

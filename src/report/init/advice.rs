@@ -6,8 +6,8 @@ use std::path::Path;
 use crate::attestation::summary::SUMMARY_V1;
 use crate::oci::System;
 use crate::project::{
-    BUILDER_KEY_SECRET, Derived, Forge, Latest, OldBuild, OldJobs, POLICY, Project, PushingLine,
-    SIGNING_CONFIG, SIGNING_RUNNER, TRUSTED_ROOT,
+    BUILDER_KEY_SECRET, BUILDKIT_VERSION, Derived, Forge, Latest, LinkedSources, OldBuild, OldJobs, POLICY, Project, PushingLine,
+    SIGNING_RUNNER,
 };
 use crate::report::style::wrap_to_width;
 use crate::text::in_line;
@@ -37,6 +37,9 @@ pub(crate) struct InitAdvice<'a> {
     pub(crate) project: &'a Project,
     pub(crate) settings: &'a [ShownSetting],
     pub(crate) old: &'a OldJobs,
+    pub(crate) linked_sources: &'a LinkedSources,
+    /// Whether `init` writes the script that runs BuildKit.
+    pub(crate) has_new_script: bool,
     pub(crate) latest: Latest,
     /// The private key that `init` created.
     pub(crate) key_file: Option<&'a Path>,
@@ -44,17 +47,17 @@ pub(crate) struct InitAdvice<'a> {
 }
 
 /// A sentence that is wrapped, and lines below it that stay as they are, because the user copies them.
-struct Paragraph {
+pub(super) struct Paragraph {
     text: String,
     lines: Vec<String>,
 }
 
 impl Paragraph {
-    fn new(text: impl Into<String>) -> Self {
+    pub(super) fn new(text: impl Into<String>) -> Self {
         Self { text: text.into(), lines: Vec::new() }
     }
 
-    fn with_lines(mut self, lines: impl IntoIterator<Item = String>) -> Self {
+    pub(super) fn with_lines(mut self, lines: impl IntoIterator<Item = String>) -> Self {
         self.lines.extend(lines);
         self
     }
@@ -133,9 +136,7 @@ impl InitAdvice<'_> {
             Some(Paragraph::new(format!("check the {name} ({changed_by}): {}", derived.doubt.as_ref()?)))
         });
         let unreadable = self.old.unreadable.iter().map(|(path, why)| {
-            Paragraph::new(format!(
-                "check whether {path} pushes images: `init` cannot read it as YAML ({why})"
-            ))
+            Paragraph::new(format!("check whether {path} pushes images: `init` cannot search it ({why})"))
         });
         doubts.chain(unreadable).collect()
     }
@@ -162,6 +163,7 @@ impl InitAdvice<'_> {
         }
         steps.extend(self.describe_secrets());
         steps.extend(self.describe_runners());
+        steps.extend(self.describe_linked_sources());
         if image.host() == "ghcr.io" && self.old.is_empty() && matches!(self.latest, Latest::Names(_)) {
             steps.push(Paragraph::new(format!(
                 "let this repository write the package {image}: in the settings of the package, below \"Manage Actions \
@@ -192,9 +194,20 @@ impl InitAdvice<'_> {
         let project = self.project;
         let labels = project.systems().iter().map(|system| format!("`{}`", project.runner_label(*system)));
         let labels = labels.collect::<Vec<_>>().join(", ");
-        let programs = if project.build().is_some() { "the programs of the build" } else { "nix" };
+        let mut programs = match project.build() {
+            Some(_) if self.has_new_script => format!("Docker, or BuildKit {BUILDKIT_VERSION} and runc"),
+            Some(_) => "the programs of the build".to_owned(),
+            None => "nix".to_owned(),
+        };
+        if project.build().is_some() && self.linked_sources.has_lfs_files {
+            programs.push_str("; also git-lfs");
+        }
         Some(Paragraph::new(match project.forge() {
             Forge::GitHub => return None,
+            Forge::GitLab if self.has_new_script => format!(
+                "provide a runner for each of these tags, or the jobs never start: {labels}. The job image needs {programs}, \
+                 and its container must be privileged"
+            ),
             Forge::GitLab => {
                 format!("provide a runner for each of these tags, or the jobs never start: {labels}")
             }
@@ -203,6 +216,22 @@ impl InitAdvice<'_> {
                  `{SIGNING_RUNNER}` (with quorate). All need git and node"
             ),
         }))
+    }
+
+    /// The step for a project with submodules or LFS files, if the user may have to act.
+    fn describe_linked_sources(&self) -> Option<Paragraph> {
+        let LinkedSources { has_submodules, has_lfs_files, .. } = *self.linked_sources;
+        match self.project.build() {
+            Some(_) if has_submodules => Some(Paragraph::new(
+                "the jobs fetch all submodules. If a submodule is private, add the secret PULL_LOGIN, with a read-only login \
+                 as `HOST=USER:PASSWORD`",
+            )),
+            None if has_submodules || has_lfs_files => Some(Paragraph::new(
+                "check that the image needs no submodule and no LFS file: the builders of a flake fetch neither. Make such \
+                 files inputs of the flake",
+            )),
+            _ => None,
+        }
     }
 
     /// The step that stops the old jobs from moving the tags of releases.
@@ -273,39 +302,7 @@ impl InitAdvice<'_> {
         let tag = project.tags().next_tag();
         let release =
             Paragraph::new(release + ":").with_lines([format!("git tag {tag} && git push origin {tag}")]);
-        [adoption, Some(commit), protection, Some(release)].into_iter().flatten().collect()
-    }
-
-    fn describe_second_builder(&self) -> [Paragraph; 3] {
-        let project = self.project;
-        let systems: Vec<&str> = project.systems().iter().map(System::suffix).collect();
-        let mut rebuild = format!(
-            "quorate rebuild --policy {POLICY} --key home.key --system {} --every 10m",
-            systems.join(",")
-        );
-        let files = [("--trusted-root", TRUSTED_ROOT), ("--signing-config", SIGNING_CONFIG)];
-        for ((option, file), _) in
-            files.into_iter().zip(project.has_sigstore_files()).filter(|(_, is_used)| *is_used)
-        {
-            let _ = write!(rebuild, " {option} {file}");
-        }
-        let mut text = "its owner runs it, with a registry login that can push votes".to_owned();
-        match project.build() {
-            Some(build) if build.split_whitespace().any(|word| word == "docker") => {
-                rebuild.push_str(" --build COMMAND");
-                text.push_str(". COMMAND must build the same image as the CI jobs, without a Docker daemon");
-            }
-            Some(build) => rebuild = format!("{rebuild} --build '{}'", build.replace('\'', "'\\''")),
-            None => {}
-        }
-        let add_builder =
-            format!("quorate policy add-builder home --operator NAME --public-key home.key.pub >> {POLICY}");
-        [
-            Paragraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
-                .with_lines(["quorate key generate home.key".to_owned(), add_builder]),
-            Paragraph::new(text + ":").with_lines([rebuild]),
-            Paragraph::new("when it has voted for `latest`, set `quorum = 2` in the policy"),
-        ]
+        [adoption, Some(commit), self.describe_check(), protection, Some(release)].into_iter().flatten().collect()
     }
 
     fn describe_withdrawal(&self) -> Paragraph {
@@ -349,7 +346,8 @@ impl InitAdvice<'_> {
         let (path, name, output) = jobs.builds().find_map(|(line, build)| match build {
             OldBuild::Dockerfile(_) if self.old.quote_line(line).contains("build-push-action") => Some((
                 &line.path,
-                "docker/build-push-action (with `id: build` and `provenance: false`)",
+                "docker/build-push-action (with `id: build` and `provenance: false`; for equal builds, also with the variable \
+                 SOURCE_DATE_EPOCH and `outputs: type=image,rewrite-timestamp=true`)",
                 "build-metadata: ${{ steps.build.outputs.metadata }}",
             )),
             OldBuild::Ko(_) => Some((&line.path, "ko (with `--oci-layout-path result`)", "result: result")),
@@ -402,8 +400,7 @@ impl InitAdvice<'_> {
                 "`--record --key env:NAME` for `quorate promote`",
             ),
         };
-        let [has_root, _] = project.has_sigstore_files();
-        let root = if has_root { format!(" --trusted-root {TRUSTED_ROOT}") } else { String::new() };
+        let root = self.format_trusted_root();
         [
             Paragraph::new("tell users in your README how to check the image:").with_lines([
                 format!("- In a browser: [download the HTML page of a release]({url}/{place}) and open it."),

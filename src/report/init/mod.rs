@@ -1,6 +1,7 @@
 //! `init`: what is written, and what is next.
 
 mod advice;
+mod second_builder;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::build_script::{BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, find_own_script, run_own_script};
 use super::existing::{DockerfileBuild, ImageJob, ImagePush, OldBuild, PushedTag};
 use super::flake::select_main_image;
 use super::workflow::DEFAULT_SYSTEMS;
@@ -34,6 +35,19 @@ pub enum NewBuild {
     Flake(Package),
     /// A command that leaves the image at `$RESULT`.
     Command(String),
+    /// A Dockerfile, for which `init` writes the build script.
+    Dockerfile(DockerfileBuild),
+}
+
+impl NewBuild {
+    /// The command of the build, or `None` for a flake.
+    pub fn command(&self) -> Option<&str> {
+        match self {
+            Self::Flake(_) => None,
+            Self::Command(command) => Some(command),
+            Self::Dockerfile(_) => Some(BUILD_SCRIPT_COMMAND),
+        }
+    }
 }
 
 /// The old jobs that release one image.
@@ -196,13 +210,33 @@ impl ReleaseJobs<'_> {
         Derived::new(prefix.clone(), format!("from {line}")).with_doubts([doubt])
     }
 
-    /// The build of the image. `has_file` tells whether the checkout has a file.
+    /// The build of the image. `read_file` returns the text of a file in the checkout.
     ///
     /// # Errors
     /// If the build is not clear. The value describes what was found, if anything.
     pub fn derive_build(
         &self,
-        forge: Forge,
+        flake_images: &[FlakeImage],
+        read_file: impl Fn(&str) -> Option<String>,
+    ) -> Result<Derived<NewBuild>, Option<String>> {
+        if let Some(script) = find_own_script(&read_file) {
+            return Ok(script);
+        }
+        let build = self.derive_new_build(flake_images, |path| read_file(path).is_some())?;
+        match (&build.value, read_file(BUILD_SCRIPT)) {
+            (NewBuild::Dockerfile(_), Some(text)) => {
+                let doubt = format!(
+                    "{BUILD_SCRIPT} must write the image to `$RESULT`. To get a new script, rename this file and run `init` again"
+                );
+                Ok(run_own_script(BUILD_SCRIPT, &text).with_doubts([Some(doubt)]))
+            }
+            _ => Ok(build),
+        }
+    }
+
+    /// The build of a project that has no script for `quorate`.
+    fn derive_new_build(
+        &self,
         flake_images: &[FlakeImage],
         has_file: impl Fn(&str) -> bool,
     ) -> Result<Derived<NewBuild>, Option<String>> {
@@ -216,7 +250,7 @@ impl ReleaseJobs<'_> {
             let other = pushes.find(|push| !self.is_same_image(push.repository.as_ref()));
             let doubt =
                 other.map(|push| format!("it may be the build of the other image that {} pushes", push.line));
-            return Ok(select_dockerfile(forge, &dockerfiles)?.with_doubts([doubt]));
+            return Ok(select_dockerfile(&dockerfiles)?.with_doubts([doubt]));
         }
         let built_images = self.find_built_flake_images(flake_images);
         if !built_images.is_empty() {
@@ -254,7 +288,7 @@ impl ReleaseJobs<'_> {
                     file: file.to_owned(),
                     ..DockerfileBuild::default()
                 };
-                Ok(Derived::new(build_dockerfile(forge, &build), format!("from {file}"))
+                Ok(Derived::new(NewBuild::Dockerfile(build), format!("from {file}"))
                     .with_doubts([unread]))
             }
             None => Err(unread),
@@ -341,7 +375,6 @@ fn select_flake_image(images: &[FlakeImage]) -> Result<Derived<NewBuild>, Option
 
 /// The only Dockerfile of the old jobs, or else the one at the top of the checkout.
 fn select_dockerfile(
-    forge: Forge,
     builds: &[(&FileLine, &DockerfileBuild)],
 ) -> Result<Derived<NewBuild>, Option<String>> {
     let describe = |build: &DockerfileBuild| match &build.target {
@@ -358,7 +391,7 @@ fn select_dockerfile(
         return Err(list_others(None).map(|files| format!("the old jobs build several images: {files}")));
     };
     let arguments = join_some(build.variable_arguments.iter());
-    Ok(Derived::new(build_dockerfile(forge, build), format!("from {line}")).with_doubts([
+    Ok(Derived::new(NewBuild::Dockerfile((*build).clone()), format!("from {line}")).with_doubts([
         list_others(Some(build)).map(|files| format!("the old jobs also build {files}")),
         arguments.map(|names| {
             format!("the new build lacks these build arguments, which come from variables: {names}")
@@ -366,20 +399,11 @@ fn select_dockerfile(
     ]))
 }
 
-/// The command that builds a Dockerfile with the usual tool of a forge.
-fn build_dockerfile(forge: Forge, build: &DockerfileBuild) -> NewBuild {
-    let is_default_file = build.file == "Dockerfile" && build.context == ".";
-    let file = (!is_default_file).then(|| format!("--file {} ", build.file));
-    let target = build.target.iter().map(|target| format!("--target {target} "));
-    let arguments = build.arguments.iter().map(|argument| format!("--build-arg {argument} "));
-    let options: String = file.into_iter().chain(target).chain(arguments).collect();
-    NewBuild::Command(forge.compose_dockerfile_build(&options, &build.context))
-}
-
 /// The command that builds a Go package with ko. It needs only Go.
 fn build_with_ko(package: &str) -> NewBuild {
     NewBuild::Command(format!(
-        "go run github.com/google/ko@v0.18.0 build --push=false --sbom=none --platform \"linux/$(go env GOARCH)\" \
+        "go run github.com/google/ko@v0.18.0 build --push=false --sbom=none \
+         --platform \"linux/$(echo \"$SYSTEM\" | sed \"s/-linux//; s/x86_64/amd64/; s/aarch64/arm64/\")\" \
          --oci-layout-path \"$RESULT\" {package}"
     ))
 }

@@ -1,17 +1,21 @@
-//! The files that `init` generates: the policy and the release workflow.
+//! The files that `init` generates: the policy, the release workflow and the build script.
 //!
 //! These files control releases, and inputs such as remote URLs are untrusted. Names are therefore parsed
 //! into types that cannot contain quotes, line breaks or expressions.
 
+mod build_script;
 mod derived;
 mod existing;
 mod flake;
 mod home;
+mod linked_sources;
 mod pieces;
 mod release_tags;
 mod template;
 mod workflow;
 
+#[doc(hidden)]
+pub use build_script::{BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION};
 #[doc(hidden)]
 pub use derived::{Derived, NewBuild, ReleaseJobs};
 #[doc(hidden)]
@@ -20,6 +24,8 @@ pub use flake::image_package;
 #[doc(hidden)]
 pub use flake::{FlakeImage, find_flake_images};
 pub use home::{Home, HomeError};
+#[doc(hidden)]
+pub use linked_sources::LinkedSources;
 pub use pieces::{Package, PackageError, Pieces, PiecesError};
 #[doc(hidden)]
 pub use release_tags::ReleaseTags;
@@ -90,6 +96,22 @@ pub struct Project {
     tags: ReleaseTags,
     /// The text before the version in the tags of the image.
     image_tag_prefix: String,
+}
+
+/// The settings that every project needs.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct RequiredSettings {
+    /// The service that runs the CI jobs.
+    pub forge: Forge,
+    /// The source repository.
+    pub home: Home,
+    /// The repository of the image.
+    pub image: Repository,
+    /// The systems of each release.
+    pub systems: Vec<System>,
+    /// The flake package, or the target of a build command.
+    pub package: Package,
 }
 
 /// The optional settings of a project.
@@ -192,22 +214,6 @@ impl Forge {
         matches!(self, Self::Forgejo | Self::Gitea) || pieces.home().host() == home.host()
     }
 
-    /// A command that builds the image of a Dockerfile, with programs that the forge's runners usually have. `options` is
-    /// empty or ends with a space.
-    #[doc(hidden)]
-    pub fn compose_dockerfile_build(self, options: &str, context: &str) -> String {
-        match self {
-            Self::GitLab => format!(
-                "buildah build {options}--timestamp \"$SOURCE_DATE_EPOCH\" --omit-history --identity-label=false --tag image \
-                 {context} && buildah push image \"oci:$RESULT\""
-            ),
-            Self::GitHub | Self::Forgejo | Self::Gitea => format!(
-                "docker buildx create --use && docker buildx build {options}--provenance=false --output \
-                 \"type=oci,dest=$RESULT,rewrite-timestamp=true\" {context}"
-            ),
-        }
-    }
-
     /// The name of the forge, which is also the name of its builder in the policy.
     fn builder(self) -> &'static str {
         match self {
@@ -244,17 +250,13 @@ impl Project {
         pieces: Pieces,
         extras: Extras,
     ) -> Result<Self, ProjectError> {
-        Self::with_pieces(forge, home, image, systems, package, Some(pieces), extras)
+        Self::from_settings(RequiredSettings { forge, home, image, systems, package }, Some(pieces), extras)
     }
 
     /// Like [`Self::new`]. Without `pieces`, the project gets copies of the workflows and actions.
     #[doc(hidden)]
-    pub fn with_pieces(
-        forge: Forge,
-        home: Home,
-        image: Repository,
-        systems: Vec<System>,
-        package: Package,
+    pub fn from_settings(
+        RequiredSettings { forge, home, image, systems, package }: RequiredSettings,
         pieces: Option<Pieces>,
         extras: Extras,
     ) -> Result<Self, ProjectError> {
@@ -325,10 +327,16 @@ impl Project {
         }
     }
 
-    /// Whether the jobs use the files [`TRUSTED_ROOT`] and [`SIGNING_CONFIG`].
+    /// Whether the jobs use the file [`TRUSTED_ROOT`].
     #[doc(hidden)]
-    pub fn has_sigstore_files(&self) -> [bool; 2] {
-        [self.extras.trusted_root, self.extras.signing_config]
+    pub fn has_trusted_root(&self) -> bool {
+        self.extras.trusted_root
+    }
+
+    /// Whether the jobs use the file [`SIGNING_CONFIG`].
+    #[doc(hidden)]
+    pub fn has_signing_config(&self) -> bool {
+        self.extras.signing_config
     }
 
     /// Sets the source that GitLab jobs compile if they can neither find nor download `quorate`.

@@ -106,7 +106,7 @@ fn render_github(project: &Project) -> String {
         .with_quoted("namespace", namespace)
         .with_quoted("registry", registry)
         .with_quoted("runners", (!has_default_systems).then_some(runners.as_str()))
-        .with_condition("has_secrets", project.has_key() || registry.is_some())
+        .with_condition("has_secrets", project.has_key() || registry.is_some() || project.build().is_some())
         .fill_template(GITHUB_TEMPLATE, &[])
 }
 

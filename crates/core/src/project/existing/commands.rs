@@ -252,7 +252,7 @@ impl<'a> JobReader<'a> {
             [] => self.add_opaque_build(line, build),
             platforms => self.add_build(line, build, platforms),
         }
-        let is_local = arguments.has_switch(&["-L", "--local", "--insecure-registry"])
+        let is_local = arguments.has_switch(&["-L", "--local"])
             || self
                 .variables
                 .get("KO_DOCKER_REPO")

@@ -59,7 +59,7 @@ pub struct OldJobs {
     pub(super) jobs: Vec<ImageJob>,
     /// The text of each file, with `\n` as line end.
     texts: BTreeMap<String, String>,
-    /// The files that are not valid YAML, each with the reason.
+    /// The files that could not be searched, each with the reason.
     pub unreadable: Vec<(String, String)>,
 }
 
@@ -73,7 +73,7 @@ impl OldJobs {
         for (path, text) in &texts {
             match YamlNode::parse(text) {
                 Ok(document) => documents.extend([(path.as_str(), document)]),
-                Err(why) => unreadable.push((path.clone(), why)),
+                Err(why) => unreadable.push((path.clone(), format!("it is not valid YAML: {why}"))),
             }
         }
         let git_tag = tags.tag(SAMPLE_VERSION);

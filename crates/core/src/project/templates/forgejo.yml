@@ -34,6 +34,10 @@ jobs:
           build: __build__
           system: __system__
           keep: build-__suffix__
+        # Optional read-only logins for the build: HOST=USER:PASSWORD, and the BuildKit secret `pull`. #if build
+        env: #if build
+          PULL_LOGIN: ${{ secrets.PULL_LOGIN }} #if build
+          PULL_SECRET: ${{ secrets.PULL_SECRET }} #if build
   image-__suffix__:
     needs: build-__suffix__
     runs-on: quorate

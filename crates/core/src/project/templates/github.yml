@@ -27,6 +27,9 @@ jobs:
       trusted-root: 'trusted_root.json' #if has_trusted_root
       signing-config: 'signing_config.json' #if has_signing_config
     secrets: #if has_secrets
+      # Optional read-only logins for the build: HOST=USER:PASSWORD, and the BuildKit secret `pull`. #if build
+      PULL_LOGIN: ${{ secrets.PULL_LOGIN }} #if build
+      PULL_SECRET: ${{ secrets.PULL_SECRET }} #if build
       builder-key: ${{ secrets.BUILDER_KEY }} #if has_key
       REGISTRY_USERNAME: ${{ secrets.REGISTRY_USERNAME }} #if registry
       REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }} #if registry

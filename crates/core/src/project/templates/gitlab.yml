@@ -13,6 +13,9 @@ include:
       policy: 'quorate.toml'
       adopt: __adopt__
       promote-if: '$CI_COMMIT_TAG'
+# The build gets the same history as in `quorate rebuild`: one commit, and no other git tags. #if build
+quorate:build: #if build
+  variables: { GIT_DEPTH: '1', GIT_FETCH_EXTRA_FLAGS: --prune --quiet --no-tags } #if build
 # After a withdrawal, start this job with the variable RELEASE: the image tag of a valid release, such as __example_tag__.
 quorate:move-latest:
   extends: quorate:promote

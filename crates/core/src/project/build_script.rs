@@ -1,0 +1,84 @@
+//! The script that builds a Dockerfile, in the CI jobs and on the second builder.
+
+use super::{Derived, DockerfileBuild, NewBuild, NewFile};
+
+/// The path of the script, from the top of the checkout.
+pub(super) const BUILD_SCRIPT: &str = "build-image";
+
+/// The command that runs the script.
+#[doc(hidden)]
+pub const BUILD_SCRIPT_COMMAND: &str = "sh ./build-image";
+
+/// The version of BuildKit that a new script requires.
+#[doc(hidden)]
+pub const BUILDKIT_VERSION: &str = "v0.35.1";
+
+const TEMPLATE: &str = include_str!("templates/build-image");
+/// The lines of the template that differ between projects.
+const DEFAULT_PATHS: &str = "\ndockerfile=Dockerfile\ncontext=.\n";
+const DEFAULT_OPTIONS: &str = "\nset --\n";
+
+/// The usual names of a project's own script. `build-go` of the manual runs `build`, so it comes first.
+const OWN_SCRIPTS: [&str; 5] = [BUILD_SCRIPT, "build-image.sh", "build-go", "build", "build.sh"];
+
+impl DockerfileBuild {
+    /// The script that builds this Dockerfile with BuildKit.
+    pub fn render_script(&self) -> NewFile {
+        let target = self.target.iter().map(|target| format!(" --opt target={target}"));
+        let arguments = self.arguments.iter().map(|argument| format!(" --opt build-arg:{argument}"));
+        let options: String = target.chain(arguments).collect();
+        let text = TEMPLATE
+            .replacen(DEFAULT_PATHS, &format!("\ndockerfile={}\ncontext={}\n", self.file, self.context), 1)
+            .replacen(DEFAULT_OPTIONS, &format!("\nset --{options}\n"), 1);
+        NewFile { path: BUILD_SCRIPT, text }
+    }
+}
+
+/// The script of a project that writes an image to `$RESULT`. `read_file` returns the text of a file in the checkout.
+pub(super) fn find_own_script(read_file: impl Fn(&str) -> Option<String>) -> Option<Derived<NewBuild>> {
+    let names_result = |text: &str| text.contains("$RESULT") || text.contains("${RESULT");
+    OWN_SCRIPTS.into_iter().find_map(|name| {
+        let text = read_file(name)?;
+        let runs_build = || text.contains("./build\n") && read_file("build").is_some_and(|text| names_result(&text));
+        (names_result(&text) || runs_build()).then(|| run_own_script(name, &text))
+    })
+}
+
+/// The build that runs a script of the project with the interpreter in its first line.
+pub(super) fn run_own_script(name: &str, text: &str) -> Derived<NewBuild> {
+    let interpreter = text.lines().next().and_then(|line| line.strip_prefix("#!")).unwrap_or("sh");
+    let has_word = |wanted: &str| interpreter.split(['/', ' ']).any(|word| word == wanted);
+    let shell = ["bash", "sh"].into_iter().find(|shell| has_word(shell));
+    let command = shell.map_or_else(|| format!("./{name}"), |shell| format!("{shell} ./{name}"));
+    Derived::new(NewBuild::Command(command), format!("from the script {name}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_template_has_the_version_and_the_default_settings() {
+        for lines in [DEFAULT_PATHS, DEFAULT_OPTIONS, &format!("\nversion={BUILDKIT_VERSION}\n")] {
+            assert_eq!(TEMPLATE.matches(lines).count(), 1, "{lines}");
+        }
+    }
+
+    #[test]
+    fn only_a_script_that_writes_the_result_is_found() {
+        let find = |files: &[(&str, &str)]| {
+            let read_file = |path: &str| files.iter().find(|file| file.0 == path).map(|file| file.1.to_owned());
+            find_own_script(read_file).and_then(|build| build.value.command().map(str::to_owned))
+        };
+        let writes = "buildah push app \"oci:$RESULT\"\n";
+        for (files, command) in [
+            (&[("build", writes)][..], Some("sh ./build")),
+            (&[("build", writes), ("build-go", "go build\nsh ./build\n")], Some("sh ./build-go")),
+            (&[("build", writes), ("build-image", "#!/usr/bin/env bash\n${RESULT}")], Some("bash ./build-image")),
+            (&[("build.sh", "#!/bin/zsh\n$RESULT")], Some("./build.sh")),
+            (&[("build", "make\n"), ("build-go", "sh ./build\n")], None),
+        ] {
+            assert_eq!(find(files).as_deref(), command, "{files:?}");
+        }
+    }
+}

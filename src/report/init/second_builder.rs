@@ -1,0 +1,111 @@
+//! The steps of `init` that lead to two agreeing builds.
+
+use std::fmt::Write as _;
+
+use super::advice::{InitAdvice, Paragraph};
+use crate::oci::System;
+use crate::project::{BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, Forge, POLICY, SIGNING_CONFIG, TRUSTED_ROOT};
+
+/// The placeholder for a repository that belongs to the second builder.
+const VOTES_REPOSITORY: &str = "REGISTRY/OWNER/votes";
+
+impl InitAdvice<'_> {
+    /// The step that finds the causes of differing builds, if the build is a command that runs in the sandbox.
+    pub(super) fn describe_check(&self) -> Option<Paragraph> {
+        let build = self.project.build().filter(|build| !needs_docker(build))?;
+        let mut command = format!("quorate rebuild --check{} --network", self.format_git_hosts());
+        if build != BUILD_SCRIPT_COMMAND {
+            let _ = write!(command, " --build {}", quote_for_shell(build));
+        }
+        let text = format!(
+            "check that two builds are equal, and commit the printed fixes. This needs Linux with {}:",
+            self.list_programs()
+        );
+        Some(Paragraph::new(text).with_lines([command]))
+    }
+
+    /// The steps that add a second builder, with and without write access to the repository of the image.
+    pub(super) fn describe_second_builder(&self) -> [Paragraph; 5] {
+        let (project, rebuild) = (self.project, self.compose_rebuild());
+        let mut start = format!(
+            "its owner runs it in a clone of the project, with {}, and with a registry login that can push votes",
+            self.list_programs()
+        );
+        if project.build().is_some_and(needs_docker) {
+            start.push_str(". COMMAND must build the same image as the CI jobs, without a Docker daemon");
+        } else if self.has_new_script && project.systems().len() > 1 {
+            start.push_str(". `RUN` steps for another platform need QEMU");
+        }
+        let (setting, place) = match project.forge() {
+            Forge::GitHub => ("evidence-from", "`release:`, `with:`"),
+            Forge::GitLab => ("QUORATE_EVIDENCE_FROM", "a top-level `variables:`"),
+            Forge::Forgejo | Forge::Gitea => ("QUORATE_EVIDENCE_FROM", "`release:`, `env:`"),
+        };
+        let read_votes = format!(
+            "in that case, add `{setting}: {VOTES_REPOSITORY}` below {place} in {}. Users must name the repository too:",
+            project.forge().workflow()
+        );
+        let verify = format!(
+            "quorate verify {}:latest --policy {POLICY}{} --evidence-from {VOTES_REPOSITORY}",
+            project.image(),
+            self.format_trusted_root()
+        );
+        let add_builder =
+            format!("quorate policy add-builder home --operator NAME --public-key home.key.pub >> {POLICY}");
+        [
+            Paragraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
+                .with_lines(["quorate key generate home.key".to_owned(), add_builder]),
+            Paragraph::new(start + ":").with_lines([rebuild.clone()]),
+            Paragraph::new("without write access to your registry, it stores the votes in a public repository of its owner:")
+                .with_lines([format!("{rebuild} --attach-to {VOTES_REPOSITORY}")]),
+            Paragraph::new(read_votes).with_lines([verify]),
+            Paragraph::new("when it has voted for `latest`, set `quorum = 2` in the policy"),
+        ]
+    }
+
+    /// The option for a private Sigstore after a space, or an empty text.
+    pub(super) fn format_trusted_root(&self) -> String {
+        if self.project.has_trusted_root() { format!(" --trusted-root {TRUSTED_ROOT}") } else { String::new() }
+    }
+
+    fn format_git_hosts(&self) -> String {
+        self.linked_sources.other_hosts.iter().flat_map(|host| [" --git-host ", host]).collect()
+    }
+
+    /// The command of the second builder.
+    fn compose_rebuild(&self) -> String {
+        let systems: Vec<&str> = self.project.systems().iter().map(System::suffix).collect();
+        let mut command = format!(
+            "quorate rebuild --policy {POLICY} --key home.key --system {} --every 10m{}",
+            systems.join(","),
+            self.format_trusted_root()
+        );
+        if self.project.has_signing_config() {
+            let _ = write!(command, " --signing-config {SIGNING_CONFIG}");
+        }
+        if let Some(build) = self.project.build() {
+            let build = if needs_docker(build) { "COMMAND".to_owned() } else { quote_for_shell(build) };
+            let _ = write!(command, "{} --network --build {build}", self.format_git_hosts());
+        }
+        command
+    }
+
+    /// The programs that `rebuild` needs for this project.
+    fn list_programs(&self) -> String {
+        let lfs = if self.linked_sources.has_lfs_files { ", git-lfs" } else { "" };
+        match self.project.build() {
+            Some(_) if self.has_new_script => format!("bubblewrap{lfs}, runc and BuildKit {BUILDKIT_VERSION}"),
+            Some(_) => format!("bubblewrap{lfs} and the programs of the build"),
+            None => "bubblewrap and nix".to_owned(),
+        }
+    }
+}
+
+/// Whether a build command needs a Docker daemon, which the sandbox of `rebuild` does not have.
+fn needs_docker(build: &str) -> bool {
+    build.split_whitespace().any(|word| word == "docker")
+}
+
+fn quote_for_shell(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "'\\''"))
+}
