@@ -104,7 +104,7 @@ summary() {
     printf '\nthe ten slowest tests\n'
     sed -nE 's/^(test|time) (.*[^ ])( \.\.\. ok)? <([0-9.]+)s>$/\4 s  \2/p' "$scratch"/*.log | sort -n -r | head || true
     printf '\n'
-    for name in tests slow peers cluster contract kubernetes outages; do
+    for name in tests slow peers dockerfiles cluster contract kubernetes outages; do
         if [[ ! -e $scratch/$name.log ]]; then continue; fi
         read -ra counted < <(count "$name")
         printf '%s: %d run, %d failed, %d ignored\n' \

@@ -9,7 +9,8 @@ readonly UNOPTIMISED=(--config profile.dev.package.quorate-core.opt-level=0)
 readonly PEERS='docker-registry skopeo nix bash mandoc openssl node node-sigstore python-sigstore python3 merkle-vectors
     unit-tests just act zizmor check-jsonschema workflow-parser buildah bwrap olareg distribution gitea gitea-runner
     forge-modules crane regctl oras manifest-tool buildx image-spec log-entries cosign kyverno fulcio ct-log rekor-server
-    timestamp-server aics-witness aics-tlog nix2container go helm kubectl prometheus'
+    timestamp-server aics-witness aics-tlog nix2container go helm kubectl prometheus buildkit git-lfs'
+readonly DOCKERFILE_PEERS='buildkit base-images bwrap git-lfs skopeo gitea gitea-runner forge-modules node docker-registry'
 readonly CLUSTER_PEERS='etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl containerd
     containerd-shim-runc-v2 coredns docker-registry helm'
 readonly KUBERNETES_PEERS='etcd kube-apiserver kubectl containerd crictl gatekeeper'
@@ -29,7 +30,8 @@ check_toolchain() {
 }
 
 check_scripts() {
-    shellcheck --external-sources --check-sourced .ci/{dist,packages,page,publish,run} examples/rebuilder/rebuild tests/peers/forge/build \
+    shellcheck --external-sources --check-sourced .ci/{dist,packages,page,publish,run} examples/rebuilder/rebuild \
+        crates/core/src/project/templates/build-image .github/actions/build/build.sh \
         tests/peers/cluster/{cluster,cluster-node,control-plane}
 }
 
@@ -69,7 +71,12 @@ with_peers() {
     else
         echo "without the golden data"
     fi
-    run_peer_tests "$required" --test-threads "$((3 * $(nproc)))" --skip cluster:: --skip outages::
+    run_peer_tests "$required" --test-threads "$((3 * $(nproc)))" --skip cluster:: --skip outages:: --skip dockerfiles::
+}
+
+# Ordinary Dockerfiles get two agreeing builds.
+with_dockerfiles() {
+    run_peer_tests "$DOCKERFILE_PEERS" dockerfiles::
 }
 
 # Tests in a complete cluster: with_cluster FILTER

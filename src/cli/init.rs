@@ -20,8 +20,8 @@ use crate::http::service::Service;
 use crate::oci::{Platform, Reference, Repository, System};
 use crate::ops::init::{self, BuilderKey, Checkout, ForgeApi, PrivateSigstore, checkout, free, home, plan};
 use crate::project::{
-    BUILDKIT_VERSION, Derived, Extras, FlakeImage, Forge, Home, Latest, LinkedSources, NewBuild, NewFile, OldJobs, POLICY, Package, Pieces,
-    Project, ProjectError, RequiredSettings, SIGNING_CONFIG, TRUSTED_ROOT,
+    BUILDKIT_VERSION, Derived, Extras, FlakeImage, Forge, Home, Latest, LinkedSources, NewBuild, NewFile,
+    OldJobs, POLICY, Package, Pieces, Project, ProjectError, RequiredSettings, SIGNING_CONFIG, TRUSTED_ROOT,
 };
 use crate::report::init::{self as report, ForgeChanges, InitAdvice, ShownSetting};
 use crate::terminal::{Printer, is_attended};
@@ -190,7 +190,8 @@ impl Arguments {
         }
         let old = init::find_old_jobs(&checkout.top, &home, &checkout.tags);
         let flake_images = init::find_image_packages(&checkout.top);
-        let linked_sources = LinkedSources::find(&home, |path| init::read_checkout_file(&checkout.top, path).ok());
+        let linked_sources =
+            LinkedSources::find(&home, |path| init::read_checkout_file(&checkout.top, path).ok());
         Ok(Detected { checkout, home, old, flake_images, linked_sources, sigstore })
     }
 
@@ -346,8 +347,8 @@ impl Arguments {
             origin => (self.pieces.clone().or(origin), None),
         };
         let required = RequiredSettings { forge, home: home.clone(), image, systems, package };
-        let project = Project::from_settings(required, pieces, extras)
-            .map_err(|why| settings.explain_refusal(why))?;
+        let project =
+            Project::from_settings(required, pieces, extras).map_err(|why| settings.explain_refusal(why))?;
         let project = project.with_tags(checkout.tags.clone()).with_source(source);
         Ok(project.with_image_tag_prefix(&settings.image_tag_prefix.value))
     }

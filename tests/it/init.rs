@@ -564,8 +564,10 @@ fn a_project_with_a_dockerfile_needs_no_options() {
         let run = checkout.run(&[&["init"], more].concat()).exits(0);
         let line = "\n       .github/workflows/docker.yml:9: tags: ghcr.io/acme/app:latest\n";
         assert!(run.stderr.contains(line), "{}", run.stderr);
-        for step in ["(from .github/workflows/docker.yml:4; to change: `--platform`)", "--every 10m --network --build 'sh ./build-image'\n"]
-        {
+        for step in [
+            "(from .github/workflows/docker.yml:4; to change: `--platform`)",
+            "--every 10m --network --build 'sh ./build-image'\n",
+        ] {
             assert!(run.stderr.contains(step), "{step}: {}", run.stderr);
         }
         assert_eq!(
@@ -834,7 +836,8 @@ fn a_project_keeps_its_build_script() {
         let checkout = Checkout::of("https://github.com/acme/app");
         checkout.write("Dockerfile", "FROM scratch\n");
         checkout.write(script, text);
-        let run = checkout.run(&["init", "--pieces", PIECES]).exits(0).notes(&format!("--build '{command}'\n"));
+        let run =
+            checkout.run(&["init", "--pieces", PIECES]).exits(0).notes(&format!("--build '{command}'\n"));
         assert_eq!(run.stdout, format!("quorate.toml\n{GITHUB_JOBS}\n"));
         assert_eq!(run.stderr.contains("check the build"), is_doubted, "{}", run.stderr);
         assert_eq!(checkout.read(script), text);
@@ -863,7 +866,8 @@ fn each_forge_can_read_votes_from_the_repository_of_the_second_builder() {
         ("https://gitlab.com/acme/app", "`QUORATE_EVIDENCE_FROM: REGISTRY/OWNER/votes`"),
         ("https://codeberg.org/acme/app", "`QUORATE_EVIDENCE_FROM: REGISTRY/OWNER/votes`"),
     ] {
-        let run = Checkout::of(origin).run(&["init", "--package", "app-image", "--job-image", "a.example/b:1"]);
+        let run =
+            Checkout::of(origin).run(&["init", "--package", "app-image", "--job-image", "a.example/b:1"]);
         let run = run.exits(0).notes(setting).notes("--every 10m --attach-to REGISTRY/OWNER/votes\n");
         run.notes("--policy quorate.toml --evidence-from REGISTRY/OWNER/votes\n");
     }
@@ -874,7 +878,8 @@ fn workflows_that_cannot_be_searched_are_named() {
     let checkout = Checkout::of("https://github.com/acme/app");
     checkout.write(".github/workflows/a.yml", &format!("{DOCKER}{}", "#\n".repeat(200_000)));
     let init = || checkout.run(&[&INIT[..], &["--dry-run"]].concat()).exits(0);
-    let run = init().notes("check whether .github/workflows/a.yml pushes images").notes("larger than 256 KiB");
+    let run =
+        init().notes("check whether .github/workflows/a.yml pushes images").notes("larger than 256 KiB");
     assert!(!run.stderr.contains("or a later file"), "{}", run.stderr);
     for number in 100..300 {
         checkout.write(&format!(".github/workflows/b{number}.yml"), "on: push\n");

@@ -58,7 +58,9 @@ impl Checkout {
     /// The build in a checkout that has every Dockerfile, and this flake.
     fn derive_build(&self, flake: &str) -> Result<Derived<NewBuild>, Option<String>> {
         let images = find_flake_images(&BTreeMap::from([("flake.nix".to_owned(), flake.to_owned())]));
-        self.0.select_release_jobs(None).derive_build(&images, |path| path.ends_with("Dockerfile").then(String::new))
+        self.0
+            .select_release_jobs(None)
+            .derive_build(&images, |path| path.ends_with("Dockerfile").then(String::new))
     }
 }
 
@@ -250,7 +252,8 @@ review:
 /// The lines of the build script that differ between projects.
 fn list_script_settings(build: &NewBuild) -> Vec<String> {
     let NewBuild::Dockerfile(build) = build else { panic!("{build:?}") };
-    let is_setting = |line: &&str| ["dockerfile=", "context=", "set --"].iter().any(|start| line.starts_with(start));
+    let is_setting =
+        |line: &&str| ["dockerfile=", "context=", "set --"].iter().any(|start| line.starts_with(start));
     build.render_script().text.lines().filter(is_setting).map(str::to_owned).collect()
 }
 
@@ -259,7 +262,8 @@ fn the_build_is_the_build_of_the_old_jobs() {
     let build = "- run: docker build --push -t a/b -f ./web/Dockerfile --target run --build-arg A=1 --build-arg V=$GITHUB_SHA web/";
     let Derived { value, source, doubt } =
         Checkout::with_steps(build).derive_build("app-image = 1;").unwrap();
-    let settings = ["dockerfile=web/Dockerfile", "context=web", "set -- --opt target=run --opt build-arg:A=1"];
+    let settings =
+        ["dockerfile=web/Dockerfile", "context=web", "set -- --opt target=run --opt build-arg:A=1"];
     assert_eq!(list_script_settings(&value), settings);
     assert_eq!(source, format!("from {WORKFLOW}:6"));
     assert!(doubt.unwrap().ends_with("variables: V"));
@@ -268,7 +272,11 @@ fn the_build_is_the_build_of_the_old_jobs() {
     for hostile in ["-f '$(id)/Dockerfile' .", "--target 'a;id' .", "'`id`'"] {
         let derived =
             Checkout::with_steps(&format!("- run: docker build --push {hostile}")).derive_build("").unwrap();
-        assert_eq!(list_script_settings(&derived.value), ["dockerfile=Dockerfile", "context=.", "set --"], "{hostile}");
+        assert_eq!(
+            list_script_settings(&derived.value),
+            ["dockerfile=Dockerfile", "context=.", "set --"],
+            "{hostile}"
+        );
         assert!(derived.doubt.is_some(), "{hostile}");
     }
     let two = Checkout::with_steps("- run: docker build --push a\n- run: docker build --push b");

@@ -1,6 +1,6 @@
 //! Projects from `quorate init` through the files that it generated: two releases, a hotfix and a withdrawal.
 //!
-//! act and gitlab-ci-local run the jobs, with stand-ins for docker, buildah and cargo. Nix is real. [`crate::forge`] has such
+//! act and gitlab-ci-local run the jobs, with stand-ins for docker and cargo. Nix and BuildKit are real. [`crate::forge`] has such
 //! a project on a real Gitea.
 
 use std::fs;
@@ -55,11 +55,15 @@ const STEPS: [(Change, &str, [&str; 3]); 4] = [
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let name = |name: &str| format!("first_releases::{name}");
     vec![
-        peers.trial(&name("a_dockerfile_on_github_with_a_latest"), [Peer::Act], |[act]| dockerfile(act)),
+        peers.trial(&name("a_dockerfile_on_github_with_a_latest"), [Peer::Act, Peer::Buildkit], dockerfile),
         peers.trial(&name("a_flake_on_github"), [Peer::Act, Peer::Nix], |[act, nix]| flake(act, nix)),
-        peers.trial(&name("a_gitlab_without_a_registry"), [Peer::Node, Peer::ForgeModules], gitlab),
-        peers.trial(&name("forgejo_with_an_external_registry"), [Peer::Act], |[act]| forgejo(act)),
-        peers.trial(&name("docker_hub"), [Peer::Act], |[act]| docker_hub(act)),
+        peers.trial(
+            &name("a_gitlab_without_a_registry"),
+            [Peer::Node, Peer::ForgeModules, Peer::Buildkit],
+            gitlab,
+        ),
+        peers.trial(&name("forgejo_with_an_external_registry"), [Peer::Act, Peer::Buildkit], forgejo),
+        peers.trial(&name("docker_hub"), [Peer::Act, Peer::Buildkit], docker_hub),
         peers.trial(
             &name("github_parses_the_generated_files"),
             [Peer::Node, Peer::WorkflowParser],
@@ -85,8 +89,10 @@ impl<'a> Project<'a> {
         Self { checkout, user }
     }
 
-    fn with_dockerfile(self) -> Self {
-        self.checkout.env.write("repository/Dockerfile", "FROM scratch\n");
+    /// The jobs find BuildKit through the stand-in for docker.
+    fn with_dockerfile(mut self, buildkit: &Path) -> Self {
+        self.checkout.env.write("repository/Dockerfile", "FROM scratch\nCOPY builds /\n");
+        self.checkout.environment.push(("BUILDKIT_PROGRAMS", buildkit.display().to_string()));
         self
     }
 
@@ -216,8 +222,9 @@ fn basic(user: &str) -> Auth {
 }
 
 /// `init` needs no option but the registry: the two platforms come from the old workflow.
-fn dockerfile(act: &Path) {
-    let project = Project::new(act, "https://github.com/acme/app", "robot", Auth::None).with_dockerfile();
+fn dockerfile([act, buildkit]: [&Path; 2]) {
+    let project =
+        Project::new(act, "https://github.com/acme/app", "robot", Auth::None).with_dockerfile(buildkit);
     let env = &project.checkout.env;
     fs::create_dir_all(env.path("repository/.github/workflows")).unwrap();
     env.write("repository/.github/workflows/docker.yml", OLD_WORKFLOW);
@@ -236,18 +243,18 @@ fn flake(act: &Path, nix: &Path) {
 }
 
 /// The registry issues tokens, and the secret user name is a part of the image name.
-fn docker_hub(act: &Path) {
+fn docker_hub([act, buildkit]: [&Path; 2]) {
     let (user, password, lifetime) = ("acme".into(), "secret".into(), Duration::from_secs(300));
     let auth = Auth::Bearer { user, password, lifetime, anonymous_pull: true };
     Project::new(act, "https://github.com/acme/app", "acme", auth)
-        .with_dockerfile()
+        .with_dockerfile(buildkit)
         .on_github(&["--platform", "amd64"]);
 }
 
 /// The registry is not the registry of the forge, and does not know the user who pushed the git tag.
-fn forgejo(act: &Path) {
+fn forgejo([act, buildkit]: [&Path; 2]) {
     let mut project =
-        Project::new(act, "https://codeberg.org/acme/app", "robot", basic("robot")).with_dockerfile();
+        Project::new(act, "https://codeberg.org/acme/app", "robot", basic("robot")).with_dockerfile(buildkit);
     let next = project.init(PROGRAM.as_ref(), &["--platform", "amd64", "--public-key", "../github.key.pub"]);
     let key = fs::read_to_string(project.checkout.path("github.key")).unwrap();
     project.checkout.secrets = vec![
@@ -268,9 +275,9 @@ fn forgejo(act: &Path) {
 }
 
 /// The job image has no `quorate`, so each pipeline compiles it from the repository that `init` was installed from.
-fn gitlab(programs: [&Path; 2]) {
+fn gitlab([node, modules, buildkit]: [&Path; 3]) {
     let mut project =
-        Project::new(programs[0], "https://gitlab.example/acme/app", "ci", basic("ci")).with_dockerfile();
+        Project::new(node, "https://gitlab.example/acme/app", "ci", basic("ci")).with_dockerfile(buildkit);
     let installed = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let program = installed.path().join("bin/quorate");
     fs::create_dir(installed.path().join("bin")).unwrap();
@@ -283,11 +290,12 @@ fn gitlab(programs: [&Path; 2]) {
     let next = project.init(&program, &[&options[..], &["--offline"]].concat());
     assert!(next.contains("BUILDER_KEY") && next.contains("DOCKER_AUTH_CONFIG"), "{next}");
     project.checkout.installed = false;
+    project.checkout.left = Some(buildkit.to_owned());
     project.checkout.environment.push(("QUORATE_BINARY", PROGRAM.to_owned()));
 
     let logins = json!({"auths": {project.checkout.env.host(): {"auth": STANDARD.encode("ci:secret")}}});
     project.releases(|checkout, trigger| {
-        let mut gitlab = GitLab::new(checkout, programs);
+        let mut gitlab = GitLab::new(checkout, [node, modules]);
         gitlab.set_for("quorate", "DOCKER_AUTH_CONFIG", &logins.to_string());
         let (variable, value, jobs) = match trigger {
             Trigger::GitTag(git_tag) => ("CI_COMMIT_TAG", git_tag, &[][..]),

@@ -74,10 +74,10 @@ impl Gitea {
         if answer.is_empty() { Value::Null } else { serde_json::from_slice(&answer).unwrap() }
     }
 
-    /// Creates an access token with one scope, for a user whose password is [`PASSWORD`].
+    /// Creates an access token with scopes that are separated by commas, for a user whose password is [`PASSWORD`].
     pub(crate) fn create_token(&self, user: &str, scope: &str) -> String {
         let login = format!("Basic {}", STANDARD.encode(format!("{user}:{PASSWORD}")));
-        let request = json!({ "name": scope, "scopes": [scope] });
+        let request = json!({ "name": scope, "scopes": Vec::from_iter(scope.split(',')) });
         let token = self.send(&login, "POST", &format!("users/{user}/tokens"), &request);
         serde_json::from_slice::<Value>(&token).unwrap()["sha1"].as_str().unwrap().to_owned()
     }
@@ -90,7 +90,10 @@ impl Gitea {
 
     /// Pushes a branch or tag of a checkout to its `origin`.
     pub(crate) fn push(&self, checkout: &Path, name: &str) {
-        let login = format!("http.extraHeader=Authorization: token {}", self.token);
+        let login = format!(
+            "http.extraHeader=Authorization: Basic {}",
+            STANDARD.encode(format!("{USER}:{}", self.token))
+        );
         git(checkout, &["-c", &login, "push", "--quiet", "origin", name]);
     }
 
@@ -123,11 +126,18 @@ impl Gitea {
         }
     }
 
-    /// Starts a runner whose jobs run on this machine. They get `quorate`, `node` and the programs on `PATH`, but no other
+    /// Starts a runner whose jobs run on this machine. They get `quorate`, `node`, BuildKit and the programs on `PATH`, but no other
     /// variables of the test.
-    pub(crate) fn start_runner(&self, [program, node, bwrap]: [&Path; 3], labels: &[&str]) -> Process {
+    pub(crate) fn start_runner(
+        &self,
+        [program, node, bwrap, buildkit]: [&Path; 4],
+        labels: &[&str],
+    ) -> Process {
         let home = self.folder.path().join("runner");
-        let path = path_with(&home.join("bin"), &[env!("CARGO_BIN_EXE_quorate").as_ref(), node]);
+        let (daemon, client) = (buildkit.join("buildkitd"), buildkit.join("buildctl"));
+        let path =
+            path_with(&home.join("bin"), &[env!("CARGO_BIN_EXE_quorate").as_ref(), node, &daemon, &client]);
+        let is_root = succeed(Command::new("id").arg("-u")) == b"0\n";
         let labels: Vec<String> = labels.iter().map(|label| format!("{label}:host")).collect();
         let config = json!({
             "runner": {
@@ -141,7 +151,9 @@ impl Gitea {
         fs::write(home.join("config.yaml"), config.to_string()).unwrap();
         let runner = |action: &str| {
             // In a process namespace, all jobs end with the runner.
-            let mut command = Command::new(bwrap);
+            let mut command = Command::new("unshare");
+            // Jobs in bubblewrap cannot map the subordinate IDs themselves.
+            command.args(if is_root { &[][..] } else { &["--map-auto", "--map-root-user"] }).arg(bwrap);
             command.args(["--dev-bind", "/", "/", "--proc", "/proc", "--unshare-pid", "--die-with-parent"]);
             command.arg(program).args(["--config", "config.yaml", action]).current_dir(&home);
             command.env_clear().env("PATH", &path).env("HOME", &home);
@@ -227,6 +239,16 @@ impl WorkflowRun<'_> {
         let logs = || jobs.iter().filter(has_run).map(|job| self.read_log(job)).collect::<String>();
         assert_eq!(job["conclusion"], conclusion, "the job {name} of run {}\n{}", self.number, logs());
         self.read_log(&job)
+    }
+
+    /// Waits until all jobs whose names begin with `prefix` have succeeded.
+    #[track_caller]
+    pub(crate) fn wait_for_jobs(&self, prefix: &str) {
+        let jobs = self.list_jobs();
+        for name in jobs.iter().filter_map(|job| job["name"].as_str()).filter(|name| name.starts_with(prefix))
+        {
+            self.wait_for_job(name, "success");
+        }
     }
 
     /// Presses "Re-run all jobs".

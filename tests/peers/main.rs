@@ -9,6 +9,7 @@
 
 mod actions;
 mod assemblers;
+mod build_scripts;
 mod bundles;
 mod caches;
 mod cluster;
@@ -17,8 +18,10 @@ mod conformance;
 mod conformance_cli;
 mod containerd;
 mod cosign;
+mod dockerfiles;
 mod first_releases;
 mod forge;
+mod forge_project;
 mod fulcio;
 mod gitea;
 mod gitlab;
@@ -90,6 +93,8 @@ fn main() -> ExitCode {
     trials.extend(promote_to::trials(&peers));
     trials.extend(registry_login::trials(&peers));
     trials.extend(actions::trials(&peers));
+    trials.extend(build_scripts::trials(&peers));
+    trials.extend(dockerfiles::trials(&peers));
     trials.extend(gitlab::trials(&peers));
     trials.extend(first_releases::trials(&peers));
     trials.extend(assemblers::trials(&peers));

@@ -6,8 +6,8 @@ use std::path::Path;
 use crate::attestation::summary::SUMMARY_V1;
 use crate::oci::System;
 use crate::project::{
-    BUILDER_KEY_SECRET, BUILDKIT_VERSION, Derived, Forge, Latest, LinkedSources, OldBuild, OldJobs, POLICY, Project, PushingLine,
-    SIGNING_RUNNER,
+    BUILDER_KEY_SECRET, BUILDKIT_VERSION, Derived, Forge, Latest, LinkedSources, OldBuild, OldJobs, POLICY,
+    Project, PushingLine, SIGNING_RUNNER,
 };
 use crate::report::style::wrap_to_width;
 use crate::text::in_line;
@@ -302,7 +302,10 @@ impl InitAdvice<'_> {
         let tag = project.tags().next_tag();
         let release =
             Paragraph::new(release + ":").with_lines([format!("git tag {tag} && git push origin {tag}")]);
-        [adoption, Some(commit), self.describe_check(), protection, Some(release)].into_iter().flatten().collect()
+        [adoption, Some(commit), self.describe_check(), protection, Some(release)]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     fn describe_withdrawal(&self) -> Paragraph {

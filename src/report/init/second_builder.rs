@@ -65,7 +65,11 @@ impl InitAdvice<'_> {
 
     /// The option for a private Sigstore after a space, or an empty text.
     pub(super) fn format_trusted_root(&self) -> String {
-        if self.project.has_trusted_root() { format!(" --trusted-root {TRUSTED_ROOT}") } else { String::new() }
+        if self.project.has_trusted_root() {
+            format!(" --trusted-root {TRUSTED_ROOT}")
+        } else {
+            String::new()
+        }
     }
 
     fn format_git_hosts(&self) -> String {
@@ -94,7 +98,9 @@ impl InitAdvice<'_> {
     fn list_programs(&self) -> String {
         let lfs = if self.linked_sources.has_lfs_files { ", git-lfs" } else { "" };
         match self.project.build() {
-            Some(_) if self.has_new_script => format!("bubblewrap{lfs}, runc and BuildKit {BUILDKIT_VERSION}"),
+            Some(_) if self.has_new_script => {
+                format!("bubblewrap{lfs}, runc and BuildKit {BUILDKIT_VERSION}")
+            }
             Some(_) => format!("bubblewrap{lfs} and the programs of the build"),
             None => "bubblewrap and nix".to_owned(),
         }

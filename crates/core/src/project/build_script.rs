@@ -39,7 +39,8 @@ pub(super) fn find_own_script(read_file: impl Fn(&str) -> Option<String>) -> Opt
     let names_result = |text: &str| text.contains("$RESULT") || text.contains("${RESULT");
     OWN_SCRIPTS.into_iter().find_map(|name| {
         let text = read_file(name)?;
-        let runs_build = || text.contains("./build\n") && read_file("build").is_some_and(|text| names_result(&text));
+        let runs_build =
+            || text.contains("./build\n") && read_file("build").is_some_and(|text| names_result(&text));
         (names_result(&text) || runs_build()).then(|| run_own_script(name, &text))
     })
 }
@@ -67,14 +68,18 @@ mod tests {
     #[test]
     fn only_a_script_that_writes_the_result_is_found() {
         let find = |files: &[(&str, &str)]| {
-            let read_file = |path: &str| files.iter().find(|file| file.0 == path).map(|file| file.1.to_owned());
+            let read_file =
+                |path: &str| files.iter().find(|file| file.0 == path).map(|file| file.1.to_owned());
             find_own_script(read_file).and_then(|build| build.value.command().map(str::to_owned))
         };
         let writes = "buildah push app \"oci:$RESULT\"\n";
         for (files, command) in [
             (&[("build", writes)][..], Some("sh ./build")),
             (&[("build", writes), ("build-go", "go build\nsh ./build\n")], Some("sh ./build-go")),
-            (&[("build", writes), ("build-image", "#!/usr/bin/env bash\n${RESULT}")], Some("bash ./build-image")),
+            (
+                &[("build", writes), ("build-image", "#!/usr/bin/env bash\n${RESULT}")],
+                Some("bash ./build-image"),
+            ),
             (&[("build.sh", "#!/bin/zsh\n$RESULT")], Some("./build.sh")),
             (&[("build", "make\n"), ("build-go", "sh ./build\n")], None),
         ] {

@@ -288,8 +288,7 @@ impl ReleaseJobs<'_> {
                     file: file.to_owned(),
                     ..DockerfileBuild::default()
                 };
-                Ok(Derived::new(NewBuild::Dockerfile(build), format!("from {file}"))
-                    .with_doubts([unread]))
+                Ok(Derived::new(NewBuild::Dockerfile(build), format!("from {file}")).with_doubts([unread]))
             }
             None => Err(unread),
         }
@@ -374,9 +373,7 @@ fn select_flake_image(images: &[FlakeImage]) -> Result<Derived<NewBuild>, Option
 }
 
 /// The only Dockerfile of the old jobs, or else the one at the top of the checkout.
-fn select_dockerfile(
-    builds: &[(&FileLine, &DockerfileBuild)],
-) -> Result<Derived<NewBuild>, Option<String>> {
+fn select_dockerfile(builds: &[(&FileLine, &DockerfileBuild)]) -> Result<Derived<NewBuild>, Option<String>> {
     let describe = |build: &DockerfileBuild| match &build.target {
         Some(target) => format!("{} (target {target})", build.file),
         None => build.file.clone(),

@@ -25,7 +25,9 @@ impl LinkedSources {
         let hosts = list_urls(&modules).chain(list_urls(&lfs_settings)).filter_map(extract_host);
         Self {
             has_submodules: list_urls(&modules).next().is_some(),
-            has_lfs_files: attributes.lines().any(|line| !line.starts_with('#') && line.contains("filter=lfs")),
+            has_lfs_files: attributes
+                .lines()
+                .any(|line| !line.starts_with('#') && line.contains("filter=lfs")),
             other_hosts: hosts.filter(|host| host != home.host()).collect(),
         }
     }
@@ -34,13 +36,16 @@ impl LinkedSources {
 /// The values of `url` in a configuration file of git.
 fn list_urls(settings: &str) -> impl Iterator<Item = &str> {
     let pairs = settings.lines().filter_map(|line| line.split_once('='));
-    pairs.filter(|(key, _)| key.trim().eq_ignore_ascii_case("url")).map(|(_, url)| url.trim().trim_matches('"'))
+    pairs
+        .filter(|(key, _)| key.trim().eq_ignore_ascii_case("url"))
+        .map(|(_, url)| url.trim().trim_matches('"'))
 }
 
 fn extract_host(url: &str) -> Option<String> {
     let source = source_uri(url)?;
     let host = source.split('/').nth(2)?;
-    let is_plain = host.chars().all(|c| c.is_ascii_alphanumeric() || ".-:".contains(c)) && !host.starts_with('-');
+    let is_plain =
+        host.chars().all(|c| c.is_ascii_alphanumeric() || ".-:".contains(c)) && !host.starts_with('-');
     is_plain.then(|| host.to_owned())
 }
 
