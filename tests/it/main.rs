@@ -48,6 +48,8 @@ mod promote_faults;
 mod promote_to;
 mod push;
 mod rebuild;
+mod rebuild_access;
+mod rebuild_submodules;
 mod record;
 mod registry_client;
 mod registry_faults;

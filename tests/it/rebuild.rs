@@ -27,7 +27,7 @@ echo "$4" >>"$HOME/builds.log"
 cp "$(echo "$4" | cut -d. -f3).tar" "$RESULT"
 if [ -e "$HOME/hook" ]; then . "$HOME/hook"; fi"#;
 
-fn project() -> Upstream {
+pub(crate) fn project() -> Upstream {
     let project = Upstream::new();
     project.install("nix", NIX);
     project.install("bwrap", "while [ \"$1\" != nix ]; do shift; done; exec \"$@\"");
@@ -44,7 +44,7 @@ fn candidate(project: &Upstream, tag: &str, message: &str) -> String {
 }
 
 /// A candidate with its first vote.
-fn release(project: &Upstream, tag: &str) -> String {
+pub(crate) fn release(project: &Upstream, tag: &str) -> String {
     let commit = candidate(project, tag, tag);
     project.vote(&commit, &format!("refs/tags/{tag}"), IMAGE, &[]);
     commit
@@ -445,6 +445,18 @@ fn a_failed_build_is_no_difference_and_waits_for_its_next_attempt() {
 }
 
 #[test]
+fn a_failed_build_shows_whole_lines_of_its_log_only_where_it_ran() {
+    let project = project();
+    release(&project, "v1.0.0");
+    let script = "echo 'Exception: no such file'; for n in 1 2 3 4; do printf '\\tat a.B.c(B.java:%0200d)\\n' $n; done; \
+        echo '1 error'; exit 1";
+    let text = project.build_only(&["--state", "other", "--build", script, "-o", "text"]).exits(3).stdout;
+    assert!(text.contains("\n    | Exception: no such file\n    | 1 error\n    log: "), "{text}");
+    // The building half controls the log, and could make it a link to the key.
+    assert_eq!(project.rebuild(&["--sign-only", "builds"]).exits(3).json()["builds"][0]["log"], json!([]));
+}
+
+#[test]
 fn a_run_that_is_killed_at_any_step_is_completed_by_the_next() {
     let project = project();
     let git = Run::of(Command::new("sh").args(["-c", "command -v git"])).stdout;
@@ -696,7 +708,7 @@ fn the_cron_job_of_the_example_fails_after_signing_if_a_build_has_failed() {
 
 #[test]
 fn the_two_halves_in_the_examples_give_a_vote() {
-    for example in ["README.md", "cronjob.yaml", "gitlab-ci.yml"] {
+    for example in ["../../docs/rebuilder.md", "cronjob.yaml", "gitlab-ci.yml"] {
         let project = project();
         project.env.write("origin/build", COPY);
         project.edit_policy("name = \"basement\"", "name = \"home\"");
@@ -708,8 +720,8 @@ fn the_two_halves_in_the_examples_give_a_vote() {
             Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/rebuilder").join(example),
         );
         let text = text.unwrap();
-        let lines: Vec<&str> =
-            text.lines().filter_map(|line| line.get(line.find("quorate rebuild --")?..)).collect();
+        let halves = text.lines().filter(|line| line.contains("-only builds"));
+        let lines: Vec<&str> = halves.filter_map(|line| line.get(line.find("quorate rebuild --")?..)).collect();
         project.without_key_files(|| Run::of(shell(lines[0]).env("QUORATE_REBUILD_STATE", "other"))).exits(0);
         Run::of(shell(lines[1]).env("QUORATE_KEY", "basement.key").env("REGISTRY_LOGIN", "a:b")).exits(0);
         assert!(project.is_approved(&commit), "{example}");

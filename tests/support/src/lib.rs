@@ -2,6 +2,7 @@
 //!
 //! Most tests begin with a [`TestEnv`].
 
+pub mod git_server;
 mod keys;
 pub mod peers;
 pub mod promote_faults;

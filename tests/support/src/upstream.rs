@@ -56,6 +56,14 @@ impl Upstream {
         self.git(&["rev-parse", "HEAD"])
     }
 
+    /// Commits `image.tar` as `v1.0.0`, and publishes it with the first vote.
+    pub fn release_image(&self, archive: &[u8]) {
+        self.env.write("origin/image.tar", archive);
+        let commit = self.commit("v1.0.0");
+        self.publish(&commit, &["origin/image.tar"]);
+        self.vote(&commit, "refs/tags/v1.0.0", "origin/image.tar", &[]);
+    }
+
     pub fn candidate(&self, commit: &str) -> String {
         self.env.at(&format!("git-{commit}"))
     }
@@ -122,6 +130,11 @@ impl Upstream {
         let result = run();
         shift(&away, here);
         result
+    }
+
+    /// Runs the building half, with the folder `builds`.
+    pub fn build_only(&self, more: &[&str]) -> Run {
+        self.without_key_files(|| Run::of(&mut self.without_key(&[&["--build-only", "builds"], more].concat())))
     }
 
     pub fn with_key(&self, more: &[&str]) -> Command {
