@@ -721,7 +721,8 @@ fn the_two_halves_in_the_examples_give_a_vote() {
         );
         let text = text.unwrap();
         let halves = text.lines().filter(|line| line.contains("-only builds"));
-        let lines: Vec<&str> = halves.filter_map(|line| line.get(line.find("quorate rebuild --")?..)).collect();
+        let lines: Vec<&str> =
+            halves.filter_map(|line| line.get(line.find("quorate rebuild --")?..)).collect();
         project.without_key_files(|| Run::of(shell(lines[0]).env("QUORATE_REBUILD_STATE", "other"))).exits(0);
         Run::of(shell(lines[1]).env("QUORATE_KEY", "basement.key").env("REGISTRY_LOGIN", "a:b")).exits(0);
         assert!(project.is_approved(&commit), "{example}");

@@ -36,7 +36,10 @@ fn a_builder_without_write_access_stores_its_votes_in_its_own_registry() {
     assert!(project.env.bed.registry.writes().is_empty());
     assert!(!project.is_approved(&commit));
     project.env.bed.registry.clear_faults();
-    project.env.quorate(&["promote", &project.candidate(&commit), "--tag", "1.0.0", "--evidence-from", &votes]).exits(0);
+    project
+        .env
+        .quorate(&["promote", &project.candidate(&commit), "--tag", "1.0.0", "--evidence-from", &votes])
+        .exits(0);
     project.env.quorate(&["verify", &project.env.at("1.0.0"), "--evidence-from", &votes]).exits(0);
 }
 
@@ -74,7 +77,9 @@ fn a_build_never_gets_the_login_that_pushes_votes() {
     for file in ["config.json", ".", "renamed.json"] {
         project.rebuild(&["--pull-login", file]).exits(2).says("the login that pushes");
     }
-    let pass = |value: &str| Run::of(project.with_key(&["--dry-run", "--pass-env", "PULL_SECRET"]).env("PULL_SECRET", value));
+    let pass = |value: &str| {
+        Run::of(project.with_key(&["--dry-run", "--pass-env", "PULL_SECRET"]).env("PULL_SECRET", value))
+    };
     for value in ["push-token", "machine base.example password push-token", &own] {
         pass(value).exits(2).says("`--pass-env PULL_SECRET` would give the build the login that pushes");
     }
@@ -92,7 +97,10 @@ fn a_build_gets_a_pull_login_only_if_it_cannot_push() {
     let script = "cmp \"$REGISTRY_AUTH_FILE\" \"$DOCKER_CONFIG/config.json\"; cp \"$REGISTRY_AUTH_FILE\" ~/seen; \
         cp image.tar \"$RESULT\"";
     let votes = format!("{}/home/votes", private.host());
-    project.build_only(&["--pull-login", "pull.json", "--build", script, "--attach-to", &votes]).exits(2).says("can push to");
+    project
+        .build_only(&["--pull-login", "pull.json", "--build", script, "--attach-to", &votes])
+        .exits(2)
+        .says("can push to");
     assert_eq!(project.read("seen"), "");
 
     private.fault(Fault::status(403).method("POST"));

@@ -36,7 +36,8 @@ fn add_submodule(project: &Upstream, parent: &str, path: &str, url: &str, commit
 fn build_with(project: &Upstream, source: &str, (url, commit): (&str, &str), more: &[&str]) -> Run {
     add_submodule(project, "origin", "www/theme", url, commit);
     project.release_image(&build("amd64", "one").docker_archive());
-    let script = format!("({LIST}) >~/seen || true; test -z \"$(git status --porcelain)\"; cp image.tar \"$RESULT\"");
+    let script =
+        format!("({LIST}) >~/seen || true; test -z \"$(git status --porcelain)\"; cp image.tar \"$RESULT\"");
     project.build_only(&[&["--source", source, "--source-uri", SOURCE, "--build", &script], more].concat())
 }
 

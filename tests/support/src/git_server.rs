@@ -57,10 +57,12 @@ impl Drop for GitServer {
 /// Answers one request.
 fn serve(folder: &Path, mut stream: &TcpStream) {
     let mut reader = BufReader::new(stream);
-    let head: Vec<String> = (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let head: Vec<String> =
+        (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
     let request: Vec<&str> = head.iter().take(1).flat_map(|line| line.split(' ')).collect();
     let [method, target, _] = request[..] else { return };
-    let header = |name: &str| head.iter().find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")).unwrap_or("");
+    let header =
+        |name: &str| head.iter().find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")).unwrap_or("");
     let mut body = vec![0; header("Content-Length").parse().unwrap_or(0)];
     reader.read_exact(&mut body).unwrap();
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
@@ -78,13 +80,19 @@ fn serve(folder: &Path, mut stream: &TcpStream) {
             }
             format!("Content-Type: application/vnd.git-lfs+json\r\n\r\n{batch}").into_bytes()
         }
-        Some((repository, oid)) => [b"\r\n".to_vec(), fs::read(lfs_object(folder, repository, oid)).unwrap()].concat(),
+        Some((repository, oid)) => {
+            [b"\r\n".to_vec(), fs::read(lfs_object(folder, repository, oid)).unwrap()].concat()
+        }
         None => {
             let mut git = Command::new("git");
             git.arg("http-backend").env("GIT_PROJECT_ROOT", folder).env("GIT_HTTP_EXPORT_ALL", "1");
             git.envs([("REQUEST_METHOD", method), ("PATH_INFO", path), ("QUERY_STRING", query)]);
-            git.envs([("CONTENT_TYPE", header("Content-Type")), ("HTTP_CONTENT_ENCODING", header("Content-Encoding"))]);
-            let mut git = git.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+            git.envs([
+                ("CONTENT_TYPE", header("Content-Type")),
+                ("HTTP_CONTENT_ENCODING", header("Content-Encoding")),
+            ]);
+            let mut git =
+                git.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
             git.stdin.take().unwrap().write_all(&body).unwrap();
             git.wait_with_output().unwrap().stdout
         }

@@ -134,7 +134,9 @@ impl Upstream {
 
     /// Runs the building half, with the folder `builds`.
     pub fn build_only(&self, more: &[&str]) -> Run {
-        self.without_key_files(|| Run::of(&mut self.without_key(&[&["--build-only", "builds"], more].concat())))
+        self.without_key_files(|| {
+            Run::of(&mut self.without_key(&[&["--build-only", "builds"], more].concat()))
+        })
     }
 
     pub fn with_key(&self, more: &[&str]) -> Command {
