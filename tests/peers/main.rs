@@ -7,6 +7,7 @@
 // Tests talk, and end at the first surprise.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 
+mod accounts;
 mod actions;
 mod assemblers;
 mod build_scripts;
@@ -46,6 +47,8 @@ mod promote_to;
 mod publish;
 mod push;
 mod rebuild;
+mod rebuild_lfs;
+mod rebuild_sandbox;
 mod registry_login;
 mod release;
 mod release_keyless;
@@ -101,6 +104,8 @@ fn main() -> ExitCode {
     trials.extend(caches::trials(&peers));
     trials.extend(image_sources::trials(&peers));
     trials.extend(rebuild::trials(&peers));
+    trials.extend(rebuild_lfs::trials(&peers));
+    trials.extend(rebuild_sandbox::trials(&peers));
     trials.extend(reproducible::trials(&peers));
     trials.extend(signing_program::trials(&peers));
     trials.extend(votes_at_once::trials(&peers));

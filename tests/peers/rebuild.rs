@@ -1,7 +1,6 @@
 //! `rebuild` with Nix, buildah and bubblewrap.
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 
 use libtest_mimic::Trial;
@@ -10,18 +9,14 @@ use quorate_support::peers::{Peer, Peers};
 use quorate_support::upstream::{Upstream, detail, statuses};
 use quorate_support::{MAIN, Run, build};
 
+use crate::accounts::Account;
 use crate::reproducible::{Checkout, architecture, file};
 
 const V1: &str = "refs/tags/v1.0.0";
-const COPY: &str = "cp image.tar \"$RESULT\"";
+pub(crate) const COPY: &str = "cp image.tar \"$RESULT\"";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    vec![
-        peers.trial("rebuild::a_dockerfile_gets_its_second_vote", [Peer::Bwrap, Peer::Buildah], |_| {
-            dockerfile()
-        }),
-        peers.trial("rebuild::a_command_reads_no_secret", [Peer::Bwrap], |_| isolation()),
-        peers.trial("rebuild::a_full_disk_is_no_difference", [Peer::Bwrap], |[bwrap]| full_disk(bwrap)),
+    let mut trials = vec![
         peers.trial("rebuild::a_flake_is_built_and_not_taken_from_a_cache", [Peer::Nix, Peer::Bwrap], |_| {
             flake()
         }),
@@ -41,34 +36,46 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             [Peer::Nix, Peer::Bwrap],
             |_| imported_step(),
         ),
-        peers.trial("rebuild::a_command_builds_each_ref", [Peer::Bwrap], |_| each_ref()),
         peers.trial("rebuild::a_flake_cannot_fetch_the_key", [Peer::Nix, Peer::Bwrap], |_| fetched_key()),
         peers.trial("rebuild::a_streamed_image_is_printed_in_the_sandbox", [Peer::Nix, Peer::Bwrap], |_| {
             streamed()
         }),
-    ]
+    ];
+    for account in Account::ALL {
+        let trial = |name, test: fn(Account)| account.trial(peers, name, [Peer::Bwrap], move |account, _| test(account));
+        let with_buildah = [Peer::Bwrap, Peer::Buildah];
+        trials.extend([
+            account.trial(peers, "rebuild::a_dockerfile_gets_its_second_vote", with_buildah, |account, _| {
+                dockerfile(account);
+            }),
+            trial("rebuild::a_command_reads_no_secret", isolation),
+            trial("rebuild::a_command_builds_each_ref", each_ref),
+            trial("rebuild::a_full_disk_is_no_difference", full_disk),
+        ]);
+    }
+    trials
 }
 
 /// A project for the platform of this machine, whose repository contains `image.tar`.
-fn project() -> Upstream {
+pub(crate) fn project() -> Upstream {
     let project = Upstream::new();
     project.edit_policy("amd64\"]\noptional = [\"linux/arm64", architecture().0);
     project.env.write("origin/image.tar", build(architecture().0, "one").docker_archive());
     project
 }
 
-fn release(project: &Upstream, result: &str) -> String {
+pub(crate) fn release(project: &Upstream, result: &str) -> String {
     let commit = project.commit("v1.0.0");
     project.publish(&commit, &[result]);
     project.vote(&commit, V1, result, &[]);
     commit
 }
 
-fn rebuild(project: &Upstream, more: &[&str]) -> Command {
+pub(crate) fn rebuild(project: &Upstream, more: &[&str]) -> Command {
     project.with_key(&[&["--system", architecture().1], more].concat())
 }
 
-fn dockerfile() {
+fn dockerfile(account: Account) {
     let (project, program) = (project(), minimal_elf(architecture().0));
     project.edit_policy("targets", "agree = \"image\"\ntargets");
     project.env.write("origin/app", &program);
@@ -76,11 +83,11 @@ fn dockerfile() {
         project.env.write(&format!("origin/{name}"), file(name));
     }
     let commit = release(&project, &Checkout::new(&project.env, "one", &[("app", &program)]).runs("build"));
-    Run::of(&mut rebuild(&project, &["--build", "sh ./build"])).exits(0);
+    account.run(&project, &mut rebuild(&project, &["--build", "sh ./build"])).exits(0);
     project.env.quorate(&["promote", &project.candidate(&commit), "--tag", "1.0.0,latest"]).exits(0);
 }
 
-fn isolation() {
+fn isolation(account: Account) {
     let project = project();
     let env = &project.env;
     let commit = release(&project, "origin/image.tar");
@@ -89,7 +96,7 @@ fn isolation() {
     let run = |command: &str, more: &[&str]| {
         let mut rebuild =
             rebuild(&project, &[&["--build", &format!("{command} || exit 9; {COPY}")], more].concat());
-        Run::of(rebuild.env("SETTING", "private").env("KEY", project.read("basement.key")))
+        account.run(&project, rebuild.env("SETTING", "private").env("KEY", project.read("basement.key")))
     };
     let (home, tools) = (env.folder().display(), env.path("bin").display().to_string());
     let connect = format!("bash -c ': </dev/tcp/{}'", env.host().replace(':', "/"));
@@ -110,16 +117,22 @@ fn isolation() {
     let link = run(&format!("ln -s {home}/origin/image.tar \"$RESULT\" && exit"), &[]).exits(3);
     assert!(detail(&link).contains("leaves the folder"), "{}", link.stdout);
 
-    let allowed = ["--network", "--mount", &tools, "--pass-env", "SETTING"];
+    // Root of the sandbox can mount, but cannot make a mounted folder writable.
+    let remount = format!("mount -o remount,bind,rw {tools} || umount {tools} || touch {tools}/new");
+    assert!(detail(&run(&remount, &["--mount", &tools]).exits(3)).contains("exit status: 9"));
+
+    env.write("pull.json", r#"{"auths":{"base.example":{"username":"home","password":"read-token"}}}"#);
+    let allowed = ["--network", "--mount", &tools, "--pass-env", "SETTING", "--pull-login", "pull.json"];
+    let login = "grep -q read-token \"$DOCKER_CONFIG/config.json\" && grep -q read-token \"$REGISTRY_AUTH_FILE\"";
     let settings = "test \"$(umask) $SOURCE_DATE_EPOCH $(git describe)\" = '0022 1763700000 v1.0.0'";
-    run(&[&connect, variable, "tool", settings].join(" && "), &allowed).exits(0);
+    run(&[&connect, variable, "tool", login, settings].join(" && "), &allowed).exits(0);
     assert!(project.is_approved(&commit));
     project.install("bwrap", "echo 'No permissions to create a new namespace' >&2; exit 1");
     run("true", &[]).exits(2).says("`--build-only DIR`");
 }
 
 /// The image depends on the ref. The sandbox also gets no open file of `rebuild`.
-fn each_ref() {
+fn each_ref(account: Account) {
     let project = project();
     project.env.write("origin/tagged.tar", build(architecture().0, "tagged").docker_archive());
     let commit = project.commit("v1.0.0");
@@ -129,7 +142,7 @@ fn each_ref() {
             format!("test ! -e /dev/fd/3; if git describe; then cp tagged.tar \"$RESULT\"; else {COPY}; fi");
         let line =
             "quorate rebuild --key basement.key --ref 'main,v*' --system $1 --build \"$0\" 3<basement.key";
-        Run::of(&mut project.program("sh".as_ref(), &["-c", line, &script, architecture().1]))
+        account.run(&project, &mut project.program("sh".as_ref(), &["-c", line, &script, architecture().1]))
     };
     project.vote(&commit, MAIN, "origin/image.tar", &[]);
     assert_eq!(statuses(&run().exits(0)), ["main voted", "v1.0.0 waiting"]);
@@ -138,16 +151,23 @@ fn each_ref() {
 }
 
 /// The state folder is a file system of 16 MiB.
-fn full_disk(bwrap: &Path) {
+fn full_disk(account: Account) {
     let project = project();
     let commit = release(&project, "origin/image.tar");
     let state = project.env.path("state");
     fs::create_dir(&state).unwrap();
     let both =
         "quorate rebuild --build 'head -c 32M /dev/zero >\"$RESULT\"'; quorate rebuild --build \"$0\" >&2";
-    let mut small = project.program(bwrap, &["--dev-bind", "/", "/", "--size", "16777216", "--tmpfs"]);
-    small.arg(state).args(["sh", "-c", both, COPY]).env("QUORATE_KEY", "basement.key");
-    let run = Run::of(small.env("QUORATE_SYSTEM", architecture().1)).exits(0);
+    let variables = [("QUORATE_KEY", "basement.key"), ("QUORATE_SYSTEM", architecture().1)];
+    let run = if account == Account::Current {
+        let mut small = project.program("bwrap".as_ref(), &["--dev-bind", "/", "/", "--size", "16777216", "--tmpfs"]);
+        Run::of(small.arg(state).args(["sh", "-c", both, COPY]).envs(variables))
+    } else {
+        // `newuidmap` does not work below bubblewrap.
+        let mut shell = project.program("sh".as_ref(), &["-c", both, COPY]);
+        account.run_with(&project, shell.envs(variables), &[], "mount -t tmpfs -o size=16m small state")
+    };
+    let run = run.exits(0);
     assert_eq!(statuses(&run), ["v1.0.0 failed"]);
     assert!(detail(&run).contains("only 0 MB are free"), "{}", run.stdout);
     assert!(project.is_approved(&commit));

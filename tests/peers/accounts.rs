@@ -1,0 +1,84 @@
+//! Runs `rebuild` as root, and as an ordinary user with and without subordinate IDs.
+//!
+//! The user exists only in a mount namespace, in which files of the test cover those in `/etc`.
+
+use std::path::Path;
+use std::process::Command;
+
+use libtest_mimic::Trial;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::upstream::Upstream;
+use quorate_support::{Run, quorate_program};
+
+/// Prepares the namespace in the project's folder, which the user then owns. The programs of the test may be in a folder
+/// that only root can enter, so they are mounted in `tools`.
+const ENTER: &str = r#"owner=$1 ranges=$2 change=$3; shift 3
+mkdir -p etc tools
+{ cat /etc/passwd; echo "home:x:4242:4242::$PWD:/bin/sh"; } >etc/passwd
+echo "$ranges" | tee etc/subuid >etc/subgid
+chown -hR --from=0 "$owner:$owner" .
+for file in passwd subuid subgid; do mount --bind "etc/$file" "/etc/$file"; done
+while [ "$1" != -- ]; do touch "tools/${1##*/}"; mount --bind "$1" "tools/${1##*/}"; shift; done; shift
+PATH=$PWD/bin:$PWD/tools:/usr/local/bin:/usr/bin:/bin
+eval "$change"
+exec setpriv --reuid "$owner" --regid "$owner" --clear-groups "$@""#;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Account {
+    /// The user that runs the tests, on this machine as it is.
+    Current,
+    Root,
+    UserWithIds,
+    UserWithoutIds,
+}
+
+impl Account {
+    pub(crate) const WITH_IDS: [Self; 2] = [Self::Root, Self::UserWithIds];
+    /// The current user stands for root, because only root can run the others.
+    pub(crate) const ALL: [Self; 3] = [Self::Current, Self::UserWithIds, Self::UserWithoutIds];
+
+    /// A trial with the name of this account. Other accounts than the current one need root.
+    pub(crate) fn trial<const N: usize>(
+        self,
+        peers: &Peers,
+        name: &str,
+        needs: [Peer; N],
+        test: impl FnOnce(Self, [&Path; N]) + Send + 'static,
+    ) -> Trial {
+        let suffix = match self {
+            Self::Current => "",
+            Self::Root => "_as_root",
+            Self::UserWithIds => "_with_subordinate_ids",
+            Self::UserWithoutIds => "_without_subordinate_ids",
+        };
+        let trial = peers.trial(&format!("{name}{suffix}"), needs, move |paths| test(self, paths));
+        if self == Self::Current || rustix::process::geteuid().is_root() {
+            return trial;
+        }
+        trial.with_kind("not root").with_ignored_flag(true)
+    }
+
+    pub(crate) fn run(self, project: &Upstream, command: &mut Command) -> Run {
+        if self == Self::Current { Run::of(command) } else { self.run_with(project, command, &[], "") }
+    }
+
+    /// `programs` are put on `PATH`. `change` is a script with which root changes the namespace first.
+    pub(crate) fn run_with(self, project: &Upstream, command: &Command, programs: &[&Path], change: &str) -> Run {
+        let (owner, ranges) = match self {
+            Self::Current | Self::Root => ("0", ""),
+            Self::UserWithIds => ("4242", "other:100000:65536\nhome:165536:65536"),
+            Self::UserWithoutIds => ("4242", "other:100000:65536"),
+        };
+        let mut entered = Command::new("unshare");
+        entered.args(["--mount", "sh", "-euc", ENTER, "sh", owner, ranges, change]).current_dir(project.env.folder());
+        entered.arg(quorate_program()).args(programs).arg("--");
+        entered.arg(Path::new(command.get_program()).file_name().unwrap()).args(command.get_args());
+        for (name, value) in command.get_envs() {
+            match value {
+                Some(value) => entered.env(name, value),
+                None => entered.env_remove(name),
+            };
+        }
+        Run::of(&mut entered)
+    }
+}

@@ -1,0 +1,205 @@
+//! Dockerfiles with `RUN` in the sandbox of `rebuild`, and machines on which the sandbox cannot work.
+
+use std::fs;
+use std::path::Path;
+
+use libtest_mimic::Trial;
+use quorate_support::Run;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::upstream::{Upstream, detail, statuses};
+use serde_json::json;
+
+use crate::accounts::Account;
+use crate::rebuild::{COPY, project, rebuild, release};
+use crate::reproducible::file;
+
+const BUILD_IMAGE: &str = include_str!("../../crates/core/src/project/templates/build-image");
+/// Copies some programs of this machine to `origin/root`, instead of a base image.
+const COPY_PROGRAMS: &str = "for name in sh bash cat chown grep id ls mkdir; do program=$(command -v $name); \
+    install -D $program origin/root/bin/$name; \
+    for library in $(ldd $program | grep -o '/[^ ]*'); do install -D $library origin/root$library; done; done";
+const WITH_OWNERS: &str = "FROM scratch\nCOPY root /\n\
+    RUN mkdir /data && echo secret >/shadow && chown 0:42 /shadow && chown 65534:65534 /data\n\
+    USER 65534:65534\nRUN id -u >/data/user\n";
+
+/// Prints each secret of the test that it reaches, and then fails. `HOME` and `PORT` are replaced.
+const PROBE: &str = r#"status=0
+reach() { name=$1; shift; if "$@" >/dev/null 2>&1; then echo "reached $name;"; status=9; fi; }
+exists() { for root in '' /proc/[0-9]*/root; do test -e "$root$1" && return; done; }
+reach key exists HOME/basement.key
+reach login exists HOME/config.json
+reach state exists HOME/state/lock
+reach variable grep -aqs 'SETTING=privat[e]' /proc/[0-9]*/environ
+reach process grep -aqs -e '-[-]min-free' /proc/[0-9]*/cmdline
+reach descriptor sh -c 'ls -l /proc/[0-9]*/fd | grep -q "basement[.]key"'
+reach network bash -c ': </dev/tcp/127.0.0.1/PORT'
+exit $status"#;
+
+#[derive(Clone, Copy)]
+enum Tool<'a> {
+    Buildah,
+    /// The folder with its programs.
+    BuildKit(&'a Path),
+}
+
+impl Tool<'_> {
+    /// Writes the project's files.
+    fn prepare(self, project: &Upstream, dockerfile: &str) {
+        let script = if let Self::Buildah = self { file("build") } else { BUILD_IMAGE.to_owned() };
+        project.env.write("origin/build", script);
+        project.env.write("origin/Dockerfile", dockerfile);
+        project.edit_policy("targets", "agree = \"image\"\ntargets");
+        Run::of(&mut project.program("sh".as_ref(), &["-euc", COPY_PROGRAMS])).exits(0);
+    }
+
+    /// Runs a shell line as an account, with this tool on `PATH`.
+    fn run(self, project: &Upstream, account: Account, line: &str) -> Run {
+        let programs = match self {
+            Self::Buildah => Vec::new(),
+            Self::BuildKit(folder) => vec![folder.join("buildctl"), folder.join("buildkitd")],
+        };
+        let programs: Vec<&Path> = programs.iter().map(AsRef::as_ref).collect();
+        let mut shell = project.program("sh".as_ref(), &["-euc", line]);
+        shell.env("QUORATE_SYSTEM", crate::reproducible::architecture().1).env("SETTING", "private");
+        account.run_with(project, &shell, &programs, "")
+    }
+
+    /// Builds and votes as root without a sandbox, as a CI job does.
+    fn release(self, project: &Upstream) -> String {
+        project.env.write("storage.conf", {
+            let store = project.env.path("store").display().to_string();
+            format!("[storage]\ndriver = \"vfs\"\ngraphroot = \"{store}/root\"\nrunroot = \"{store}/run\"\n")
+        });
+        project.env.write("containers.conf", "[containers]\ndefault_ulimits = [\"nofile=1024:1024\", \"nproc=4096:4096\"]\n");
+        let line = "export CONTAINERS_STORAGE_CONF=~/storage.conf CONTAINERS_CONF=~/containers.conf BUILDAH_ISOLATION=chroot; \
+            cd origin; chmod -R u=rwX,go=rX .; RESULT=~/first SOURCE_DATE_EPOCH=1763700000 sh ./build; rm -rf ~/store";
+        self.run(project, Account::Root, line).exits(0);
+        release(project, "first")
+    }
+}
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    let mut trials = Vec::new();
+    for account in Account::WITH_IDS {
+        let tests: [(&str, fn(Account, Tool<'_>)); 2] =
+            [("an_image_with_owners_gets_its_vote", owners), ("a_run_step_reads_no_secret", run_step)];
+        for (name, test) in tests {
+            let name = |tool| format!("rebuild_sandbox::{tool}::{name}");
+            trials.extend([
+                account.trial(peers, &name("buildah"), [Peer::Bwrap, Peer::Buildah], move |account, _| {
+                    test(account, Tool::Buildah);
+                }),
+                account.trial(peers, &name("buildkit"), [Peer::Bwrap, Peer::Buildkit], move |account, [_, folder]| {
+                    test(account, Tool::BuildKit(folder));
+                }),
+            ]);
+        }
+        let name = "rebuild_sandbox::files_of_other_ids_are_read_and_removed";
+        trials.push(account.trial(peers, name, [Peer::Bwrap], |account, _| foreign_files(account)));
+    }
+    let name = "rebuild_sandbox::a_failed_build_prints_the_line_that_fixes_it";
+    trials.push(Account::UserWithoutIds.trial(peers, name, [Peer::Bwrap, Peer::Buildah], |_, _| missing_ids()));
+    let name = "rebuild_sandbox::the_machine_is_checked_before_the_first_build";
+    trials.push(Account::UserWithIds.trial(peers, name, [Peer::Bwrap], |account, _| faulty_machines(account)));
+    trials
+}
+
+const REBUILD: &str = "quorate rebuild --key basement.key --min-free 0 --build 'sh ./build'";
+
+fn owners(account: Account, tool: Tool<'_>) {
+    let project = project();
+    tool.prepare(&project, WITH_OWNERS);
+    let commit = tool.release(&project);
+    assert_eq!(statuses(&tool.run(&project, account, REBUILD).exits(0)), ["v1.0.0 voted"]);
+    assert!(project.is_approved(&commit));
+}
+
+fn missing_ids() {
+    let project = project();
+    Tool::Buildah.prepare(&project, WITH_OWNERS);
+    Tool::Buildah.release(&project);
+    let failed = Tool::Buildah.run(&project, Account::UserWithoutIds, REBUILD).exits(3);
+    failed.mentions("add the line `home:165536:65536` to /etc/subuid and /etc/subgid");
+    // This account has that line. The build is repeated without a pause.
+    Tool::Buildah.run(&project, Account::UserWithIds, REBUILD).exits(0);
+}
+
+/// The probe runs in the command, and in a `RUN` step as root and as another user.
+fn run_step(account: Account, tool: Tool<'_>) {
+    let project = project();
+    let port = project.env.host().rsplit(':').next().unwrap().to_owned();
+    project.env.write("origin/probe", PROBE.replace("HOME", project.env.folder().to_str().unwrap()).replace("PORT", &port));
+    project.env.write("config.json", "{}");
+    tool.prepare(&project, "FROM scratch\nCOPY root probe /\nRUN sh /probe\nUSER 1000\nRUN sh /probe\n");
+    let commit = release(&project, "origin/image.tar");
+    let rebuild = |script: &str, options: &str| {
+        let line = format!("quorate rebuild --key basement.key --min-free 0 --build '{script}' {options} 3<basement.key");
+        tool.run(&project, account, &line)
+    };
+    // A step reaches the registry only with `--network`, and nothing else.
+    let log = rebuild("sh ./build", "--network").exits(3).json()["builds"][0]["files"][0].clone();
+    let log = fs::read_to_string(log.as_str().unwrap()).unwrap();
+    assert!(log.contains("reached network;") && log.matches("reached ").count() == log.matches("reached network;").count(), "{log}");
+    rebuild(&format!("sh probe; sh ./build; rm -r \"$RESULT\"; {COPY}"), "").exits(0);
+    assert!(project.is_approved(&commit));
+
+    let unprotected = tool.run(&project, account, "sh origin/probe --min-free 3<basement.key").exits(9);
+    assert_eq!(unprotected.stdout.lines().count(), PROBE.matches("\nreach ").count(), "{}", unprotected.stdout);
+}
+
+fn foreign_files(account: Account) {
+    let project = project();
+    let commit = release(&project, "origin/image.tar");
+    let hide = "mkdir -p ~/cache/module; chmod -R go= ~/cache /build/out/*; chown -R 1000:1000 ~/cache /build/out/*";
+    let run = |script: &str| account.run(&project, &mut rebuild(&project, &["--build", script]));
+    let failed = run(&format!("{COPY}; {hide}; exit 7")).exits(3);
+    let log = failed.json()["builds"][0]["files"][0].clone();
+    assert_eq!(fs::read_dir(Path::new(log.as_str().unwrap()).parent().unwrap()).unwrap().count(), 1);
+
+    // A run that is killed leaves its files.
+    let killed = format!("{COPY}; {hide}; touch /tmp/ready; sleep 600");
+    let line = "quorate rebuild --key basement.key --build \"$0\" & \
+        until [ -e state/builds/*/1/scratch/tmp/ready ]; do kill -0 $!; sleep 0.1; done; kill -KILL $!; wait";
+    let mut shell = project.program("sh".as_ref(), &["-ec", line, &killed]);
+    account.run(&project, shell.env("QUORATE_SYSTEM", crate::reproducible::architecture().1)).exits(0);
+
+    run(&format!("{COPY}; {hide}")).exits(0);
+    assert!(project.is_approved(&commit));
+    assert_eq!(fs::read_dir(project.env.path("state/builds")).unwrap().count(), 0);
+}
+
+fn faulty_machines(account: Account) {
+    let project = project();
+    release(&project, "origin/image.tar");
+    let run = |change: &str, script: &str| account.run_with(&project, &rebuild(&project, &["--build", script]), &[], change);
+    let hide = |program: &str| format!("mount --bind /dev/null \"$(command -v {program})\"");
+    let kernel = |setting: &str, value: u8| {
+        format!(
+            "mount -t tmpfs settings /proc/sys/kernel; echo {value} >/proc/sys/kernel/{setting}; \
+             mount --bind /bin/false \"$(command -v bwrap)\""
+        )
+    };
+    let no_exec = "install -d -o home state; mount --bind state state; mount -o remount,bind,noexec state".to_owned();
+    for (change, expected) in [
+        (no_exec, "mounted `noexec`"),
+        (hide("git"), "`apt-get install git`"),
+        (hide("bwrap"), "`apt-get install bubblewrap`"),
+        (kernel("apparmor_restrict_unprivileged_userns", 1), "sudo apparmor_parser --replace /etc/apparmor.d/quorate"),
+        (kernel("unprivileged_userns_clone", 0), "`sudo sysctl kernel.unprivileged_userns_clone=1`"),
+    ] {
+        let refused = run(&change, COPY).exits(2).mentions(expected);
+        assert!(!refused.stderr.contains("building"), "{}", refused.stderr);
+    }
+
+    let chown = format!("chown 42 .; {COPY}");
+    let failed = run(&hide("newuidmap"), &chown).exits(3).mentions("`apt-get install uidmap`");
+    assert!(failed.stderr.starts_with("warning: builds get no subordinate IDs"), "{}", failed.stderr);
+    run("set -- --no-new-privs \"$@\"", &chown).exits(3).mentions("remove `NoNewPrivileges=`");
+
+    project.install("compiler", "true");
+    let failed = run("", "echo one; echo two; compiler").exits(3);
+    assert_eq!(failed.json()["builds"][0]["log"], json!(["one", "two", "sh: 1: compiler: not found"]));
+    assert!(detail(&failed).ends_with("compiler: not found"), "{}", failed.stdout);
+    failed.mentions(&format!("add `--mount {}`", project.env.path("bin").display()));
+    run("", &chown).exits(0);
+}
