@@ -76,17 +76,22 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
-    /// Changes with each setting that can change the result of a build.
+    /// Changes with each setting that can change the result of a build. The state stores it, so a change of its text repeats
+    /// all unfinished builds.
     pub(crate) fn fingerprint(&self) -> Digest {
+        let recipe = match &self.recipe {
+            Recipe::Flake(Nix { caches, cache_keys }, package) => {
+                format!("Flake(Nix {{ caches: {caches:?}, cache_keys: {cache_keys:?} }}, {package:?})")
+            }
+            Recipe::Command(script) => {
+                let has_ids = self.sandbox.iter().any(|sandbox| matches!(sandbox.ids, Some(IdMapping::Subordinate(_))));
+                let hosts: Vec<String> = self.git_hosts.iter().map(GitHost::to_string).collect();
+                format!("Command({script:?}) {has_ids} {hosts:?} {}", self.pull_login.is_some())
+            }
+        };
         let sandbox =
             self.sandbox.as_ref().map(|sandbox| (sandbox.network, &sandbox.mounts, &sandbox.variables));
-        let mut settings = format!("{:?} {sandbox:?} {:?}", self.recipe, self.timeout);
-        if let Recipe::Command(_) = self.recipe {
-            let has_ids =
-                self.sandbox.iter().any(|sandbox| matches!(sandbox.ids, Some(IdMapping::Subordinate(_))));
-            settings = format!("{settings} {has_ids} {:?} {}", self.git_hosts, self.pull_login.is_some());
-        }
-        Digest::of(settings.as_bytes())
+        Digest::of(format!("{recipe} {sandbox:?} {:?}", self.timeout).as_bytes())
     }
 
     /// The git refs for which the result of one build is valid.

@@ -13,7 +13,7 @@ use crate::accounts::Account;
 use crate::rebuild::{COPY, project, rebuild, release};
 use crate::reproducible::file;
 
-const BUILD_IMAGE: &str = include_str!("../../crates/core/src/project/templates/build-image");
+const BUILD_IMAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/crates/core/src/project/templates/build-image");
 /// Copies some programs of this machine to `origin/root`, instead of a base image.
 const COPY_PROGRAMS: &str = "for name in sh bash cat chown grep id ls mkdir; do program=$(command -v $name); \
     install -D $program origin/root/bin/$name; \
@@ -45,7 +45,7 @@ enum Tool<'a> {
 impl Tool<'_> {
     /// Writes the project's files.
     fn prepare(self, project: &Upstream, dockerfile: &str) {
-        let script = if let Self::Buildah = self { file("build") } else { BUILD_IMAGE.to_owned() };
+        let script = if let Self::Buildah = self { file("build") } else { fs::read_to_string(BUILD_IMAGE).unwrap() };
         project.env.write("origin/build", script);
         project.env.write("origin/Dockerfile", dockerfile);
         project.edit_policy("targets", "agree = \"image\"\ntargets");
