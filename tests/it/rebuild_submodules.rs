@@ -37,7 +37,7 @@ fn build_with(project: &Upstream, source: &str, (url, commit): (&str, &str), mor
     add_submodule(project, "origin", "www/theme", url, commit);
     project.release_image(&build("amd64", "one").docker_archive());
     let script =
-        format!("({LIST}) >~/seen || true; test -z \"$(git status --porcelain)\"; cp image.tar \"$RESULT\"");
+format!("({LIST}) >~/seen || true; test -z \"$(git status --porcelain)\"; cp image.tar \"$RESULT\"");
     project.build_only(&[&["--source", source, "--source-uri", SOURCE, "--build", &script], more].concat())
 }
 
@@ -59,6 +59,24 @@ fn nested_submodules_are_checked_out_as_git_does() {
     let job = Run::of(&mut project.program("sh".as_ref(), &["-ec", &clone])).exits(0).stdout;
     assert!(job.ends_with("fonts"), "{job}");
     assert_eq!(project.read("seen"), job);
+}
+
+#[test]
+fn a_checkout_is_shallow_and_has_the_same_modes_in_every_folder() {
+    let project = Upstream::new();
+    let server = GitServer::start(project.env.folder());
+    library(&project, "theme", None);
+    let theme = project.env.path("theme");
+    let commit = git(&theme, &["rev-parse", "HEAD"]);
+    git(&theme, &["commit", "--quiet", "--allow-empty", "--message", "latest"]);
+    add_submodule(&project, "origin", "theme", "../theme", &commit);
+    project.commit("v0.9.0");
+    project.release_image(&build("amd64", "one").docker_archive());
+    let script = "(for tree in . theme; do git -C $tree rev-list --all --count; done; git tag; find . -perm -2000) >~/seen; \
+        cp image.tar \"$RESULT\"";
+    Run::of(&mut project.program("mkdir".as_ref(), &["-m", "g+s", "builds"])).exits(0);
+    project.build_only(&["--source", &server.url("origin"), "--source-uri", SOURCE, "--build", script]).exits(0);
+    assert_eq!(project.read("seen"), "1\n1\nv1.0.0\n");
 }
 
 #[test]

@@ -44,6 +44,12 @@ fn all_files() {
     build_from(&project, &server, &[]).exits(0);
     assert_eq!(project.read("seen"), "origintheme");
 
+    // A source on this machine has no LFS server.
+    project.env.write(".gitconfig", "[protocol \"file\"]\nallow = always\n");
+    let copy = "cat model.bin theme/model.bin >~/seen-locally; cp image.tar \"$RESULT\"";
+    project.build_only(&["--source", "origin", "--source-uri", SOURCE, "--build", copy]).exits(0);
+    assert_eq!(project.read("seen-locally"), "origintheme");
+
     fs::remove_file(project.env.path("seen")).unwrap();
     fs::remove_dir_all(project.env.path("theme/.git/lfs/objects")).unwrap();
     let run = build_from(&project, &server, &[]).exits(3);

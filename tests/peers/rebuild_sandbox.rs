@@ -72,7 +72,7 @@ impl Tool<'_> {
         });
         project.env.write("containers.conf", "[containers]\ndefault_ulimits = [\"nofile=1024:1024\", \"nproc=4096:4096\"]\n");
         let line = "export CONTAINERS_STORAGE_CONF=~/storage.conf CONTAINERS_CONF=~/containers.conf BUILDAH_ISOLATION=chroot; \
-            cd origin; chmod -R u=rwX,go=rX .; RESULT=~/first SOURCE_DATE_EPOCH=1763700000 sh ./build; rm -rf ~/store";
+            unset DOCKER_CONFIG; cd origin; chmod -R u=rwX,go=rX .; RESULT=~/first SOURCE_DATE_EPOCH=1763700000 sh ./build; rm -rf ~/store";
         self.run(project, Account::Root, line).exits(0);
         release(project, "first")
     }
@@ -94,6 +94,13 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
                 }),
             ]);
         }
+        let needs = [Peer::Bwrap, Peer::Buildah, Peer::Buildkit, Peer::BaseImages];
+        let name = "dockerfiles::apt_get_runs_in_the_sandbox";
+        trials.push(account.trial(peers, name, needs, |account, [_, _, buildkit, base_images]| {
+            for tool in [Tool::Buildah, Tool::BuildKit(buildkit)] {
+                debian(account, tool, &base_images.join("debian"));
+            }
+        }));
         let name = "rebuild_sandbox::files_of_other_ids_are_read_and_removed";
         trials.push(account.trial(peers, name, [Peer::Bwrap], |account, _| foreign_files(account)));
     }
@@ -112,6 +119,22 @@ fn owners(account: Account, tool: Tool<'_>) {
     let commit = tool.release(&project);
     assert_eq!(statuses(&tool.run(&project, account, REBUILD).exits(0)), ["v1.0.0 voted"]);
     assert!(project.is_approved(&commit));
+}
+
+/// The base image is in the registry of the test, and the package in the image.
+fn debian(account: Account, tool: Tool<'_>, base_image: &Path) {
+    let project = project();
+    let (host, base) = (project.env.host(), project.env.at("debian"));
+    project.env.quorate(&["push", base_image.to_str().unwrap(), &base]).exits(0);
+    let steps = r"RUN mkdir -p /p/DEBIAN && printf 'Package: p\nVersion: 1\nArchitecture: all\n' >/p/DEBIAN/control && \
+    dpkg-deb --build /p /tmp/p.deb && apt-get install -y /tmp/p.deb && useradd --create-home app
+USER app
+RUN dpkg -s p >~/installed && test $(stat -c %G /etc/shadow) = shadow";
+    tool.prepare(&project, &format!("FROM {base}\n{steps}\n"));
+    project.env.write("origin/registries.conf", format!("[[registry]]\nlocation = \"{host}\"\ninsecure = true\n"));
+    release(&project, "origin/image.tar");
+    let script = format!("CONTAINERS_REGISTRIES_CONF=$PWD/registries.conf sh ./build; rm -r \"$RESULT\"; {COPY}");
+    tool.run(&project, account, &format!("quorate rebuild --key basement.key --network --build '{script}'")).exits(0);
 }
 
 fn missing_ids() {

@@ -102,7 +102,7 @@ impl Server {
         let (login, host) =
             authority.split_once('@').map_or((None, authority), |(login, host)| (Some(login), host));
         // For ssh, git decodes `%` before it looks for the host.
-        let signs = if scheme.is_web() { "._-~+=!*:%" } else { "._-+" };
+        let signs = if scheme.is_web() { "._-~+=!*$&,;:%" } else { "._-+" };
         if login.is_some_and(|login| !is_word(login, signs)) {
             return Err(GitAddressError::Host);
         }

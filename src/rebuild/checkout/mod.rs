@@ -57,7 +57,7 @@ impl CheckoutCompletion<'_> {
         };
         let address = resolved.map_err(|error| {
             Error::request(format!("cannot use the address of {what}")).because(error).hint(
-                "the address must be a URL or `user@host:path`; if it is relative, so must the address of the source",
+                "write a URL or `user@host:path`; a relative address needs a source in one of these forms",
             )
         })?;
         let is_local_tree = tree.origin.as_ref().is_ok_and(|origin| origin.host().is_none());

@@ -93,13 +93,15 @@ impl<'a> Submodule<'a> {
     /// Clones the submodule from `staging`. Without `--init`, git uses no URL of `.gitmodules`.
     async fn check_out(&self, parent: &Path, staging: &Path) -> Result<(), Error> {
         let key = format!("{}.url", self.section);
-        text(local_git_in(parent).args(["config", "--", &key]).arg(staging)).await?;
+        // Git ignores the depth for a plain path.
+        let url = format!("file://{}", staging.to_string_lossy().replace('%', "%25"));
+        text(local_git_in(parent).args(["config", "--", &key, &url])).await?;
         let mut update = local_git_in(parent);
         update
             .env("GIT_ALLOW_PROTOCOL", "file")
             .env("GIT_LITERAL_PATHSPECS", "1")
             .env("GIT_TEMPLATE_DIR", "");
-        text(update.args(["submodule", "--quiet", "update", "--checkout", "--", self.path])).await?;
+        text(update.args(["submodule", "--quiet", "update", "--checkout", "--depth=1", "--", self.path])).await?;
         text(local_git_in(parent).args(["config", "--", &key, self.url])).await?;
         // Git skips a submodule that it cannot match with its settings.
         let repository = parent.join(self.path).join(".git");
