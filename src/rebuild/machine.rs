@@ -84,7 +84,8 @@ impl Machine {
                 format!("Flake(Nix {{ caches: {caches:?}, cache_keys: {cache_keys:?} }}, {package:?})")
             }
             Recipe::Command(script) => {
-                let has_ids = self.sandbox.iter().any(|sandbox| matches!(sandbox.ids, Some(IdMapping::Subordinate(_))));
+                let has_ids =
+                    self.sandbox.iter().any(|sandbox| matches!(sandbox.ids, Some(IdMapping::Subordinate(_))));
                 let hosts: Vec<String> = self.git_hosts.iter().map(GitHost::to_string).collect();
                 format!("Command({script:?}) {has_ids} {hosts:?} {}", self.pull_login.is_some())
             }

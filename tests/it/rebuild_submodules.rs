@@ -37,7 +37,7 @@ fn build_with(project: &Upstream, source: &str, (url, commit): (&str, &str), mor
     add_submodule(project, "origin", "www/theme", url, commit);
     project.release_image(&build("amd64", "one").docker_archive());
     let script =
-format!("({LIST}) >~/seen || true; test -z \"$(git status --porcelain)\"; cp image.tar \"$RESULT\"");
+        format!("({LIST}) >~/seen || true; test -z \"$(git status --porcelain)\"; cp image.tar \"$RESULT\"");
     project.build_only(&[&["--source", source, "--source-uri", SOURCE, "--build", &script], more].concat())
 }
 
@@ -75,7 +75,9 @@ fn a_checkout_is_shallow_and_has_the_same_modes_in_every_folder() {
     let script = "(for tree in . theme; do git -C $tree rev-list --all --count; done; git tag; find . -perm -2000) >~/seen; \
         cp image.tar \"$RESULT\"";
     Run::of(&mut project.program("mkdir".as_ref(), &["-m", "g+s", "builds"])).exits(0);
-    project.build_only(&["--source", &server.url("origin"), "--source-uri", SOURCE, "--build", script]).exits(0);
+    project
+        .build_only(&["--source", &server.url("origin"), "--source-uri", SOURCE, "--build", script])
+        .exits(0);
     assert_eq!(project.read("seen"), "1\n1\nv1.0.0\n");
 }
 

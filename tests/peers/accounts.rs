@@ -63,14 +63,22 @@ impl Account {
     }
 
     /// `programs` are put on `PATH`. `change` is a script with which root changes the namespace first.
-    pub(crate) fn run_with(self, project: &Upstream, command: &Command, programs: &[&Path], change: &str) -> Run {
+    pub(crate) fn run_with(
+        self,
+        project: &Upstream,
+        command: &Command,
+        programs: &[&Path],
+        change: &str,
+    ) -> Run {
         let (owner, ranges) = match self {
             Self::Current | Self::Root => ("0", ""),
             Self::UserWithIds => ("4242", "other:100000:65536\nhome:165536:65536"),
             Self::UserWithoutIds => ("4242", "other:100000:65536"),
         };
         let mut entered = Command::new("unshare");
-        entered.args(["--mount", "sh", "-euc", ENTER, "sh", owner, ranges, change]).current_dir(project.env.folder());
+        entered
+            .args(["--mount", "sh", "-euc", ENTER, "sh", owner, ranges, change])
+            .current_dir(project.env.folder());
         entered.arg(quorate_program()).args(programs).arg("--");
         entered.arg(Path::new(command.get_program()).file_name().unwrap()).args(command.get_args());
         for (name, value) in command.get_envs() {

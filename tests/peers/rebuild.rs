@@ -42,7 +42,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         }),
     ];
     for account in Account::ALL {
-        let trial = |name, test: fn(Account)| account.trial(peers, name, [Peer::Bwrap], move |account, _| test(account));
+        let trial = |name, test: fn(Account)| {
+            account.trial(peers, name, [Peer::Bwrap], move |account, _| test(account))
+        };
         let with_buildah = [Peer::Bwrap, Peer::Buildah];
         trials.extend([
             account.trial(peers, "rebuild::a_dockerfile_gets_its_second_vote", with_buildah, |account, _| {
@@ -123,7 +125,8 @@ fn isolation(account: Account) {
 
     env.write("pull.json", r#"{"auths":{"base.example":{"username":"home","password":"read-token"}}}"#);
     let allowed = ["--network", "--mount", &tools, "--pass-env", "SETTING", "--pull-login", "pull.json"];
-    let login = "grep -q read-token \"$DOCKER_CONFIG/config.json\" && grep -q read-token \"$REGISTRY_AUTH_FILE\"";
+    let login =
+        "grep -q read-token \"$DOCKER_CONFIG/config.json\" && grep -q read-token \"$REGISTRY_AUTH_FILE\"";
     let settings = "test \"$(umask) $SOURCE_DATE_EPOCH $(git describe)\" = '0022 1763700000 v1.0.0'";
     run(&[&connect, variable, "tool", login, settings].join(" && "), &allowed).exits(0);
     assert!(project.is_approved(&commit));
@@ -160,7 +163,8 @@ fn full_disk(account: Account) {
         "quorate rebuild --build 'head -c 32M /dev/zero >\"$RESULT\"'; quorate rebuild --build \"$0\" >&2";
     let variables = [("QUORATE_KEY", "basement.key"), ("QUORATE_SYSTEM", architecture().1)];
     let run = if account == Account::Current {
-        let mut small = project.program("bwrap".as_ref(), &["--dev-bind", "/", "/", "--size", "16777216", "--tmpfs"]);
+        let mut small =
+            project.program("bwrap".as_ref(), &["--dev-bind", "/", "/", "--size", "16777216", "--tmpfs"]);
         Run::of(small.arg(state).args(["sh", "-c", both, COPY]).envs(variables))
     } else {
         // `newuidmap` does not work below bubblewrap.

@@ -10,7 +10,8 @@ use quorate_support::{Run, SOURCE, build, git};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
-        peers.trial("rebuild_lfs::all_files_are_fetched_or_nothing_is_built", [Peer::GitLfs], |_| all_files()),
+        peers
+            .trial("rebuild_lfs::all_files_are_fetched_or_nothing_is_built", [Peer::GitLfs], |_| all_files()),
         peers.trial("rebuild_lfs::another_server_needs_permission", [Peer::GitLfs], |_| other_server()),
     ]
 }
@@ -29,7 +30,9 @@ fn build_from(project: &Upstream, server: &GitServer, more: &[&str]) -> Run {
     let script = "touch model.bin; test -z \"$(git status --porcelain)\"; find . -name model.bin | sort | xargs cat >~/seen; \
         cp image.tar \"$RESULT\"";
     let source = server.url("origin");
-    project.build_only(&[&["--source", &source, "--source-uri", SOURCE, "--retry", "--build", script], more].concat())
+    project.build_only(
+        &[&["--source", &source, "--source-uri", SOURCE, "--retry", "--build", script], more].concat(),
+    )
 }
 
 fn all_files() {

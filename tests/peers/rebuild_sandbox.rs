@@ -13,7 +13,8 @@ use crate::accounts::Account;
 use crate::rebuild::{COPY, project, rebuild, release};
 use crate::reproducible::file;
 
-const BUILD_IMAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/crates/core/src/project/templates/build-image");
+const BUILD_IMAGE: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/crates/core/src/project/templates/build-image");
 /// Copies some programs of this machine to `origin/root`, instead of a base image.
 const COPY_PROGRAMS: &str = "for name in sh bash cat chown grep id ls mkdir; do program=$(command -v $name); \
     install -D $program origin/root/bin/$name; \
@@ -45,7 +46,8 @@ enum Tool<'a> {
 impl Tool<'_> {
     /// Writes the project's files.
     fn prepare(self, project: &Upstream, dockerfile: &str) {
-        let script = if let Self::Buildah = self { file("build") } else { fs::read_to_string(BUILD_IMAGE).unwrap() };
+        let script =
+            if let Self::Buildah = self { file("build") } else { fs::read_to_string(BUILD_IMAGE).unwrap() };
         project.env.write("origin/build", script);
         project.env.write("origin/Dockerfile", dockerfile);
         project.edit_policy("targets", "agree = \"image\"\ntargets");
@@ -70,7 +72,10 @@ impl Tool<'_> {
             let store = project.env.path("store").display().to_string();
             format!("[storage]\ndriver = \"vfs\"\ngraphroot = \"{store}/root\"\nrunroot = \"{store}/run\"\n")
         });
-        project.env.write("containers.conf", "[containers]\ndefault_ulimits = [\"nofile=1024:1024\", \"nproc=4096:4096\"]\n");
+        project.env.write(
+            "containers.conf",
+            "[containers]\ndefault_ulimits = [\"nofile=1024:1024\", \"nproc=4096:4096\"]\n",
+        );
         let line = "export CONTAINERS_STORAGE_CONF=~/storage.conf CONTAINERS_CONF=~/containers.conf BUILDAH_ISOLATION=chroot; \
             unset DOCKER_CONFIG; cd origin; chmod -R u=rwX,go=rX .; RESULT=~/first SOURCE_DATE_EPOCH=1763700000 sh ./build; rm -rf ~/store";
         self.run(project, Account::Root, line).exits(0);
@@ -89,9 +94,14 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
                 account.trial(peers, &name("buildah"), [Peer::Bwrap, Peer::Buildah], move |account, _| {
                     test(account, Tool::Buildah);
                 }),
-                account.trial(peers, &name("buildkit"), [Peer::Bwrap, Peer::Buildkit], move |account, [_, folder]| {
-                    test(account, Tool::BuildKit(folder));
-                }),
+                account.trial(
+                    peers,
+                    &name("buildkit"),
+                    [Peer::Bwrap, Peer::Buildkit],
+                    move |account, [_, folder]| {
+                        test(account, Tool::BuildKit(folder));
+                    },
+                ),
             ]);
         }
         let needs = [Peer::Bwrap, Peer::Buildah, Peer::Buildkit, Peer::BaseImages];
@@ -105,9 +115,11 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         trials.push(account.trial(peers, name, [Peer::Bwrap], |account, _| foreign_files(account)));
     }
     let name = "rebuild_sandbox::a_failed_build_prints_the_line_that_fixes_it";
-    trials.push(Account::UserWithoutIds.trial(peers, name, [Peer::Bwrap, Peer::Buildah], |_, _| missing_ids()));
+    trials
+        .push(Account::UserWithoutIds.trial(peers, name, [Peer::Bwrap, Peer::Buildah], |_, _| missing_ids()));
     let name = "rebuild_sandbox::the_machine_is_checked_before_the_first_build";
-    trials.push(Account::UserWithIds.trial(peers, name, [Peer::Bwrap], |account, _| faulty_machines(account)));
+    trials
+        .push(Account::UserWithIds.trial(peers, name, [Peer::Bwrap], |account, _| faulty_machines(account)));
     trials
 }
 
@@ -131,10 +143,14 @@ fn debian(account: Account, tool: Tool<'_>, base_image: &Path) {
 USER app
 RUN dpkg -s p >~/installed && test $(stat -c %G /etc/shadow) = shadow";
     tool.prepare(&project, &format!("FROM {base}\n{steps}\n"));
-    project.env.write("origin/registries.conf", format!("[[registry]]\nlocation = \"{host}\"\ninsecure = true\n"));
+    project
+        .env
+        .write("origin/registries.conf", format!("[[registry]]\nlocation = \"{host}\"\ninsecure = true\n"));
     release(&project, "origin/image.tar");
-    let script = format!("CONTAINERS_REGISTRIES_CONF=$PWD/registries.conf sh ./build; rm -r \"$RESULT\"; {COPY}");
-    tool.run(&project, account, &format!("quorate rebuild --key basement.key --network --build '{script}'")).exits(0);
+    let script =
+        format!("CONTAINERS_REGISTRIES_CONF=$PWD/registries.conf sh ./build; rm -r \"$RESULT\"; {COPY}");
+    tool.run(&project, account, &format!("quorate rebuild --key basement.key --network --build '{script}'"))
+        .exits(0);
 }
 
 fn missing_ids() {
@@ -151,29 +167,44 @@ fn missing_ids() {
 fn run_step(account: Account, tool: Tool<'_>) {
     let project = project();
     let port = project.env.host().rsplit(':').next().unwrap().to_owned();
-    project.env.write("origin/probe", PROBE.replace("HOME", project.env.folder().to_str().unwrap()).replace("PORT", &port));
+    project.env.write(
+        "origin/probe",
+        PROBE.replace("HOME", project.env.folder().to_str().unwrap()).replace("PORT", &port),
+    );
     project.env.write("config.json", "{}");
     tool.prepare(&project, "FROM scratch\nCOPY root probe /\nRUN sh /probe\nUSER 1000\nRUN sh /probe\n");
     let commit = release(&project, "origin/image.tar");
     let rebuild = |script: &str, options: &str| {
-        let line = format!("quorate rebuild --key basement.key --min-free 0 --build '{script}' {options} 3<basement.key");
+        let line = format!(
+            "quorate rebuild --key basement.key --min-free 0 --build '{script}' {options} 3<basement.key"
+        );
         tool.run(&project, account, &line)
     };
     // A step reaches the registry only with `--network`, and nothing else.
     let log = rebuild("sh ./build", "--network").exits(3).json()["builds"][0]["files"][0].clone();
     let log = fs::read_to_string(log.as_str().unwrap()).unwrap();
-    assert!(log.contains("reached network;") && log.matches("reached ").count() == log.matches("reached network;").count(), "{log}");
+    assert!(
+        log.contains("reached network;")
+            && log.matches("reached ").count() == log.matches("reached network;").count(),
+        "{log}"
+    );
     rebuild(&format!("sh probe; sh ./build; rm -r \"$RESULT\"; {COPY}"), "").exits(0);
     assert!(project.is_approved(&commit));
 
     let unprotected = tool.run(&project, account, "sh origin/probe --min-free 3<basement.key").exits(9);
-    assert_eq!(unprotected.stdout.lines().count(), PROBE.matches("\nreach ").count(), "{}", unprotected.stdout);
+    assert_eq!(
+        unprotected.stdout.lines().count(),
+        PROBE.matches("\nreach ").count(),
+        "{}",
+        unprotected.stdout
+    );
 }
 
 fn foreign_files(account: Account) {
     let project = project();
     let commit = release(&project, "origin/image.tar");
-    let hide = "mkdir -p ~/cache/module; chmod -R go= ~/cache /build/out/*; chown -R 1000:1000 ~/cache /build/out/*";
+    let hide =
+        "mkdir -p ~/cache/module; chmod -R go= ~/cache /build/out/*; chown -R 1000:1000 ~/cache /build/out/*";
     let run = |script: &str| account.run(&project, &mut rebuild(&project, &["--build", script]));
     let failed = run(&format!("{COPY}; {hide}; exit 7")).exits(3);
     let log = failed.json()["builds"][0]["files"][0].clone();
@@ -194,7 +225,9 @@ fn foreign_files(account: Account) {
 fn faulty_machines(account: Account) {
     let project = project();
     release(&project, "origin/image.tar");
-    let run = |change: &str, script: &str| account.run_with(&project, &rebuild(&project, &["--build", script]), &[], change);
+    let run = |change: &str, script: &str| {
+        account.run_with(&project, &rebuild(&project, &["--build", script]), &[], change)
+    };
     let hide = |program: &str| format!("mount --bind /dev/null \"$(command -v {program})\"");
     let kernel = |setting: &str, value: u8| {
         format!(
@@ -202,12 +235,16 @@ fn faulty_machines(account: Account) {
              mount --bind /bin/false \"$(command -v bwrap)\""
         )
     };
-    let no_exec = "install -d -o home state; mount --bind state state; mount -o remount,bind,noexec state".to_owned();
+    let no_exec =
+        "install -d -o home state; mount --bind state state; mount -o remount,bind,noexec state".to_owned();
     for (change, expected) in [
         (no_exec, "mounted `noexec`"),
         (hide("git"), "`apt-get install git`"),
         (hide("bwrap"), "`apt-get install bubblewrap`"),
-        (kernel("apparmor_restrict_unprivileged_userns", 1), "sudo apparmor_parser --replace /etc/apparmor.d/quorate"),
+        (
+            kernel("apparmor_restrict_unprivileged_userns", 1),
+            "sudo apparmor_parser --replace /etc/apparmor.d/quorate",
+        ),
         (kernel("unprivileged_userns_clone", 0), "`sudo sysctl kernel.unprivileged_userns_clone=1`"),
     ] {
         let refused = run(&change, COPY).exits(2).mentions(expected);

@@ -101,7 +101,8 @@ impl<'a> Submodule<'a> {
             .env("GIT_ALLOW_PROTOCOL", "file")
             .env("GIT_LITERAL_PATHSPECS", "1")
             .env("GIT_TEMPLATE_DIR", "");
-        text(update.args(["submodule", "--quiet", "update", "--checkout", "--depth=1", "--", self.path])).await?;
+        text(update.args(["submodule", "--quiet", "update", "--checkout", "--depth=1", "--", self.path]))
+            .await?;
         text(local_git_in(parent).args(["config", "--", &key, self.url])).await?;
         // Git skips a submodule that it cannot match with its settings.
         let repository = parent.join(self.path).join(".git");
