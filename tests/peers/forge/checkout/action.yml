@@ -1,5 +1,5 @@
 name: checkout
-description: Stand-in for actions/checkout. Fetches one commit from the forge with the token of the job, and stores no login.
+description: Stand-in for actions/checkout. Fetches one commit from the forge with the token of the job, without LFS files, and stores no login.
 inputs:
   ref: { description: The git ref instead of the ref of the run, default: "" }
   persist-credentials: { description: Ignored, default: "false" }
@@ -10,6 +10,7 @@ runs:
       env:
         REF: ${{ inputs.ref }}
         TOKEN: ${{ github.token }}
+        GIT_LFS_SKIP_SMUDGE: "1"
       run: |
         git init --quiet .
         git config remote.origin.url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
