@@ -150,7 +150,9 @@ quorate:build:
         git_with_logins() {
             local server="${SOURCE_SERVER-}" host settings
             local print_login='printf "username=%s\npassword=%s\n" "${login%%:*}" "${login#*:}"'
-            settings=(-c 'credential.helper=!f() { set -f; host=$(sed -n s/^host=//p); for entry in ${PULL_LOGIN-}; do
+            # A helper of the runner could store the logins where the build reads them.
+            settings=(-c credential.helper=)
+            settings+=(-c 'credential.helper=!f() { set -f; host=$(sed -n s/^host=//p); for entry in ${PULL_LOGIN-}; do
                 login=${entry#*=}; if [ "${entry%%=*}" = "$host" ]; then '"$print_login"'; fi; done; }; f')
             if [ -n "$server" ]; then
                 host="${server#*://}" host="${host%%[:/]*}"

@@ -36,13 +36,23 @@ impl DockerfileBuild {
 
 /// The script of a project that writes an image to `$RESULT`. `read_file` returns the text of a file in the checkout.
 pub(super) fn find_own_script(read_file: impl Fn(&str) -> Option<String>) -> Option<Derived<NewBuild>> {
-    let names_result = |text: &str| text.contains("$RESULT") || text.contains("${RESULT");
     OWN_SCRIPTS.into_iter().find_map(|name| {
         let text = read_file(name)?;
         let runs_build =
-            || text.contains("./build\n") && read_file("build").is_some_and(|text| names_result(&text));
-        (names_result(&text) || runs_build()).then(|| run_own_script(name, &text))
+            || text.contains("./build\n") && read_file("build").is_some_and(|text| uses_given_result(&text));
+        (uses_given_result(&text) || runs_build()).then(|| run_own_script(name, &text))
     })
+}
+
+/// Whether a script reads the variable `RESULT` of its caller, and not a variable of its own.
+fn uses_given_result(script: &str) -> bool {
+    let reads_result = |text: &str| {
+        let mut names = text.split('$').skip(1).map(|rest| rest.trim_start_matches('{'));
+        names
+            .any(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next() == Some("RESULT"))
+    };
+    let sets_result = |line: &str| line.split_whitespace().any(|word| word.starts_with("RESULT="));
+    reads_result(script) && !script.lines().any(|line| sets_result(line) && !reads_result(line))
 }
 
 /// The build that runs a script of the project with the interpreter in its first line.
@@ -80,6 +90,8 @@ mod tests {
                 &[("build", writes), ("build-image", "#!/usr/bin/env bash\n${RESULT}")],
                 Some("bash ./build-image"),
             ),
+            (&[("build.sh", "RESULT=${RESULT:-out}\ncp a $RESULT")], Some("sh ./build.sh")),
+            (&[("build.sh", "RESULT=$(make)\necho $RESULT"), ("build", "echo $RESULTS")], None),
             (&[("build.sh", "#!/bin/zsh\n$RESULT")], Some("./build.sh")),
             (&[("build", "make\n"), ("build-go", "sh ./build\n")], None),
         ] {
