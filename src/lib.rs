@@ -85,7 +85,7 @@ use quorate_core::limits;
 pub use quorate_core::{
     anchor, attestation, cluster, error, monitor, nix, oci, policy, project, reason, tlog,
 };
-use quorate_core::{glob, text};
+use quorate_core::{diagnosis, glob, text};
 
 #[cfg(feature = "cli")]
 pub use compat::{edge, webhook};

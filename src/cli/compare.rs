@@ -16,10 +16,10 @@ use crate::ops::compare::{Source, compare};
 use crate::registry::{Access, Registry};
 use crate::report::compare as report;
 
-/// Show the first difference between two images
+/// Show why two images differ
 ///
-/// Compares the configurations and the files in the layers. Compression does not matter. This needs no policy and no votes,
-/// and helps to make a build reproducible.
+/// Compares the configurations and the files in all layers. Lists unexplained files first, and then each cause with the
+/// line that fixes it. Compression does not matter. This needs no policy and no votes.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -55,7 +55,7 @@ impl Command for Arguments {
         let compared = compare(&registry, &self.one, &self.other).await?;
         let error = (!compared.iter().all(report::is_same)).then(|| {
             Error::no("the images differ")
-                .hint("`quorate explain CODE` has the usual cause and the fix of each difference")
+                .hint("apply the fixes, and compare again; `quorate explain CODE` describes a cause")
         });
         Ok(Finished::new(report::CompareReport(compared), error))
     }

@@ -81,7 +81,8 @@ pub mod image {
 
     /// The configuration and the files of an image.
     pub mod contents {
-        pub use crate::image::contents::{config, files, files_left};
+        pub use crate::compat::wrappers::{files, files_left};
+        pub use crate::image::contents::config;
     }
 
     /// Reads and copies images.

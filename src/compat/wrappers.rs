@@ -8,10 +8,14 @@ use url::Url;
 
 use crate::admission::admit::Guard;
 use crate::admission::{self, Webhook};
+use crate::diagnosis::PathSelection;
 use crate::error::Error;
 use crate::http::service::Service;
+use crate::image::contents::{list_built_layer, list_stored_layer};
+use crate::image::outgoing::Outgoing;
 use crate::interrupt::Interrupt;
-use crate::oci::Repository;
+use crate::oci::difference::Files;
+use crate::oci::{Digest, Repository, Store};
 use crate::registry::Registry;
 use crate::registry::tag_writer::{CandidateTag, name_candidates};
 use crate::sigstore::log::{By, Log, Logged, log_envelope, log_message};
@@ -96,4 +100,22 @@ impl Webhook {
     pub fn new(guard: Arc<Guard>, log: admission::Log) -> Arc<Self> {
         Self::with_scope(guard, log, false)
     }
+}
+
+/// The files in a layer. Its first bytes determine the compression. `None` if the store does not have the
+/// layer.
+///
+/// # Errors
+/// When the layer cannot be read, or is not an archive.
+pub async fn files(registry: &Registry, store: impl Into<Store>, layer: Digest) -> Result<Option<Files>, Error> {
+    let listing = list_stored_layer(registry, &store.into(), layer, 0, PathSelection::default()).await?;
+    Ok(listing.map(Files::from))
+}
+
+/// The files in a layer of a build result. The first layer has the number 0.
+///
+/// # Errors
+/// When the layer cannot be read, or is not an archive.
+pub async fn files_left(outgoing: Arc<Outgoing>, at: usize) -> Result<Files, Error> {
+    list_built_layer(outgoing, at, PathSelection::default()).await.map(Files::from)
 }

@@ -2,12 +2,16 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-pub(crate) static SENT: ByteCounter = ByteCounter(AtomicU64::new(0));
-pub(crate) static RECEIVED: ByteCounter = ByteCounter(AtomicU64::new(0));
+pub(crate) static SENT: ByteCounter = ByteCounter::new();
+pub(crate) static RECEIVED: ByteCounter = ByteCounter::new();
 
 pub(crate) struct ByteCounter(AtomicU64);
 
 impl ByteCounter {
+    pub(crate) const fn new() -> Self {
+        Self(AtomicU64::new(0))
+    }
+
     pub(crate) fn add(&self, bytes: usize) {
         self.0.fetch_add(bytes as u64, Relaxed);
     }

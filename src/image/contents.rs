@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use super::outgoing::Outgoing;
 use super::{images, layers};
+use crate::diagnosis::{LayerListing, PathSelection};
 use crate::error::Error;
-use crate::oci::difference::{Contents, Files};
-use crate::oci::tar::TarError;
+use crate::http::traffic::ByteCounter;
+use crate::oci::tar::Reader;
 use crate::oci::unpack::{Packing, Unpacker};
 use crate::oci::{Config, Descriptor, Digest, Store};
 use crate::registry::Registry;
@@ -15,37 +16,38 @@ use crate::registry::Registry;
 /// The largest layer, compressed or not: 8 GiB.
 const MAX_LAYER: u64 = 8 << 30;
 
-/// The files in a layer. Its first bytes determine the compression. `None` if the store does not have the
-/// layer.
-///
-/// # Errors
-/// When the layer cannot be read, or is not an archive.
-pub async fn files(
+/// The bytes of layers that this process has compared, for the progress line.
+pub(crate) static COMPARED: ByteCounter = ByteCounter::new();
+
+/// Lists the selected entries of a stored layer, whose index in its image is `at`. Its first bytes determine the
+/// compression. `None` if the store does not have the layer.
+pub(crate) async fn list_stored_layer(
     registry: &Registry,
-    store: impl Into<Store>,
+    store: &Store,
     layer: Digest,
-) -> Result<Option<Files>, Error> {
+    at: usize,
+    selection: PathSelection,
+) -> Result<Option<LayerListing>, Error> {
     // The layer may be compressed with zstd, which needs much memory. That is only known after the first
     // bytes.
     let _permit = layers::zstd_permit().await?;
     let named = Descriptor { digest: layer, size: MAX_LAYER, ..Descriptor::of("", b"") };
-    let Some(read) = images::read(registry, &store.into(), &named, || Ok(LayerReader::default())).await?
-    else {
-        return Ok(None);
-    };
+    let start = move || Ok(LayerReader::new(LayerListing::new(at, selection.clone())));
+    let Some(read) = images::read(registry, store, &named, start).await? else { return Ok(None) };
     if read.hash.digest() != layer {
         return Err(Error::undecided(format!("the registry returned other content for the layer {layer}")));
     }
     read.content.and_then(LayerReader::finish).map(Some).map_err(|error| incomparable(layer, error))
 }
 
-/// The files in a layer of a build result. The first layer has the number 0.
-///
-/// # Errors
-/// When the layer cannot be read, or is not an archive.
-pub async fn files_left(outgoing: Arc<Outgoing>, at: usize) -> Result<Files, Error> {
+/// Lists the selected entries in a layer of a build result. The first layer has the index 0.
+pub(crate) async fn list_built_layer(
+    outgoing: Arc<Outgoing>,
+    at: usize,
+    selection: PathSelection,
+) -> Result<LayerListing, Error> {
     let read = tokio::task::spawn_blocking(move || {
-        let mut reading = LayerReader::default();
+        let mut reading = LayerReader::new(LayerListing::new(at, selection));
         outgoing.write_layer(at, &mut reading)?;
         reading.finish().map_err(|error| incomparable(at + 1, error))
     });
@@ -82,10 +84,16 @@ pub async fn config(
 struct LayerReader {
     /// The first bytes, until there are enough to determine the compression.
     head: Vec<u8>,
+    /// The empty listing, until the compression is known.
+    listing: LayerListing,
     archive: Option<io::Result<Unpacker<ArchiveFiles>>>,
 }
 
 impl LayerReader {
+    fn new(listing: LayerListing) -> Self {
+        Self { listing, ..Self::default() }
+    }
+
     fn take(&mut self, bytes: &[u8]) {
         if self.archive.is_some() {
             return self.unpack(bytes);
@@ -99,7 +107,8 @@ impl LayerReader {
     /// Determines the compression from the first bytes, and unpacks them.
     fn begin(&mut self) {
         let head = std::mem::take(&mut self.head);
-        self.archive = Some(Ok(Unpacker::new(Packing::of(&head), ArchiveFiles::default())));
+        let files = ArchiveFiles { contents: Reader::new(std::mem::take(&mut self.listing)), length: 0 };
+        self.archive = Some(Ok(Unpacker::new(Packing::of(&head), files)));
         self.unpack(&head);
     }
 
@@ -112,7 +121,7 @@ impl LayerReader {
     }
 
     /// The files in the layer.
-    fn finish(mut self) -> io::Result<Files> {
+    fn finish(mut self) -> io::Result<LayerListing> {
         if self.archive.is_none() {
             self.begin();
         }
@@ -137,7 +146,7 @@ impl Write for LayerReader {
 /// Receives the uncompressed archive of a layer.
 #[derive(Default)]
 struct ArchiveFiles {
-    contents: Contents,
+    contents: Reader<LayerListing>,
     length: u64,
 }
 
@@ -147,7 +156,8 @@ impl Write for ArchiveFiles {
         if self.length > MAX_LAYER {
             return Err(io::Error::other(format!("it contains more than {MAX_LAYER} bytes")));
         }
-        self.contents.take(bytes).map_err(|error: TarError| io::Error::other(error))?;
+        COMPARED.add(bytes.len());
+        self.contents.take(bytes).map_err(io::Error::other)?;
         Ok(bytes.len())
     }
 

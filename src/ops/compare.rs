@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures_util::future::{try_join, try_join_all};
 
-use super::difference::{ComparedImage, Layers};
+use super::difference::{ComparedImage, Comparison, Layers};
 use crate::error::Error;
 use crate::image::built::Built;
 use crate::image::images;
@@ -36,43 +36,46 @@ pub async fn compare(registry: &Registry, one: &Source, other: &Source) -> Resul
     let all: BTreeSet<&Platform> = ours.keys().chain(theirs.keys()).collect();
     // An image for one platform is not compared with the other platforms of an index.
     let is_compared = |platform: &&Platform| {
-        let is_single_other =
-            |side: &BTreeMap<Platform, ComparedImage>| side.len() == 1 && !side.contains_key(*platform);
+        let is_single_other = |side: &ImagesByPlatform| side.len() == 1 && !side.contains_key(*platform);
         !is_single_other(&ours) && !is_single_other(&theirs) || ours.len() + theirs.len() == 2
     };
-    let compared = all.into_iter().filter(is_compared).map(async |platform| {
-        let (ours, theirs) = (ours.get(platform), theirs.get(platform));
-        let differences = if let (Some(ours), Some(theirs)) = (ours, theirs) {
-            ours.differences(registry, theirs).await?
+    let mut pairs = Vec::new();
+    for platform in all.into_iter().filter(is_compared) {
+        // An index can have several images for a platform. Each of them is compared.
+        let sides = [&ours, &theirs].map(|side| side.get(platform).map_or(&[][..], Vec::as_slice));
+        let pair_at = |at: usize| (platform, sides.map(|images| images.get(at).or(images.last())));
+        pairs.extend((0..sides[0].len().max(sides[1].len())).map(pair_at));
+    }
+    let mut splits = Vec::new();
+    // One comparison at a time bounds the memory.
+    for &(platform, sides) in &pairs {
+        let Comparison { differences, causes } = if let [Some(ours), Some(theirs)] = sides {
+            ours.compare_with(registry, theirs, pairs.len()).await?
         } else {
-            let there =
-                |side: Option<&ComparedImage>| if side.is_some() { "there" } else { "not there" }.to_owned();
-            let at = platform.to_string();
-            vec![Difference { cause: Cause::Fields, at, ours: there(ours), theirs: there(theirs) }]
+            let [ours, theirs] = sides.map(|side| if side.is_some() { "there" } else { "not there" }.to_owned());
+            Comparison::of_unexplained(Difference { cause: Cause::Fields, at: platform.to_string(), ours, theirs })
         };
-        let config = |side: Option<&ComparedImage>| side.map(|side| side.config.digest);
-        let nothing = Digest::of(b"");
-        Ok::<_, Error>(Split {
-            platform: platform.clone(),
-            builders: Vec::new(),
-            ours: config(ours).unwrap_or(nothing),
-            theirs: config(theirs).unwrap_or(nothing),
-            differences,
-        })
-    });
-    try_join_all(compared).await
+        let [ours, theirs] = sides.map(|side| side.map_or_else(|| Digest::of(b""), |side| side.config.digest));
+        splits.push(Split { platform: platform.clone(), builders: Vec::new(), ours, theirs, differences, causes });
+    }
+    Ok(splits)
 }
 
-async fn open(registry: &Registry, source: &Source) -> Result<BTreeMap<Platform, ComparedImage>, Error> {
+type ImagesByPlatform = BTreeMap<Platform, Vec<ComparedImage>>;
+
+/// Reads the image that a build has left.
+pub(super) async fn open_built_image(registry: &Registry, built: &Built) -> Result<ComparedImage, Error> {
+    let how = How { store_root: PathBuf::from("/"), gzip: false, run: false, system: None };
+    let outgoing = Arc::new(Outgoing::of(registry, built, &how).await?);
+    let (manifest, config) = (outgoing.manifest.clone(), outgoing.config_bytes()?);
+    ComparedImage::new(Some(manifest), &config, Layers::Built(outgoing)).ok_or_else(|| unreadable(&built.to_string()))
+}
+
+async fn open(registry: &Registry, source: &Source) -> Result<ImagesByPlatform, Error> {
     match source {
         Source::Built(built) => {
-            let how = How { store_root: PathBuf::from("/"), gzip: false, run: false, system: None };
-            let outgoing = Arc::new(Outgoing::of(registry, built, &how).await?);
-            let platform = outgoing.config.platform.clone();
-            let (manifest, config) = (outgoing.manifest.clone(), outgoing.config_bytes()?);
-            let image = ComparedImage::new(Some(manifest), &config, Layers::Built(outgoing));
-            let image = image.ok_or_else(|| unreadable(&built.to_string()))?;
-            Ok([(platform, image)].into())
+            let image = open_built_image(registry, built).await?;
+            Ok([(image.config.platform.clone(), vec![image])].into())
         }
         Source::Place(place) => {
             let raw = images::find(registry, place).await?;
@@ -98,7 +101,10 @@ async fn open(registry: &Registry, source: &Source) -> Result<BTreeMap<Platform,
                     Manifest::parse(raw.bytes).map_err(|error| unreadable(&named).because(error))?;
                 image(registry, &store, manifest, &named).await
             });
-            let images: BTreeMap<_, _> = try_join_all(each).await?.into_iter().flatten().collect();
+            let mut images = ImagesByPlatform::new();
+            for (platform, image) in try_join_all(each).await?.into_iter().flatten() {
+                images.entry(platform).or_default().push(image);
+            }
             // Two sources without images do not count as equal.
             if images.is_empty() { Err(unreadable(&named)) } else { Ok(images) }
         }

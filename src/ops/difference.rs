@@ -1,19 +1,45 @@
-//! Compares two images: the fields of their configurations, and the files of the first layer that differs.
+//! Compares two images: the fields of their configurations, and the files of all layers that differ.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::future::try_join;
 use serde_json::Value;
 
+use crate::diagnosis::{BuiltImage, CauseGroup, Diagnosis, DifferingEntry, LayerListing, LayerPair, PathSelection};
 use crate::error::Error;
-use crate::image::contents;
+use crate::image::contents::{list_built_layer, list_stored_layer};
 use crate::image::layers::{self, Depth};
 use crate::image::outgoing::Outgoing;
-use crate::oci::difference::{Cause, Difference, Files, archives, fields};
+use crate::oci::difference::{Cause, Difference, fields};
 use crate::oci::json::{Shape, parse};
 use crate::oci::{Config, Descriptor, Digest, Manifest, Store};
 use crate::reason::Mismatch;
 use crate::registry::Registry;
+
+/// The most pairs of layers that are read. Runtimes mount at most 128 layers.
+const MAX_COMPARED_LAYERS: usize = 256;
+
+/// How two images differ.
+#[derive(Default)]
+pub(super) struct Comparison {
+    /// The fields that differ, and the most severe difference of each layer.
+    pub(super) differences: Vec<Difference>,
+    pub(super) causes: Vec<CauseGroup>,
+}
+
+impl Comparison {
+    /// The result for images that could not be compared.
+    pub(super) fn of_unexplained(difference: Difference) -> Self {
+        let differences = vec![difference];
+        Self { causes: CauseGroup::of_unexplained(&differences), differences }
+    }
+
+    /// The result for images with the same files and the same configuration.
+    pub(super) fn of_equal_images(differences: Vec<Difference>) -> Self {
+        Self { differences, causes: Vec::new() }
+    }
+}
 
 /// An image whose configuration could be read.
 pub(super) struct ComparedImage {
@@ -37,46 +63,74 @@ impl ComparedImage {
         Some(Self { manifest, config: Config::parse(config).ok()?, document, layers })
     }
 
-    /// The differences between two images. If their configurations differ, only the first layer that differs is
-    /// read.
-    pub(super) async fn differences(
+    pub(super) fn as_built(&self) -> BuiltImage<'_> {
+        BuiltImage { config: &self.document, diff_ids: &self.config.diff_ids, manifest: self.manifest.as_ref() }
+    }
+
+    /// Compares two images. The report has this many `comparisons` in all.
+    pub(super) async fn compare_with(
         &self,
         registry: &Registry,
         theirs: &Self,
-    ) -> Result<Vec<Difference>, Error> {
+        comparisons: usize,
+    ) -> Result<Comparison, Error> {
+        let mut differences = Vec::new();
         if self.config.digest == theirs.config.digest {
-            let Some(manifest) = &theirs.manifest else { return Ok(Vec::new()) };
-            // Other blobs for the same configuration may have another compression, or forged content.
-            let digests =
-                |manifest: &Manifest| manifest.layers.iter().map(|layer| layer.digest).collect::<Vec<_>>();
-            if self.manifest.as_ref().is_some_and(|ours| digests(ours) != digests(manifest)) {
-                let (ours, others) =
-                    try_join(self.check_layers(registry), theirs.check_layers(registry)).await?;
-                if let Some(cause) = ours.iter().chain(&others).map(|(cause, _)| *cause).min() {
-                    let [ours, theirs] = [ours, others].map(|side| {
-                        side.map_or_else(|| "as in the configuration".to_owned(), |(_, detail)| detail)
-                    });
-                    return Ok(vec![Difference { cause, at: "layers".to_owned(), ours, theirs }]);
-                }
+            let Some(manifest) = &theirs.manifest else { return Ok(Comparison::default()) };
+            match self.find_forged_layers(registry, theirs).await? {
+                Some(forged) if forged.cause == Cause::Files => differences.push(forged),
+                Some(unreadable) => return Ok(Comparison::of_unexplained(unreadable)),
+                None => return Ok(Comparison::of_equal_images(self.manifest_differences(manifest))),
             }
-            return Ok(self.manifest_differences(manifest));
         }
+        let mut diagnosis = Diagnosis::new([self.as_built(), theirs.as_built()], comparisons);
+        differences.iter().for_each(|forged| diagnosis.add_unexplained(DifferingEntry::from(forged)));
+        differences.extend(self.field_differences(theirs));
+        let pairs = diagnosis.layer_pairs();
+        let first_other = pairs.iter().position(|pair| pair.has_other_diff_ids);
+        for (number, pair) in pairs.iter().take(MAX_COMPARED_LAYERS).enumerate() {
+            let found = match compare_layers(registry, [self, theirs], pair, &mut diagnosis).await {
+                Ok(found) => found,
+                Err(error) if Some(number) == first_other => return Err(error),
+                // The images differ in any case. The error is not shown: an image JSON can name any file as a layer.
+                Err(_) => vec![unknown(&self.name_layers(pair), "cannot be read".to_owned())],
+            };
+            if let [unread] = &found[..] {
+                diagnosis.add_unexplained(unread.into());
+            }
+            differences.extend(found);
+        }
+        if pairs.len() > MAX_COMPARED_LAYERS {
+            let unread = unknown("layers", format!("only {MAX_COMPARED_LAYERS} of {} were compared", pairs.len()));
+            diagnosis.add_unexplained((&unread).into());
+            differences.push(unread);
+        }
+        Ok(Comparison { differences, causes: diagnosis.finish() })
+    }
+
+    /// Other blobs for the same configuration may have another compression, or forged content.
+    async fn find_forged_layers(&self, registry: &Registry, theirs: &Self) -> Result<Option<Difference>, Error> {
+        let digests = |image: &Self| {
+            image.manifest.as_ref().map(|manifest| manifest.layers.iter().map(|layer| layer.digest).collect::<Vec<_>>())
+        };
+        if digests(self).is_none_or(|ours| Some(ours) == digests(theirs)) {
+            return Ok(None);
+        }
+        let (ours, others) = try_join(self.check_layers(registry), theirs.check_layers(registry)).await?;
+        let cause = ours.iter().chain(&others).map(|(cause, _)| *cause).min();
+        let [ours, theirs] = [ours, others]
+            .map(|side| side.map_or_else(|| "as in the configuration".to_owned(), |(_, detail)| detail));
+        Ok(cause.map(|cause| Difference { cause, at: "layers".to_owned(), ours, theirs }))
+    }
+
+    fn field_differences(&self, theirs: &Self) -> Vec<Difference> {
         let mut found = fields("config", &self.document, &theirs.document);
         found.retain(|difference| !difference.at.starts_with("config/rootfs/"));
-        let (ours, others) = (&self.config.diff_ids, &theirs.config.diff_ids);
-        if ours.len() != others.len() {
-            found.push(Difference {
-                cause: Cause::Files,
-                at: "layers".to_owned(),
-                ours: ours.len().to_string(),
-                theirs: others.len().to_string(),
-            });
+        let [ours, theirs] = [self, theirs].map(|image| image.config.diff_ids.len().to_string());
+        if ours != theirs {
+            found.push(Difference { cause: Cause::Files, at: "layers".to_owned(), ours, theirs });
         }
-        if let Some(at) = ours.iter().zip(others).position(|(one, other)| one != other) {
-            let what = format!("layer {} of {}", at + 1, ours.len());
-            found.extend(self.layer(registry, theirs, at, &what).await?);
-        }
-        Ok(found)
+        found
     }
 
     /// Compares the stored layers with the configuration. Returns the cause and the description of a mismatch.
@@ -93,34 +147,13 @@ impl ComparedImage {
         }))
     }
 
-    async fn layer(
-        &self,
-        registry: &Registry,
-        theirs: &Self,
-        at: usize,
-        what: &str,
-    ) -> Result<Vec<Difference>, Error> {
-        let (Some(ours), Some(others)) = (self.stored_digest(at), theirs.stored_digest(at)) else {
-            return Ok(Vec::new());
-        };
-        let whole = |cause| Difference {
-            cause,
-            at: what.to_owned(),
-            ours: ours.to_string(),
-            theirs: others.to_string(),
-        };
-        let (one, other) = (self.files(registry, at).await?, theirs.files(registry, at).await?);
-        let (Some(one), Some(other)) = (one, other) else {
-            let missing = Difference {
-                theirs: format!("{others}, which is not in the registry"),
-                ..whole(Cause::Unknown)
-            };
-            return Ok(vec![missing]);
-        };
-        let file = archives(&one, &other);
-        let cause = file.cause;
-        let at = if file.at.is_empty() { what.to_owned() } else { format!("{what}: {}", file.at) };
-        Ok(vec![whole(cause), Difference { at, ..file }])
+    fn name_layers(&self, pair: &LayerPair) -> String {
+        let (layers, total) = (&pair.layers[0], self.config.diff_ids.len());
+        match layers.len() {
+            0 => "further layers".to_owned(),
+            1 => format!("layer {} of {total}", layers.end),
+            _ => format!("layers {} to {} of {total}", layers.start + 1, layers.end),
+        }
     }
 
     /// The digest of a layer as it is stored. Without a manifest, the layer is looked up uncompressed.
@@ -129,14 +162,26 @@ impl ComparedImage {
         named.map(|layer| layer.digest).or_else(|| self.config.diff_ids.get(at).copied())
     }
 
-    async fn files(&self, registry: &Registry, at: usize) -> Result<Option<Files>, Error> {
-        match &self.layers {
-            Layers::Built(outgoing) => contents::files_left(outgoing.clone(), at).await.map(Some),
-            Layers::Store(store) => match self.stored_digest(at) {
-                Some(stored_digest) => contents::files(registry, store, stored_digest).await,
-                None => Ok(None),
-            },
+    /// The selected entries of some layers, merged. `None` if the store lacks one of them.
+    pub(super) async fn list_layers(
+        &self,
+        registry: &Registry,
+        layers: Range<usize>,
+        selection: PathSelection,
+    ) -> Result<Option<LayerListing>, Error> {
+        let mut merged = LayerListing::new(layers.start, selection);
+        for at in layers {
+            let listing = match (&self.layers, self.stored_digest(at)) {
+                (Layers::Built(outgoing), _) => Some(list_built_layer(outgoing.clone(), at, merged.selection()).await?),
+                (Layers::Store(store), Some(digest)) => {
+                    list_stored_layer(registry, store, digest, at, merged.selection()).await?
+                }
+                (Layers::Store(_), None) => None,
+            };
+            let Some(listing) = listing else { return Ok(None) };
+            merged.merge_upper(listing);
         }
+        Ok(Some(merged))
     }
 
     /// The differences between two manifests with the same configuration.
@@ -158,6 +203,42 @@ impl ComparedImage {
         let document = |manifest: &Manifest| parse(manifest.bytes(), &Shape::Any).unwrap_or_default();
         fields("manifest", &document(manifest), &document(theirs))
     }
+}
+
+/// Adds the entries of a pair of layers to a diagnosis. Returns the difference of the blobs and that of the most important
+/// entry, or only the difference of the blobs if a store lacks one of them.
+async fn compare_layers(
+    registry: &Registry,
+    images: [&ComparedImage; 2],
+    pair: &LayerPair,
+    diagnosis: &mut Diagnosis<'_>,
+) -> Result<Vec<Difference>, Error> {
+    let name = images[0].name_layers(pair);
+    let [ours, theirs] = [0, 1].map(|side| {
+        let top = pair.layers[side].clone().next_back().and_then(|at| images[side].stored_digest(at));
+        top.map_or_else(|| "no layer".to_owned(), |digest| digest.to_string())
+    });
+    let mut comparison = diagnosis.compare_layers(pair);
+    let list = |side: usize, selection| images[side].list_layers(registry, pair.layers[side].clone(), selection);
+    while let Some(selection) = comparison.next_window() {
+        let Some(one) = list(0, selection).await? else {
+            let ours = format!("{ours}, which is not in the registry");
+            return Ok(vec![Difference { cause: Cause::Unknown, at: name, ours, theirs }]);
+        };
+        let Some(other) = list(1, one.selection()).await? else {
+            let theirs = format!("{theirs}, which is not in the registry");
+            return Ok(vec![Difference { cause: Cause::Unknown, at: name, ours, theirs }]);
+        };
+        comparison.add_window([&one, &other]);
+    }
+    while let Some((side, layers, selection)) = comparison.next_lookup() {
+        // Without the lower layers, the entries stay unexplained.
+        let listing = images[side].list_layers(registry, layers, selection).await;
+        comparison.add_lookup(side, &listing.ok().flatten().unwrap_or_default());
+    }
+    let Some(entry) = comparison.finish() else { return Ok(Vec::new()) };
+    let at = if entry.at.is_empty() { name.clone() } else { format!("{name}: {}", entry.at) };
+    Ok(vec![Difference { cause: entry.cause, at: name, ours, theirs }, Difference { at, ..entry }])
 }
 
 pub(super) fn unknown(what: &str, why: String) -> Difference {

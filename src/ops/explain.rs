@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::difference::{ComparedImage, Layers, unknown};
+use super::difference::{ComparedImage, Comparison, Layers, unknown};
 use crate::attestation::Claim;
 use crate::error::Error;
 use crate::image::contents;
@@ -40,16 +40,17 @@ pub(super) async fn explain(
         let ours = row.digest.and_then(|digest| judged_image(parts, digest, &store));
         let Some(ours) = ours else { continue };
         let config = ours.config.digest;
-        for (other, builders) in
-            other_results(policy, evidence, verdict, row, config).into_iter().take(MAX_COMPARED_PER_PLATFORM)
-        {
-            let differences = compare(registry, repository, &ours, other).await.unwrap_or_else(|error| {
+        let others = other_results(policy, evidence, verdict, row, config);
+        let comparisons = verdict.platforms.len() * others.len().min(MAX_COMPARED_PER_PLATFORM);
+        for (other, builders) in others.into_iter().take(MAX_COMPARED_PER_PLATFORM) {
+            let compared = compare(registry, repository, &ours, other, comparisons).await;
+            let Comparison { differences, causes } = compared.unwrap_or_else(|error| {
                 let why = error.causes().into_iter().next_back().unwrap_or_default();
-                vec![unknown("the other image", format!("{error}: {why}"))]
+                Comparison::of_unexplained(unknown("the other image", format!("{error}: {why}")))
             });
             let platform = row.platform.clone();
             let builders = builders.into_iter().map(str::to_owned).collect();
-            splits.push(Split { platform, builders, ours: config, theirs: other.config, differences });
+            splits.push(Split { platform, builders, ours: config, theirs: other.config, differences, causes });
         }
     }
     splits
@@ -98,14 +99,15 @@ async fn compare(
     repository: &Repository,
     ours: &ComparedImage,
     other: OtherResult,
-) -> Result<Vec<Difference>, Error> {
+    comparisons: usize,
+) -> Result<Comparison, Error> {
     let manifest = match other.manifest {
         Some(digest) => registry.manifest(&repository.at_digest(digest)).await?,
         None => None,
     };
     let manifest = manifest.and_then(|raw| Manifest::parse(raw.bytes).ok());
     if other.config == ours.config.digest {
-        return Ok(match &manifest {
+        return Ok(Comparison::of_equal_images(match &manifest {
             Some(theirs) => ours.manifest_differences(theirs),
             None if other.manifest.is_some() => vec![absent("manifest", other.manifest)],
             None => vec![Difference {
@@ -114,15 +116,15 @@ async fn compare(
                 ours: "the same configuration".to_owned(),
                 theirs: "the same configuration".to_owned(),
             }],
-        });
+        }));
     }
     let store = Store::Repository(repository.clone());
     let Some(config) = contents::config(registry, &store, other.config).await? else {
-        return Ok(vec![absent("configuration", Some(other.config))]);
+        return Ok(Comparison::of_unexplained(absent("configuration", Some(other.config))));
     };
     match ComparedImage::new(manifest, &config, Layers::Store(store)) {
-        Some(theirs) => ours.differences(registry, &theirs).await,
-        None => Ok(vec![unknown("the other configuration", "it is malformed".to_owned())]),
+        Some(theirs) => ours.compare_with(registry, &theirs, comparisons).await,
+        None => Ok(Comparison::of_unexplained(unknown("the other configuration", "it is malformed".to_owned()))),
     }
 }
 

@@ -18,6 +18,7 @@
 
 mod build_log;
 mod checkout;
+pub(crate) mod committed_files;
 mod flake_build;
 mod git;
 pub(crate) mod id_mapping;

@@ -2,9 +2,10 @@
 
 use serde_json::Value;
 
+use super::causes::{CauseJson, list_causes};
 use super::json::{document, json_types};
 use super::render::Render;
-use super::split::{Split, differences};
+use super::split::{Split, describe_differences};
 use super::style::{Style, wrap};
 use crate::oci::difference::Cause;
 
@@ -25,7 +26,7 @@ pub fn text(compared: &[Split]) -> String {
             (false, _) => ("≠", format!("{}: {}", split.cause().code(), split.cause().text())),
         };
         wrap(&mut text, &format!("{sign} {platform}  "), 2, &line);
-        text.push_str(&differences(&split.differences, ["one  ", "other"]));
+        text.push_str(&describe_differences(split, ["one  ", "other"]));
     }
     text.trim_end().to_owned()
 }
@@ -42,7 +43,9 @@ json_types! {
         /// The most severe difference. For equal images, it is about their compression.
         cause: Option<&'static str> as Codes(crate::reason::Cause::TOPICS),
         config_digest: PairJson,
+        /// The fields that differ, and the most severe difference of each layer.
         differences: Vec<ChangeJson<'a>>,
+        causes: Vec<CauseJson> as AddedLater,
     }
     struct PairJson { one: String as Digest, other: String as Digest }
     struct ChangeJson<'a> {
@@ -68,6 +71,7 @@ pub fn json(compared: &[Split]) -> Value {
             cause: (!split.differences.is_empty()).then(|| split.cause().code()),
             config_digest: PairJson { one: split.ours.to_string(), other: split.theirs.to_string() },
             differences: differences.collect(),
+            causes: list_causes(&split.causes),
         }
     });
     let body = CompareJson { same: compared.iter().all(is_same), platforms: platforms.collect() };

@@ -6,6 +6,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use super::causes::describe_causes;
 use super::document::{Document, Field, Table};
 use super::split::Split;
 use super::style::{Headline, Mark};
@@ -197,7 +198,11 @@ impl Page {
         }));
         self.markup("<h2>").text(&format!("{}: the image of {} differs", split.platform, split.who()));
         self.markup("</h2>\n<p>").code(split.cause().code()).text(" ").text(split.cause().text());
-        self.markup("</p>\n").table(&Table(rows))
+        self.markup("</p>\n").table(&Table(rows));
+        if !split.causes.is_empty() {
+            self.preformatted(&describe_causes(&split.causes, 0, ["image ", "theirs"]));
+        }
+        self
     }
 
     /// A part of a page.

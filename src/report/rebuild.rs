@@ -8,11 +8,13 @@ use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
+use super::causes::{CauseJson, describe_causes, list_causes};
 use super::json::{json_types, value};
 use super::markdown::escape;
 use super::render::{Render, StepOutputs};
 use super::style::{Style, count, shortened, wrap};
 use crate::attestation::Commit;
+use crate::diagnosis::CauseGroup;
 use crate::error::{Error, Kind};
 use crate::oci::{Repository, System};
 use crate::policy::rejected_votes::RejectedVote;
@@ -102,6 +104,10 @@ json_types! {
         hint: Option<String>,
         /// The two images of a difference, or the log of a failed build.
         files: Vec<String>,
+        /// The differences between the two images, by cause.
+        causes: Vec<CauseJson> as AddedLater,
+        #[serde(skip)]
+        groups: Vec<CauseGroup>,
         /// The last lines of the log of a failed build.
         log: Vec<String>,
     }
@@ -136,6 +142,8 @@ impl Row {
             detail: String::new(),
             hint: None,
             files: Vec::new(),
+            causes: Vec::new(),
+            groups: Vec::new(),
             log: Vec::new(),
         }
     }
@@ -172,6 +180,10 @@ impl Row {
         } else {
             Self { hint, ..self.with(Progress::Waiting, format!("{WAITING}; {detail}")) }
         }
+    }
+
+    pub(crate) fn with_causes(self, groups: Vec<CauseGroup>) -> Self {
+        Self { causes: list_causes(&groups), groups, ..self }
     }
 
     pub(crate) fn with_log(self, log: Vec<String>) -> Self {
@@ -289,6 +301,7 @@ impl Render for Rebuilt {
                 let mut line = String::new();
                 wrap(&mut line, &format!("{sign} {name:names$}  {platform:platforms$}  "), 4, &detail);
                 text.push_str(&line.replacen(sign, &style.paint(color, sign), 1));
+                text.push_str(&describe_causes(&row.groups, 4, ["one  ", "other"]));
                 for line in &row.log {
                     let _ = writeln!(text, "    | {line}");
                 }

@@ -2,8 +2,10 @@
 
 use std::fmt::Write as _;
 
+use super::causes::{CauseJson, describe_causes, list_causes};
 use super::json::json_types;
 pub use crate::compat::report::split::*;
+use crate::diagnosis::CauseGroup;
 use crate::oci::difference::{Cause, Difference};
 use crate::oci::{Digest, Platform};
 use crate::text::in_line;
@@ -23,6 +25,9 @@ pub struct Split {
     pub theirs: Digest,
     /// The differences, as far as both images could be read.
     pub differences: Vec<Difference>,
+    /// All differences, by cause. It is empty if the images have the same files and configuration.
+    #[doc(hidden)]
+    pub causes: Vec<CauseGroup>,
 }
 
 impl Split {
@@ -45,15 +50,18 @@ pub fn text(splits: &[Split]) -> String {
         let who = in_line(&split.who());
         let line = format!("{} image of {who}: {}: {}", split.platform, cause.code(), cause.text());
         wrap(&mut text, "≠ ", 2, &line);
-        text.push_str(&differences(&split.differences, ["image ", "theirs"]));
+        text.push_str(&describe_differences(split, ["image ", "theirs"]));
     }
     text
 }
 
 /// The differences, with a name for each side.
-pub(super) fn differences(all: &[Difference], [one, other]: [&str; 2]) -> String {
+pub(super) fn describe_differences(split: &Split, [one, other]: [&str; 2]) -> String {
+    if !split.causes.is_empty() {
+        return describe_causes(&split.causes, 2, [one, other]);
+    }
     let mut text = String::new();
-    for Difference { at, ours, theirs, cause } in all {
+    for Difference { at, ours, theirs, cause } in &split.differences {
         let at = if at.is_empty() { cause.code() } else { at };
         let [at, ours, theirs] = [at, ours, theirs].map(|text| shortened(&in_line(text)));
         let _ = writeln!(text, "    {at}\n      {one} {ours}\n      {other} {theirs}");
@@ -69,6 +77,7 @@ json_types! {
         detail: &'static str,
         config_digest: SidesJson,
         differences: Vec<DifferenceJson<'a>>,
+        causes: Vec<CauseJson> as AddedLater,
     }
     struct SidesJson { ours: String as Digest, theirs: String as Digest }
     struct DifferenceJson<'a> { cause: &'static str as Reason, at: &'a str, ours: &'a str, theirs: &'a str }
@@ -89,5 +98,6 @@ pub(crate) fn split_json(split: &Split) -> SplitJson<'_> {
         detail: split.cause().text(),
         config_digest: SidesJson { ours: split.ours.to_string(), theirs: split.theirs.to_string() },
         differences: differences.collect(),
+        causes: list_causes(&split.causes),
     }
 }

@@ -1,4 +1,4 @@
-//! The progress line on a terminal: the elapsed time, and the amount of data sent and received.
+//! The progress line on a terminal: the elapsed time, and the amount of data sent, received and compared.
 
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use crate::http::traffic::{RECEIVED, SENT};
+use crate::image::contents::COMPARED;
 
 /// Shorter runs show no progress.
 const SHOW_AFTER: Duration = Duration::from_secs(2);
@@ -19,7 +20,7 @@ pub(crate) async fn show() {
     let begin = Instant::now();
     tokio::time::sleep(SHOW_AFTER).await;
     loop {
-        print_line(&line(begin.elapsed(), SENT.total(), RECEIVED.total()));
+        print_line(&line(begin.elapsed(), SENT.total(), RECEIVED.total(), COMPARED.total()));
         tokio::time::sleep(UPDATE_INTERVAL).await;
     }
 }
@@ -38,9 +39,9 @@ pub(crate) fn clear() {
     }
 }
 
-fn line(time: Duration, sent: u64, received: u64) -> String {
+fn line(time: Duration, sent: u64, received: u64, compared: u64) -> String {
     let mut line = format!("… {} s", time.as_secs());
-    for (bytes, what) in [(sent, "sent"), (received, "received")] {
+    for (bytes, what) in [(sent, "sent"), (received, "received"), (compared, "compared")] {
         // Small transfers, such as manifests, are not worth showing.
         if bytes >= 100_000 {
             let _ = write!(line, ", {}.{} MB {what}", bytes / 1_000_000, bytes / 100_000 % 10);
@@ -56,7 +57,8 @@ mod tests {
     #[test]
     fn the_line_has_the_time_and_large_transfers() {
         let after = Duration::from_millis(12_900);
-        assert_eq!(line(after, 0, 99_999), "… 12 s");
-        assert_eq!(line(after, 34_560_000, 100_000), "… 12 s, 34.5 MB sent, 0.1 MB received");
+        assert_eq!(line(after, 0, 99_999, 0), "… 12 s");
+        assert_eq!(line(after, 0, 0, 1_250_000_000), "… 12 s, 1250.0 MB compared");
+        assert_eq!(line(after, 34_560_000, 100_000, 0), "… 12 s, 34.5 MB sent, 0.1 MB received");
     }
 }

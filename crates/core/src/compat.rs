@@ -2,6 +2,8 @@
 //!
 //! Each module here completes the module of the same path, which imports it with one line.
 
+pub(crate) mod oci_difference;
+
 pub(crate) mod policy {
     /// The decision, and its inputs.
     pub mod decide {

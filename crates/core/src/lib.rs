@@ -21,6 +21,8 @@ pub mod anchor;
 pub mod attestation;
 pub mod cluster;
 mod compat;
+#[doc(hidden)]
+pub mod diagnosis;
 pub mod error;
 #[doc(hidden)]
 pub mod gather;

@@ -42,6 +42,8 @@ limits! {
     MAX_VOTE_FILES_BYTES: usize = 16 << 20, "size of votes from files";
     /// The most bytes of an offline bundle, as of any manifest.
     MAX_PACK_BYTES: usize = 4 << 20, "offline bundle";
+    /// The most entries of one kind that a comparison lists. It counts all of them.
+    MAX_LISTED_DIFFERENCES: usize = 2_000, "listed differences of one kind, such as unexplained programs";
     /// The most output of zstd for each further byte of input, similar to DEFLATE. Callers only check their deadline
     /// between two pieces, so no piece may take minutes.
     MAX_ZSTD_RATIO: u64 = 1_100, "decompressed zstd layer above 1 GiB, in multiples of the layer";

@@ -10,9 +10,15 @@ pub use explanation::{Explanation, Topic};
 #[doc(hidden)]
 pub use table::{
     AttachmentCode, FindingCode, NodeCode, PackCode, PushCode, RebuildCode, RegistryCode, ServiceCode,
-    WeakSpotCode, all_topics,
+    WeakSpotCode,
 };
 pub use table::{Cause, Fault, Mismatch, Note, Reason};
+
+/// All topics: those of the table, and the causes of differences.
+#[doc(hidden)]
+pub fn all_topics() -> impl Iterator<Item = &'static Topic> {
+    table::list_topics().chain([&crate::diagnosis::DifferenceCause::TOPIC])
+}
 
 impl Reason {
     /// Whether only this tag stays, while the other tags of the release move.

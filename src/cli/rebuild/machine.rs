@@ -21,7 +21,7 @@ use crate::rebuild::sandbox::Sandbox;
 /// Folders with the open files of this process.
 const DESCRIPTOR_FOLDERS: [&str; 2] = ["/dev/fd", "/proc/self/fd"];
 
-#[derive(Args)]
+#[derive(Args, Clone)]
 #[command(next_help_heading = "Build")]
 pub(super) struct MachineArguments {
     /// Command that writes the image to `$RESULT`
@@ -66,6 +66,12 @@ pub(super) struct MachineArguments {
 impl MachineArguments {
     pub(super) fn has_fixed_recipe(&self) -> bool {
         self.build.is_some() || self.package.is_some()
+    }
+
+    /// These options with a command, if they name no build.
+    pub(super) fn or_command(&self, command: &str) -> Self {
+        let build = if self.has_fixed_recipe() { self.build.clone() } else { Some(command.to_owned()) };
+        Self { build, ..self.clone() }
     }
 
     /// The binary caches of a flake's build.

@@ -1,6 +1,7 @@
 //! `quorate rebuild`.
 
 mod logins;
+mod check;
 mod machine;
 mod scope;
 mod secrets;
@@ -55,6 +56,7 @@ use secrets::Secrets;
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
+  quorate rebuild --check --network
   quorate rebuild --policy quorate.toml --key home.key --every 10m
   quorate rebuild --policy quorate.toml --key home.key --network --build 'sh ./build-image'
   quorate rebuild --policy quorate.toml --builder home --build-only builds
@@ -78,6 +80,17 @@ pub(super) struct Arguments {
     /// Folder for git mirrors and builds [default: ~/.local/state/quorate/rebuild]
     #[arg(long, value_name = "DIR", env = "QUORATE_REBUILD_STATE")]
     state: Option<PathBuf>,
+    /// Build this checkout twice, and print why the images differ
+    ///
+    /// Builds the commit `HEAD` in the sandbox, under different conditions, and also warns about inputs without a fixed
+    /// version. Needs no key, policy or registry. The default of `--build` is `sh ./build-image`.
+    #[arg(
+        long,
+        value_parser = BoolishValueParser::new(),
+        env = "QUORATE_REBUILD_CHECK",
+        conflicts_with_all = ["images", "source", "every", "dry_run", "build_only", "sign_only"]
+    )]
+    check: bool,
     /// Print the work, but build and sign nothing
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_DRY_RUN")]
     dry_run: bool,
@@ -120,14 +133,14 @@ pub(super) struct Arguments {
 
 impl Command for Arguments {
     const HELP: &[HelpPage] =
-        &[HelpPage::new("rebuild", &["images", "policy", "key", "build", "every", "dry_run"])
+        &[HelpPage::new("rebuild", &["images", "policy", "key", "build", "every", "check", "dry_run"])
             .with_policy_help("Policy file (required without `--source`)")];
 
     fn settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
-            media_type: report::rebuild::MEDIA_TYPE,
+            media_type: if self.check { report::rebuild_check::MEDIA_TYPE } else { report::rebuild::MEDIA_TYPE },
             time_limit: None,
-            shows_progress: false,
+            shows_progress: self.check,
             ..defaults
         }
     }
@@ -152,6 +165,9 @@ impl Command for Arguments {
         let path = self.state.clone().or_else(|| files::state("rebuild"));
         let path =
             path.ok_or_else(|| Error::request("this user has no home folder").hint("add `--state DIR`"))?;
+        if self.check {
+            return Box::pin(self.check_checkout(&path, session)).await;
+        }
         let mut folder = StateFolder::open(&path)?;
         // A service only retries in its first run.
         let mut retry = self.retry;

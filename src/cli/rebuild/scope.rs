@@ -172,7 +172,7 @@ impl ScopeArguments {
         Ok(vec![(address(url), uri)])
     }
 
-    fn systems(&self, builder: Option<&Builder>) -> Result<Vec<System>, Error> {
+    pub(super) fn systems(&self, builder: Option<&Builder>) -> Result<Vec<System>, Error> {
         let mut systems: BTreeSet<System> = members(&self.system).into_iter().collect();
         if systems.is_empty() {
             let own = System::called(std::env::consts::ARCH);

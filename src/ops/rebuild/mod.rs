@@ -2,6 +2,8 @@
 //!
 //! Fetch the git refs → find the work (`find`) → build and compare (`run`) → sign (`vote`).
 
+pub(crate) mod check;
+mod difference;
 mod find;
 mod run;
 mod vote;

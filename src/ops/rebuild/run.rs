@@ -1,17 +1,9 @@
 //! Builds one job, and builds it again if the result differs.
 
-use std::path::Path;
-
 use super::Rebuild;
 use crate::attestation::Content;
 use crate::clock;
 use crate::error::{Error, Kind};
-use crate::image::built::Built;
-use crate::image::images;
-use crate::image::layout::Layout;
-use crate::oci::{Manifest, Store};
-use crate::ops::compare::{Source, compare};
-use crate::ops::gather::resolve;
 use crate::rebuild::job::{Job, ResultScope};
 use crate::rebuild::machine::{Attempt, BuildOrder, Machine};
 use crate::rebuild::mirror::Mirror;
@@ -84,12 +76,7 @@ impl Rebuild<'_> {
             BuildResult::UnstableStep(derivation) => Ok(row
                 .with(Progress::Unstable, format!("two builds on this machine differ in {derivation}"))
                 .keeping([self.folder(job, 2).log()])),
-            BuildResult::Image(second) if is_unstable(second) => {
-                let place = self.first_difference(&images[0], &images[1]).await;
-                Ok(row
-                    .with(Progress::Unstable, format!("two builds on this machine differ in {place}"))
-                    .keeping(images))
-            }
+            BuildResult::Image(second) if is_unstable(second) => Ok(self.report_unstable(images, row).await),
             BuildResult::NotRepeatable => {
                 let row = self.report_difference(job, &images[0], record, row).await;
                 let detail = format!("{}; {NOT_REPEATABLE}", row.detail);
@@ -102,22 +89,9 @@ impl Rebuild<'_> {
         }
     }
 
-    /// Compares a built image with the published image, and names the first difference in the row.
-    async fn report_difference(&self, job: &Job, built: &Path, record: &mut BuildRecord, row: Row) -> Row {
-        let published = self.published.join(self.build_id(job)).join(job.manifest.hex());
-        if !record.differences.contains_key(&job.manifest) && self.download(job, &published).await.is_ok() {
-            record.differences.insert(job.manifest, self.first_difference(built, &published).await);
-        }
-        let place = record
-            .differences
-            .get(&job.manifest)
-            .map_or("its digest; the image cannot be downloaded", |at| at);
-        row.with(Progress::Differs, format!("differs in {place}")).keeping([built.to_owned(), published])
-    }
-
     /// The name of a job's folder and stored results. Two halves always build each ref, because the signing half does not
     /// know the recipe.
-    fn build_id(&self, job: &Job) -> String {
+    pub(super) fn build_id(&self, job: &Job) -> String {
         let machine = self.machine.as_ref().filter(|_| self.sign.is_some());
         job.id(machine.map_or(ResultScope::OneRef, Machine::result_scope))
     }
@@ -190,31 +164,5 @@ impl Rebuild<'_> {
             record.add_result(*content);
         }
         Ok(Some(result))
-    }
-
-    /// Copies the published image to an OCI layout. The registry may delete it before a person compares the images.
-    async fn download(&self, job: &Job, layout: &Path) -> Result<(), Error> {
-        let registry = &self.registry();
-        let raw = resolve(registry, &job.repository.at_digest(job.manifest)).await?;
-        let manifest = Manifest::parse(raw.bytes).map_err(|error| Error::undecided(error.to_string()))?;
-        let from = Store::Repository(job.repository.clone());
-        images::bring(registry, &[(from, &manifest)], &Store::Layout(layout.to_owned())).await?;
-        Layout::open(layout)?.list(&manifest.descriptor(), None)
-    }
-
-    /// Names the first file that differs, or else a field.
-    async fn first_difference(&self, one: &Path, other: &Path) -> String {
-        let [one, other] = [one, other].map(|path| Source::Built(Built::Path(path.to_owned())));
-        // The error is not shown: an image JSON can name any file of this machine as a layer.
-        let Ok(compared) = compare(&self.registry(), &one, &other).await else {
-            return "the configuration; the layers cannot be read here".to_owned();
-        };
-        match compared.iter().find(|split| split.ours != split.theirs) {
-            // The file in a layer comes after the fields.
-            Some(split) => {
-                split.differences.last().map_or("the configuration".to_owned(), |found| found.at.clone())
-            }
-            None => "the narHash only; `agree = \"image\"` in the policy accepts that".to_owned(),
-        }
     }
 }

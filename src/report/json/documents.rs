@@ -7,8 +7,8 @@ use super::{
     RefusedJson, Typed, UndecidedJson,
 };
 use crate::report::{
-    anchor, assemble, attachments, attest, audit, compare, completions, explain, init, inspect, key, man,
-    monitor, nar_hash, node, pack, policy, promote, push, rebuild, resolve, transaction, verify, webhook,
+    anchor, assemble, attachments, attest, audit, causes, compare, completions, explain, init, inspect, key, man,
+    monitor, nar_hash, node, pack, policy, promote, push, rebuild, rebuild_check, resolve, transaction, verify, webhook,
 };
 
 /// Generates the schema of one Rust type.
@@ -38,6 +38,7 @@ pub(super) const COMMON_TYPES: &[Generate] = &[
     SchemaGenerator::subschema_for::<DigestJson>,
     SchemaGenerator::subschema_for::<NoteJson>,
     SchemaGenerator::subschema_for::<attachments::AttachmentJson>,
+    SchemaGenerator::subschema_for::<causes::CauseJson>,
     SchemaGenerator::subschema_for::<verify::VerdictJson>,
 ];
 
@@ -179,6 +180,12 @@ pub(super) const DOCUMENTS: &[Document] = &[
         title: "quorate rebuild",
         description: "The builds and votes of one run of a second builder.",
         variants: &[SchemaGenerator::subschema_for::<rebuild::Rebuilt>, ERROR],
+    },
+    Document {
+        name: "rebuild-check",
+        title: "quorate rebuild --check",
+        description: "Whether two builds of a checkout are the same, and the inputs that will drift.",
+        variants: &[typed::<rebuild_check::CheckJson>, ERROR],
     },
     Document {
         name: "resolve",

@@ -53,8 +53,23 @@ pub enum Kind {
     Other,
 }
 
+/// A part of the headers of an entry, as the archive has it.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub enum HeaderPart<'a> {
+    /// The block that begins the entry.
+    Block(&'a [u8]),
+    /// `KEY=VALUE` of a pax header.
+    PaxRecord(&'a [u8]),
+    /// A long path or link target of GNU tar.
+    LongName(&'a [u8]),
+}
+
 /// Receives the entries of an archive, in their order.
 pub trait Visit {
+    /// Receives the headers of the next entry.
+    #[doc(hidden)]
+    fn header(&mut self, _part: HeaderPart<'_>) {}
     /// Begins an entry. Its content follows.
     fn entry(&mut self, entry: Entry);
     /// Receives the next bytes of the entry's content.
@@ -252,6 +267,7 @@ impl<V: Visit> Reader<V> {
                 owner: (user.unwrap_or_else(|| stated(108, 116)), group.unwrap_or_else(|| stated(116, 124))),
                 mtime: self.mtime.take().unwrap_or_else(|| stated(136, 148).to_string()),
             };
+            self.visitor.header(HeaderPart::Block(header));
             self.visitor.entry(Entry { path, kind, size, offset: self.position, attributes });
             (size, Body::Entry)
         };
@@ -264,6 +280,9 @@ impl<V: Visit> Reader<V> {
 
     fn finish_body(&mut self, body: Body) -> Result<(), TarError> {
         let buffer = std::mem::take(&mut self.buffer);
+        if matches!(body, Body::GnuPath | Body::GnuLink) {
+            self.visitor.header(HeaderPart::LongName(&buffer));
+        }
         match body {
             Body::Entry => self.visitor.end(),
             Body::Ignored => {}
@@ -283,6 +302,7 @@ impl<V: Visit> Reader<V> {
             let length: usize = length.and_then(|length| length.parse().ok()).ok_or(BAD)?;
             let record = bytes.get(space + 1..length).and_then(|record| record.strip_suffix(b"\n"));
             let record = record.ok_or(BAD)?;
+            self.visitor.header(HeaderPart::PaxRecord(record));
             if let Some(path) = record.strip_prefix(b"path=") {
                 self.path = Some(text(path));
             } else if let Some(link) = record.strip_prefix(b"linkpath=") {

@@ -26,7 +26,7 @@ pub struct Topic {
     pub codes: &'static [Explanation],
 }
 
-/// Defines an enum for each part of the table, and `all_topics`.
+/// Defines an enum for each part of the table, and `list_topics`.
 macro_rules! codes {
     (@optional) => { None };
     (@optional $text:literal) => { Some($text) };
@@ -92,7 +92,7 @@ macro_rules! codes {
         )+
 
         /// All topics, in the order of the table.
-        pub fn all_topics() -> impl Iterator<Item = &'static Topic> {
+        pub(super) fn list_topics() -> impl Iterator<Item = &'static Topic> {
             [$($enum::TOPICS),+].into_iter().flatten()
         }
     };

@@ -1,0 +1,47 @@
+//! Splits a Dockerfile into its instructions.
+
+/// An instruction, with its continuation lines and here-documents.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Instruction {
+    /// The number of its first line, from 1.
+    pub(super) line_number: usize,
+    /// The first word, in capitals.
+    pub(super) keyword: String,
+    /// The other words. Each line of a here-document begins a new line.
+    pub(super) arguments: String,
+}
+
+pub(super) fn parse_instructions(text: &str) -> Vec<Instruction> {
+    let text = text.trim_start_matches('\u{feff}');
+    let mut directives = text.lines().take_while(|line| line.starts_with('#'));
+    let escape = if directives.any(|line| line.replace(' ', "").eq_ignore_ascii_case("#escape=`")) { '`' } else { '\\' };
+    let has_content = |(_, line): &(usize, &str)| !line.is_empty() && !line.starts_with('#');
+    let mut lines = (1..).zip(text.lines().map(str::trim)).filter(has_content);
+    let mut instructions = Vec::new();
+    while let Some((line_number, first)) = lines.next() {
+        let mut joined = first.to_owned();
+        while joined.ends_with(escape) {
+            joined.pop();
+            let Some((_, next)) = lines.next() else { break };
+            joined.push(' ');
+            joined.push_str(next);
+        }
+        let (keyword, arguments) = joined.split_once(char::is_whitespace).unwrap_or((&joined, ""));
+        let mut all_arguments = arguments.trim().to_owned();
+        for end in arguments.split_whitespace().filter_map(find_here_document_end) {
+            for (_, line) in lines.by_ref().take_while(|(_, line)| *line != end) {
+                all_arguments.push('\n');
+                all_arguments.push_str(line);
+            }
+        }
+        let arguments = all_arguments.replace("\\\n", " ");
+        instructions.push(Instruction { line_number, keyword: keyword.to_ascii_uppercase(), arguments });
+    }
+    instructions
+}
+
+/// The line that ends the here-document that a word such as `<<-"EOF"` begins.
+fn find_here_document_end(word: &str) -> Option<&str> {
+    let end = word.strip_prefix("<<")?.trim_start_matches('-').trim_matches(['"', '\'']);
+    end.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_').then_some(end)
+}

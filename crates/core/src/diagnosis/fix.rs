@@ -1,0 +1,81 @@
+//! A line that removes a cause, and where it goes.
+
+use serde::{Deserialize, Serialize};
+
+/// The longest name or version that a fix repeats.
+const MAX_WORD_BYTES: usize = 255;
+
+/// A line that removes a cause.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fix {
+    /// Where the line goes.
+    pub action: FixAction,
+    /// The text to paste. Words in capitals are placeholders, if they are not variables or instructions.
+    pub line: String,
+}
+
+impl Fix {
+    pub(super) fn new(action: FixAction, line: impl Into<String>) -> Self {
+        Self { action, line: line.into() }
+    }
+}
+
+macro_rules! actions {
+    ($($variant:ident = $code:literal, $label:literal;)+) => {
+        /// Where the line of a fix goes.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+        pub enum FixAction {
+            $(#[doc = $label] $variant,)+
+        }
+
+        impl FixAction {
+            /// The names of all actions in JSON.
+            pub const CODES: &[&str] = &[$($code),+];
+
+            /// The name in JSON.
+            pub const fn code(self) -> &'static str {
+                match self { $(Self::$variant => $code,)+ }
+            }
+
+            /// The instruction that precedes the line in a report.
+            pub const fn label(self) -> &'static str {
+                match self { $(Self::$variant => $label,)+ }
+            }
+        }
+    };
+}
+
+actions! {
+    AppendToStep = "append-to-step", "append to this step";
+    AddBeforeStep = "add-before-step", "add before this step";
+    AddToBuildStage = "add-to-build-stage", "add to the stage that builds these files";
+    RemoveBeforeCopy = "remove-before-copy", "remove them where they are made, or ignore them in .dockerignore";
+    AddToDockerignore = "add-to-dockerignore", "add to .dockerignore";
+    ReplaceFrom = "replace-from", "pin the base image";
+    PinVersion = "pin-version", "pin the version";
+    AddBuildOption = "add-build-option", "with BuildKit, add to --output";
+    AddBuildahOption = "add-buildah-option", "with buildah, add the option";
+    AddToPom = "add-to-pom", "with Maven, add to the properties in pom.xml";
+    AddToGradle = "add-to-gradle", "with Gradle, add to build.gradle";
+    ChangeCommand = "change-command", "change the command to";
+    RunBeforeBuild = "run-before-build", "run before each build";
+    CheckOutWith = "check-out-with", "check out on both machines with";
+    BuildWith = "build-with", "build on both machines with";
+}
+
+/// Whether text from an image may appear in a line that a user pastes into a shell or a Dockerfile.
+pub(super) fn is_safe_word(text: &str) -> bool {
+    let is_safe = |byte: u8| byte.is_ascii_alphanumeric() || b"._-+~:@/".contains(&byte);
+    (1..=MAX_WORD_BYTES).contains(&text.len())
+        && text.bytes().all(is_safe)
+        && !text.starts_with(['-', '~'])
+        && !text.split('/').any(|part| part == ".." || part == ".")
+}
+
+/// The later of two versions, by the numbers in them.
+pub(super) fn pick_later_version<'a>(one: &'a str, other: &'a str) -> &'a str {
+    let numbers = |version: &str| -> Vec<u64> {
+        version.split(|c: char| !c.is_ascii_digit()).filter_map(|part| part.parse().ok()).collect()
+    };
+    if numbers(other) > numbers(one) { other } else { one }
+}

@@ -1,0 +1,336 @@
+//! Packages that two layers have in different versions, and the files that belong to them.
+
+use std::collections::{BTreeMap, HashMap};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::Deserialize;
+
+use super::fix::{Fix, FixAction, is_safe_word, pick_later_version};
+use super::groups::Finding;
+use super::content::FileFacts;
+use super::listing::{LayerListing, ListedEntry, list_folders_above};
+use super::table::DifferenceCause;
+
+const DPKG_STATUS: &str = "var/lib/dpkg/status";
+const DPKG_LISTS: &str = "var/lib/dpkg/info/";
+const APK_DATABASES: [&str; 2] = ["lib/apk/db/installed", "usr/lib/apk/db/installed"];
+/// The most packages, and the most paths, that are read from one file.
+const MAX_PACKAGES: usize = 10_000;
+const MAX_OWNED_PATHS: usize = 100_000;
+const MAX_NAME_BYTES: usize = 255;
+
+/// A format in which a package manager records what it has installed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RecordFormat {
+    DpkgStatus,
+    DpkgList,
+    ApkDatabase,
+    PackageJson,
+    PythonRecord,
+}
+
+/// The content of a record.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct PackageRecord {
+    packages: Vec<RecordedPackage>,
+}
+
+/// A package in a record. Some formats only have its name and version, or only its paths.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+struct RecordedPackage {
+    name: String,
+    version: String,
+    #[serde(skip)]
+    paths: Vec<OwnedPath>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct OwnedPath {
+    path_hash: u64,
+    /// The first bytes of the SHA-256 of the content, if the record has it.
+    content: Option<[u8; 8]>,
+}
+
+impl OwnedPath {
+    fn new(path: &str) -> Self {
+        Self { path_hash: hash_path(path), content: None }
+    }
+}
+
+/// Identifies a path. With a merged `/usr`, records and layers disagree about `usr/`.
+fn hash_path(path: &str) -> u64 {
+    let (path, mut hasher) = (path.trim_start_matches('/'), DefaultHasher::new());
+    path.strip_prefix("usr/").unwrap_or(path).hash(&mut hasher);
+    hasher.finish()
+}
+
+impl RecordFormat {
+    pub(super) fn of_path(path: &str) -> Option<Self> {
+        if path == DPKG_STATUS {
+            Some(Self::DpkgStatus)
+        } else if path.starts_with(DPKG_LISTS) && path.rsplit('.').next() == Some("list") {
+            Some(Self::DpkgList)
+        } else if APK_DATABASES.contains(&path) {
+            Some(Self::ApkDatabase)
+        } else if path.ends_with(".dist-info/RECORD") {
+            Some(Self::PythonRecord)
+        } else {
+            let folder = path.strip_suffix("/package.json")?;
+            (find_node_package(path) == Some(folder)).then_some(Self::PackageJson)
+        }
+    }
+
+    pub(super) fn parse(self, path: &str, content: &[u8]) -> PackageRecord {
+        let text = String::from_utf8_lossy(content);
+        let with_paths = |paths| vec![RecordedPackage { paths, ..RecordedPackage::default() }];
+        let mut packages = match self {
+            Self::DpkgStatus => parse_paragraphs(&text, "Package: ", "Version: "),
+            Self::ApkDatabase => parse_paragraphs(&text, "P:", "V:"),
+            Self::DpkgList => with_paths(text.lines().take(MAX_OWNED_PATHS).map(OwnedPath::new).collect()),
+            Self::PythonRecord => with_paths(parse_python_record(parent_of(parent_of(path)), &text)),
+            Self::PackageJson => serde_json::from_str::<RecordedPackage>(&text).into_iter().collect(),
+        };
+        packages.retain(|package| package.name.len().max(package.version.len()) <= MAX_NAME_BYTES);
+        packages.shrink_to_fit();
+        PackageRecord { packages }
+    }
+}
+
+impl PackageRecord {
+    pub(super) fn heap_bytes(&self) -> usize {
+        let bytes_of = |package: &RecordedPackage| {
+            160 + package.name.len() + package.version.len() + package.paths.capacity() * size_of::<OwnedPath>()
+        };
+        self.packages.iter().map(bytes_of).sum()
+    }
+}
+
+/// Reads the database of dpkg or apk. In apk's, `F:` names a folder, and `R:` a file in it.
+fn parse_paragraphs(text: &str, name_key: &str, version_key: &str) -> Vec<RecordedPackage> {
+    let mut room = MAX_OWNED_PATHS;
+    let parse_package = |paragraph: &str| {
+        let find_value = |key: &str| paragraph.lines().find_map(|line| line.strip_prefix(key)).map(str::to_owned);
+        let (name, version, mut folder) = (find_value(name_key)?, find_value(version_key)?, "");
+        let paths = paragraph.lines().filter_map(|line| match line.split_at_checked(2)? {
+            ("F:", name) if name.len() <= MAX_NAME_BYTES => {
+                folder = name;
+                Some(OwnedPath::new(folder))
+            }
+            ("R:", name) => Some(OwnedPath::new(&format!("{folder}/{name}"))),
+            _ => None,
+        });
+        let paths: Vec<OwnedPath> = paths.take(room).collect();
+        room -= paths.len();
+        Some(RecordedPackage { name, version, paths })
+    };
+    text.split("\n\n").filter_map(parse_package).take(MAX_PACKAGES).collect()
+}
+
+/// Reads the lines `PATH,sha256=BASE64,SIZE` of a package in the folder `site`.
+fn parse_python_record(site: &str, text: &str) -> Vec<OwnedPath> {
+    let mut paths = Vec::new();
+    for line in text.lines().take(MAX_OWNED_PATHS / 2) {
+        let mut fields = line.rsplitn(3, ',').skip(1);
+        let (Some(hash), Some(mut file)) = (fields.next(), fields.next()) else { continue };
+        let mut folder = site;
+        while let Some(rest) = file.strip_prefix("../") {
+            (folder, file) = (parent_of(folder), rest);
+        }
+        // Outside of its folder, a package only has commands and documents.
+        if folder == site || file.starts_with("bin/") || file.starts_with("share/") {
+            let path = format!("{folder}/{file}");
+            let hash = hash.strip_prefix("sha256=").and_then(|hash| URL_SAFE_NO_PAD.decode(hash).ok());
+            let content = hash.and_then(|hash| hash.first_chunk().copied());
+            paths.extend([OwnedPath { content, ..OwnedPath::new(&path) }, OwnedPath::new(parent_of(&path))]);
+        }
+    }
+    paths
+}
+
+fn parent_of(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(parent, _)| parent)
+}
+
+/// The folder of the innermost npm package that contains a path.
+fn find_node_package(path: &str) -> Option<&str> {
+    const FOLDER: &str = "node_modules/";
+    let start = path.rfind(FOLDER)? + FOLDER.len();
+    let names = if path[start..].starts_with('@') { 2 } else { 1 };
+    let end = path[start..].match_indices('/').nth(names - 1).map_or(path.len(), |(at, _)| start + at);
+    Some(&path[..end])
+}
+
+/// A file or folder whose name has the version of a package.
+#[derive(Debug)]
+struct VersionedName<'a> {
+    /// The folder, the package and the end of the name.
+    identity: [&'a str; 3],
+    version: &'a str,
+    /// What stands between a name and a version when the package is pinned.
+    separator: &'static str,
+}
+
+impl<'a> VersionedName<'a> {
+    fn parse(path: &'a str) -> Option<Self> {
+        let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
+        let by_ending = [(".dist-info", "=="), (".egg-info", "=="), (".jar", ":"), (".gemspec", ":"), (".gem", ":")];
+        let by_folder = [("/gems", ":"), ("/.pnpm", "@")];
+        let (ending, separator) = by_ending.into_iter().find(|(ending, _)| name.ends_with(ending)).or_else(|| {
+            by_folder.into_iter().find(|(end, _)| folder.ends_with(end)).map(|(_, separator)| ("", separator))
+        })?;
+        let name = name.strip_suffix(ending)?;
+        let at = name.as_bytes().windows(2).position(|pair| b"-@".contains(&pair[0]) && pair[1].is_ascii_digit())?;
+        Some(Self { identity: [folder, &name[..at], ending], version: &name[at + 1..], separator })
+    }
+}
+
+/// A package with another version in each layer.
+#[derive(Debug)]
+struct VersionChange {
+    name: String,
+    versions: [String; 2],
+    separator: &'static str,
+}
+
+/// The packages with different versions, and their files.
+#[derive(Debug, Default)]
+pub(super) struct ChangedPackages {
+    changes: Vec<VersionChange>,
+    /// Files and folders that belong to a change, with everything below them.
+    trees: HashMap<String, usize>,
+    /// The paths in the records of each side.
+    recorded: [HashMap<u64, (usize, Option<[u8; 8]>)>; 2],
+}
+
+impl ChangedPackages {
+    pub(super) fn find(listings: [&LayerListing; 2]) -> Self {
+        let mut changed = Self::default();
+        changed.compare_records(listings);
+        changed.compare_names(listings);
+        changed
+    }
+
+    /// Finds the versions that differ in a record with the same path.
+    fn compare_records(&mut self, listings: [&LayerListing; 2]) {
+        for (path, entry) in listings[0].entries() {
+            let Some((ours, theirs)) = record_of(entry).zip(listings[1].get(path).and_then(record_of)) else { continue };
+            let theirs: BTreeMap<&str, &RecordedPackage> =
+                theirs.packages.iter().map(|package| (package.name.as_str(), package)).collect();
+            for ours in &ours.packages {
+                let Some(theirs) = theirs.get(ours.name.as_str()).filter(|theirs| theirs.version != ours.version) else {
+                    continue;
+                };
+                let node_package = path.strip_suffix("/package.json");
+                let separator = if node_package.is_some() { "@" } else { "=" };
+                let change = self.add_change(&ours.name, [&ours.version, &theirs.version], separator);
+                self.trees.insert(node_package.unwrap_or(path).to_owned(), change);
+                self.add_paths(0, &ours.paths, change);
+                self.add_paths(1, &theirs.paths, change);
+                if let Some((project, _)) = path.split_once("node_modules/") {
+                    self.trees.insert(format!("{project}node_modules/.package-lock.json"), change);
+                    self.trees.insert(format!("{project}package-lock.json"), change);
+                } else if path == DPKG_STATUS {
+                    self.add_dpkg_files(listings, &ours.name, change);
+                }
+            }
+        }
+    }
+
+    /// Adds the files of a Debian package: `NAME.*` and `NAME:ARCHITECTURE.*` in dpkg's folder, and those that they list.
+    fn add_dpkg_files(&mut self, listings: [&LayerListing; 2], name: &str, change: usize) {
+        for (side, separator) in [(0, '.'), (0, ':'), (1, '.'), (1, ':')] {
+            let prefix = format!("{DPKG_LISTS}{name}{separator}");
+            for (path, entry) in listings[side].entries_with_prefix(&prefix) {
+                if separator == ':' || !path[prefix.len()..].contains('.') {
+                    self.trees.insert(path.to_owned(), change);
+                    self.add_record(side, entry, change);
+                }
+            }
+        }
+    }
+
+    /// Finds names such as `bottle-0.13.4.dist-info` that each side has with another version.
+    fn compare_names(&mut self, listings: [&LayerListing; 2]) {
+        let [ours, theirs] = [0, 1].map(|side| {
+            let only_here = listings[side].entries().map(|(path, _)| path);
+            let only_here = only_here.filter(|path| listings[1 - side].get(path).is_none());
+            // Some layers have no entries for folders.
+            let named = only_here.flat_map(|path| [path, parent_of(path)]);
+            let named = named.filter_map(|path| VersionedName::parse(path).map(|name| (name.identity, (path, name))));
+            named.collect::<BTreeMap<_, _>>()
+        });
+        for (identity @ [folder, package, ending], (our_path, ours)) in &ours {
+            let Some((their_path, theirs)) = theirs.get(identity).filter(|(_, theirs)| theirs.version != ours.version)
+            else {
+                continue;
+            };
+            let change = self.add_change(package, [ours.version, theirs.version], ours.separator);
+            let mut has_record = false;
+            for (side, path) in [our_path, their_path].into_iter().enumerate() {
+                self.trees.insert((*path).to_owned(), change);
+                if let Some(record) = listings[side].get(&format!("{path}/RECORD")) {
+                    has_record |= self.add_record(side, record, change);
+                }
+            }
+            if ending.ends_with("-info") && !has_record {
+                let module = format!("{folder}/{}", package.to_lowercase());
+                self.trees.extend([(format!("{module}.py"), change), (module, change)]);
+            }
+        }
+    }
+
+    fn add_change(&mut self, name: &str, versions: [&str; 2], separator: &'static str) -> usize {
+        self.changes.push(VersionChange { name: name.to_owned(), versions: versions.map(str::to_owned), separator });
+        self.changes.len() - 1
+    }
+
+    /// Adds the paths in a record, and returns whether it has any.
+    fn add_record(&mut self, side: usize, entry: &ListedEntry, change: usize) -> bool {
+        let package = record_of(entry).and_then(|record| record.packages.first());
+        let paths = package.map_or(&[][..], |package| &package.paths);
+        self.add_paths(side, paths, change);
+        !paths.is_empty()
+    }
+
+    fn add_paths(&mut self, side: usize, paths: &[OwnedPath], change: usize) {
+        self.recorded[side].extend(paths.iter().map(|path| (path.path_hash, (change, path.content))));
+    }
+
+    /// The cause of an entry that belongs to a changed package, and the version on each side.
+    pub(super) fn find_cause(&self, path: &str, entries: [Option<&ListedEntry>; 2]) -> Option<(Finding, [String; 2])> {
+        if self.changes.is_empty() {
+            return None;
+        }
+        // A nested npm package has a version of its own.
+        let least_length = find_node_package(path).filter(|_| !path.contains("/.pnpm/")).map_or(0, str::len);
+        let trees = [path].into_iter().chain(list_folders_above(path)).filter(|tree| tree.len() >= least_length);
+        let mut change = trees.filter_map(|tree| self.trees.get(tree).copied()).next();
+        let is_in_tree = change.is_some();
+        for (recorded, entry) in self.recorded.iter().zip(entries) {
+            let Some(entry) = entry else { continue };
+            match recorded.get(&hash_path(path)) {
+                // The file was changed after its installation.
+                Some((_, Some(content))) if !entry.content.as_bytes().starts_with(content) => return None,
+                Some((owner, _)) => change = Some(*owner),
+                None if is_in_tree => {}
+                None => return None,
+            }
+        }
+        let VersionChange { name, versions, separator } = self.changes.get(change?)?;
+        let version = pick_later_version(&versions[0], &versions[1]);
+        let [name_to_pin, version] = [(name.as_str(), "NAME"), (version, "VERSION")]
+            .map(|(word, placeholder)| if is_safe_word(word) { word } else { placeholder });
+        let fix = Fix::new(FixAction::PinVersion, format!("{name_to_pin}{separator}{version}"));
+        let finding = Finding::with_fixes(DifferenceCause::PackageVersions, vec![fix]);
+        Some((finding, versions.each_ref().map(|version| format!("{name} {version}"))))
+    }
+}
+
+fn record_of(entry: &ListedEntry) -> Option<&PackageRecord> {
+    match entry.facts.as_deref()? {
+        FileFacts::Packages(record) => Some(record),
+        _ => None,
+    }
+}

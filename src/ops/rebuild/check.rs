@@ -1,0 +1,161 @@
+//! `rebuild --check`: builds the user's checkout twice, compares the images, and finds the inputs that will drift.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use crate::diagnosis::{CauseGroup, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers};
+use crate::error::Error;
+use crate::image::built::Built;
+use crate::oci::difference::{Cause, Difference};
+use crate::oci::{Digest, Reference, System};
+use crate::ops::compare::open_built_image;
+use crate::ops::difference::ComparedImage;
+use crate::ops::gather::resolve;
+use crate::rebuild::committed_files::{list_tracked_files, read_committed_file};
+use crate::rebuild::machine::{Attempt, BuildOrder, Machine, Recipe};
+use crate::rebuild::mirror::{GitRef, Mirror};
+use crate::rebuild::output::{BuildFolder, BuildResult};
+use crate::rebuild::sandbox::Conditions;
+use crate::registry::{Access, Registry};
+use crate::report::rebuild_check::{CheckReport, FileWarning};
+
+/// The script that `init` writes.
+pub(crate) const BUILD_SCRIPT: &str = "build-image";
+/// The second build starts at least this long after the first. Times in zip files have steps of two seconds.
+const BUILD_INTERVAL: Duration = Duration::from_secs(2);
+/// After this time, a warning is printed without the digest of its base image.
+const DIGEST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
+const DOCKERFILE_NAMES: [&str; 4] = ["Dockerfile*", "Containerfile*", "*.Dockerfile", "*.dockerfile"];
+/// The most Dockerfiles, and the most files with requirements, that are read.
+const MAX_READ_FILES: usize = 20;
+
+/// One run of `rebuild --check`.
+pub(crate) struct CheckoutCheck<'a> {
+    pub(crate) machine: &'a Machine,
+    /// The repository of the checkout, and its commit.
+    pub(crate) mirror: &'a Mirror,
+    pub(crate) head: &'a GitRef,
+    pub(crate) system: System,
+    /// The folder for both builds. It keeps images that differ.
+    pub(crate) builds: &'a Path,
+    pub(crate) registry: &'a Registry,
+    /// The time limit for the requests of one step.
+    pub(crate) timeout: Duration,
+    pub(crate) tell: &'a dyn Fn(&str),
+}
+
+impl CheckoutCheck<'_> {
+    pub(crate) async fn run(&self) -> Result<CheckReport, Error> {
+        self.machine.check(self.builds, self.tell).await?;
+        let folders = [1, 2].map(|number| BuildFolder::new(self.builds, "last", number));
+        self.machine.remove_folder(&self.builds.join("last")).await?;
+        let interval = tokio::time::sleep(BUILD_INTERVAL);
+        self.build(&folders[0], Attempt::First, Conditions::Usual).await?;
+        interval.await;
+        let second = self.build(&folders[1], Attempt::Second, Conditions::Varied).await?;
+        let registry = self.registry.with_deadline(self.timeout);
+        let open = async |folder: &BuildFolder| open_built_image(&registry, &Built::Path(folder.image())).await;
+        let first = open(&folders[0]).await?;
+        let (is_same, causes) = match second {
+            BuildResult::Image(_) => {
+                let second = open(&folders[1]).await?;
+                (self.tell)("comparing the images");
+                let causes = first.compare_with(&registry, &second, 1).await?.causes;
+                (first.config.digest == second.config.digest, causes)
+            }
+            BuildResult::UnstableStep(at) => {
+                let [ours, theirs] = ["one output", "another output"].map(str::to_owned);
+                (false, CauseGroup::of_unexplained(&[Difference { cause: Cause::Files, at, ours, theirs }]))
+            }
+            BuildResult::NotRepeatable => {
+                return Err(Error::undecided("Nix cannot build this flake a second time")
+                    .hint("remove imports from derivations, and content-addressed derivations"));
+            }
+        };
+        let warnings = self.find_drift(&registry, &first).await?;
+        if is_same {
+            self.machine.remove_folder(&self.builds.join("last")).await?;
+        }
+        let images = folders.iter().map(BuildFolder::image).filter(|image| image.exists()).collect();
+        let (commit, platform) = (self.head.commit.clone(), self.system.platform());
+        Ok(CheckReport { commit, platform, is_same, causes, warnings, images })
+    }
+
+    async fn build(&self, folder: &BuildFolder, attempt: Attempt, conditions: Conditions) -> Result<BuildResult, Error> {
+        self.machine.check_space(self.builds)?;
+        let number = if attempt == Attempt::First { 1 } else { 2 };
+        (self.tell)(&format!("build {number} of 2; its log is {}", folder.log().display()));
+        let GitRef { name: git_ref, commit, committer_time, .. } = self.head;
+        let (mirror, system, committer_time) = (self.mirror, self.system, *committer_time);
+        let order = BuildOrder { mirror, git_ref, commit, committer_time, system, target: None, attempt, conditions };
+        self.machine.build(&order, folder, self.tell).await.inspect_err(|_| {
+            folder.last_log_lines().iter().for_each(|line| (self.tell)(&format!("| {line}")));
+        })?;
+        folder.result(&self.registry.with_deadline(self.timeout), system).await
+    }
+
+    /// The warnings about the Dockerfiles, and about the image of the first build.
+    async fn find_drift(&self, registry: &Registry, image: &ComparedImage) -> Result<Vec<FileWarning>, Error> {
+        let Recipe::Command(command) = &self.machine.recipe else { return Ok(Vec::new()) };
+        let (mut warnings, files) = (Vec::new(), read_dependency_files().await?);
+        for path in find_dockerfiles(command).await? {
+            let dockerfile = read_committed_file(&path).await.unwrap_or_default();
+            let found = find_drifting_inputs(&dockerfile, &files).into_iter();
+            warnings.extend(found.map(|warning| FileWarning { file: Some(path.clone()), warning }));
+        }
+        let layers = image.list_layers(registry, find_own_layers(image.as_built()), PathSelection::of_shadow_file());
+        let late_day = layers.await?.and_then(|layers| check_shadow_day(&layers, self.head.committer_time));
+        let late_day = late_day.filter(|late| warnings.iter().all(|known| known.warning.code != late.code));
+        warnings.extend(late_day.map(|warning| FileWarning { file: None, warning }));
+        // With `--network`, the build has just contacted the same registries.
+        if self.machine.sandbox.as_ref().is_some_and(|sandbox| sandbox.network) {
+            join_all(warnings.iter_mut().map(|warning| add_current_digest(registry, warning))).await;
+        }
+        Ok(warnings)
+    }
+}
+
+/// The Dockerfiles that the command or its script names. If they name none, all Dockerfiles.
+async fn find_dockerfiles(command: &str) -> Result<Vec<String>, Error> {
+    let script = if command.contains(BUILD_SCRIPT) { read_committed_file(BUILD_SCRIPT).await } else { None };
+    let build = format!("{command}\n{}", script.unwrap_or_default());
+    let code = build.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let words = code.flat_map(|line| line.split([' ', '=', '"', '\'', ';']));
+    let words: Vec<&str> = words.map(|word| word.trim_start_matches("./")).collect();
+    let mut paths = list_tracked_files(&DOCKERFILE_NAMES).await?;
+    paths.retain(|path| !path.ends_with(".dockerignore"));
+    if paths.iter().any(|path| words.contains(&path.as_str())) {
+        paths.retain(|path| words.contains(&path.as_str()));
+    }
+    paths.truncate(MAX_READ_FILES);
+    Ok(paths)
+}
+
+/// The files that fix the versions of packages, by their names. The content of a lock file is not needed.
+async fn read_dependency_files() -> Result<BTreeMap<String, String>, Error> {
+    let name_of = |path: &str| path.rsplit('/').next().unwrap_or(path).to_owned();
+    let lock_files = list_tracked_files(&["package-lock.json"]).await?;
+    let mut files: BTreeMap<_, _> = lock_files.iter().map(|path| (name_of(path), String::new())).collect();
+    let mut requirements = list_tracked_files(&["*requirements*.txt", "requirements/*.txt"]).await?;
+    requirements.sort_by_key(String::len);
+    for path in requirements.iter().take(MAX_READ_FILES) {
+        let content = read_committed_file(path).await.unwrap_or_default();
+        files.entry(name_of(path)).or_insert(content);
+    }
+    Ok(files)
+}
+
+/// Completes the fix for a base image. After an error, the report names the command that prints the digest.
+async fn add_current_digest(registry: &Registry, FileWarning { warning, .. }: &mut FileWarning) {
+    let Some(image) = warning.unpinned_image.as_ref().and_then(|name| name.parse::<Reference>().ok()) else { return };
+    let lookup = async {
+        registry.announce(&image.repository, Access::Pull)?;
+        resolve(registry, &image).await
+    };
+    if let Ok(Ok(manifest)) = tokio::time::timeout(DIGEST_LOOKUP_TIMEOUT, lookup).await {
+        warning.insert_digest(Digest::of(&manifest.bytes));
+    }
+}

@@ -1,0 +1,79 @@
+//! Finds the causes when a build differs from the published image, or from a second build.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use super::Rebuild;
+use crate::diagnosis::CauseGroup;
+use crate::error::Error;
+use crate::files;
+use crate::image::built::Built;
+use crate::image::images;
+use crate::image::layout::Layout;
+use crate::oci::{Manifest, Store};
+use crate::ops::compare::{Source, compare};
+use crate::ops::gather::resolve;
+use crate::rebuild::job::Job;
+use crate::rebuild::state::BuildRecord;
+use crate::report::rebuild::{Progress, Row};
+
+/// How two images on this machine differ.
+struct ImageDifference {
+    /// The entry that needs attention first.
+    place: String,
+    causes: Vec<CauseGroup>,
+}
+
+impl Rebuild<'_> {
+    /// Compares the two builds of a job.
+    pub(super) async fn report_unstable(&self, images: [PathBuf; 2], row: Row) -> Row {
+        let ImageDifference { place, causes } = self.compare_images(&images[0], &images[1]).await;
+        let row = row.with(Progress::Unstable, format!("two builds on this machine differ in {place}"));
+        row.with_causes(causes).keeping(images)
+    }
+
+    /// Compares a built image with the published image. Later runs read the result from the state folder.
+    pub(super) async fn report_difference(&self, job: &Job, built: &Path, record: &mut BuildRecord, row: Row) -> Row {
+        let published = self.published.join(self.build_id(job)).join(job.manifest.hex());
+        let cache = published.with_extension("causes.json");
+        let cached = fs::read(&cache).ok().filter(|_| record.differences.contains_key(&job.manifest));
+        let mut causes: Option<Vec<CauseGroup>> = cached.and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        if causes.is_none() && self.download(job, &published).await.is_ok() {
+            let found = self.compare_images(built, &published).await;
+            // Without the file, the next run compares again.
+            let _ = serde_json::to_vec(&found.causes).map(|bytes| files::write(&cache, &bytes));
+            record.differences.insert(job.manifest, found.place);
+            causes = Some(found.causes);
+        }
+        let place = record.differences.get(&job.manifest).map_or("its digest; the image cannot be downloaded", |at| at);
+        let row = row.with(Progress::Differs, format!("differs in {place}"));
+        row.with_causes(causes.unwrap_or_default()).keeping([built.to_owned(), published])
+    }
+
+    /// Copies the published image to an OCI layout. The registry may delete it before a person compares the images.
+    async fn download(&self, job: &Job, layout: &Path) -> Result<(), Error> {
+        let registry = &self.registry();
+        let raw = resolve(registry, &job.repository.at_digest(job.manifest)).await?;
+        let manifest = Manifest::parse(raw.bytes).map_err(|error| Error::undecided(error.to_string()))?;
+        let from = Store::Repository(job.repository.clone());
+        images::bring(registry, &[(from, &manifest)], &Store::Layout(layout.to_owned())).await?;
+        Layout::open(layout)?.list(&manifest.descriptor(), None)
+    }
+
+    async fn compare_images(&self, one: &Path, other: &Path) -> ImageDifference {
+        let without_causes = |place: &str| ImageDifference { place: place.to_owned(), causes: Vec::new() };
+        let [one, other] = [one, other].map(|path| Source::Built(Built::Path(path.to_owned())));
+        // The error is not shown: an image JSON can name any file of this machine as a layer.
+        let Ok(compared) = compare(&self.registry(), &one, &other).await else {
+            return without_causes("the configuration; the layers cannot be read here");
+        };
+        let Some(split) = compared.into_iter().find(|split| split.ours != split.theirs) else {
+            return without_causes("the narHash only; `agree = \"image\"` in the policy accepts that");
+        };
+        let place = split.causes.first().and_then(|group| {
+            let path = &group.entries.first()?.path;
+            Some(group.layer.map_or_else(|| path.clone(), |layer| format!("{layer}: {path}")))
+        });
+        ImageDifference { place: place.unwrap_or_else(|| "the configuration".to_owned()), causes: split.causes }
+    }
+}

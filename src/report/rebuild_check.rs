@@ -1,0 +1,103 @@
+//! The result of `rebuild --check`.
+
+use std::fmt::Write as _;
+use std::path::PathBuf;
+
+use serde_json::Value;
+
+use super::causes::{CauseJson, FixJson, describe_causes, describe_fix, list_causes};
+use super::json::{document, json_types, strings};
+use super::render::Render;
+use super::style::{Headline, Mark, Style, count};
+use crate::attestation::Commit;
+use crate::diagnosis::{CauseGroup, DriftWarning};
+use crate::oci::Platform;
+use crate::text::in_line;
+
+pub(crate) const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild-check.v1+json";
+
+/// A warning, and the Dockerfile that it is about.
+#[derive(Debug)]
+pub(crate) struct FileWarning {
+    pub(crate) file: Option<String>,
+    pub(crate) warning: DriftWarning,
+}
+
+/// The result of two builds of one commit.
+#[derive(Debug)]
+pub(crate) struct CheckReport {
+    pub(crate) commit: Commit,
+    pub(crate) platform: Platform,
+    pub(crate) is_same: bool,
+    pub(crate) causes: Vec<CauseGroup>,
+    pub(crate) warnings: Vec<FileWarning>,
+    /// The two images, if they differ.
+    pub(crate) images: Vec<PathBuf>,
+}
+
+json_types! {
+    pub(super) struct CheckJson<'a> {
+        /// Whether both builds gave the same image. Warnings do not change it.
+        same: bool,
+        commit: &'a str as Commit,
+        platform: String as Platform,
+        causes: Vec<CauseJson>,
+        /// The inputs that will change without a commit.
+        warnings: Vec<DriftJson<'a>>,
+        /// The two images, if they differ. The next check removes them.
+        files: Vec<String>,
+    }
+    struct DriftJson<'a> {
+        code: &'static str as Words(&DriftWarning::CODES),
+        file: Option<&'a str>,
+        line_number: Option<usize>,
+        detail: &'a str,
+        fix: FixJson,
+    }
+}
+
+impl Render for CheckReport {
+    fn text(&self, style: Style) -> String {
+        let headline = if self.is_same {
+            Headline::new(Mark::Good, "two builds gave the same image")
+        } else {
+            Headline::new(Mark::Bad, "two builds differ")
+        };
+        let mut text = headline.text(format!("commit {:.12}, {}", self.commit.as_str(), self.platform), style);
+        text.push_str(&describe_causes(&self.causes, 2, ["first ", "second"]));
+        if let [one, other] = &self.images[..] {
+            let _ = writeln!(text, "  the images:\n    {}\n    {}", one.display(), other.display());
+        }
+        if !self.warnings.is_empty() {
+            let _ = writeln!(text, "\n{} can change before the second builder runs:", count(self.warnings.len(), "input"));
+        }
+        for FileWarning { file, warning } in &self.warnings {
+            let place = file.as_ref().zip(warning.line_number).map(|(file, line)| format!("{file}:{line}: "));
+            let line = format!("{}{}", place.unwrap_or_default(), warning.detail);
+            let _ = write!(text, "  ! {}  {}\n{}", warning.code, in_line(&line), describe_fix(&warning.fix, 6));
+            if let Some(image) = &warning.unpinned_image {
+                let _ = writeln!(text, "      `quorate resolve {image}` prints the digest");
+            }
+        }
+        text.trim_end().to_owned()
+    }
+
+    fn json(&self) -> Value {
+        let warnings = self.warnings.iter().map(|FileWarning { file, warning }| DriftJson {
+            code: warning.code,
+            file: file.as_deref(),
+            line_number: warning.line_number,
+            detail: &warning.detail,
+            fix: (&warning.fix).into(),
+        });
+        let body = CheckJson {
+            same: self.is_same,
+            commit: self.commit.as_str(),
+            platform: self.platform.to_string(),
+            causes: list_causes(&self.causes),
+            warnings: warnings.collect(),
+            files: strings(self.images.iter().map(|image| image.display())),
+        };
+        document(MEDIA_TYPE, body)
+    }
+}
