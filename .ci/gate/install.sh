@@ -11,6 +11,10 @@ time             test -x /usr/bin/time
 nix-bin          command -v nix
 jq               command -v jq
 zip              command -v zip
+rpm              command -v rpmbuild
+dbus-bin         command -v dbus-uuidgen
+openssh-client   command -v ssh-keygen
+default-jdk-headless  command -v jar
 shellcheck       command -v shellcheck
 mandoc           command -v mandoc
 etcd-server      command -v etcd
@@ -170,6 +174,7 @@ install_conda_programs() {
     provide_programs "$made/env/bin" gitea crane kyverno node coredns \
         kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl helm prometheus
     provide_peer buildx "$made/env/bin/docker-buildx"
+    provide_peer other-go "$made/env/bin/go"
 }
 
 install_go_tools() {

@@ -9,7 +9,8 @@ readonly UNOPTIMISED=(--config profile.dev.package.quorate-core.opt-level=0)
 readonly PEERS='docker-registry skopeo nix bash mandoc openssl node node-sigstore python-sigstore python3 merkle-vectors
     unit-tests just act zizmor check-jsonschema workflow-parser buildah bwrap olareg distribution gitea gitea-runner
     forge-modules crane regctl oras manifest-tool buildx image-spec log-entries cosign kyverno fulcio ct-log rekor-server
-    timestamp-server aics-witness aics-tlog nix2container go helm kubectl prometheus buildkit git-lfs'
+    timestamp-server aics-witness aics-tlog nix2container go helm kubectl prometheus buildkit git-lfs other-go dpkg rpm npm jar
+    ssh-keygen dbus-uuidgen'
 readonly DOCKERFILE_PEERS='buildkit base-images bwrap git-lfs skopeo gitea gitea-runner forge-modules node docker-registry'
 readonly CLUSTER_PEERS='etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl containerd
     containerd-shim-runc-v2 coredns docker-registry helm'
@@ -32,7 +33,7 @@ check_toolchain() {
 check_scripts() {
     shellcheck --external-sources --check-sourced .ci/{dist,packages,page,publish,run} examples/rebuilder/rebuild \
         crates/core/src/project/templates/build-image .github/actions/build/build.sh \
-        tests/peers/cluster/{cluster,cluster-node,control-plane}
+        tests/peers/causes/build tests/peers/cluster/{cluster,cluster-node,control-plane}
 }
 
 check_licenses() {

@@ -107,7 +107,11 @@ impl Webhook {
 ///
 /// # Errors
 /// When the layer cannot be read, or is not an archive.
-pub async fn files(registry: &Registry, store: impl Into<Store>, layer: Digest) -> Result<Option<Files>, Error> {
+pub async fn files(
+    registry: &Registry,
+    store: impl Into<Store>,
+    layer: Digest,
+) -> Result<Option<Files>, Error> {
     let listing = list_stored_layer(registry, &store.into(), layer, 0, PathSelection::default()).await?;
     Ok(listing.map(Files::from))
 }

@@ -52,11 +52,25 @@ pub async fn compare(registry: &Registry, one: &Source, other: &Source) -> Resul
         let Comparison { differences, causes } = if let [Some(ours), Some(theirs)] = sides {
             ours.compare_with(registry, theirs, pairs.len()).await?
         } else {
-            let [ours, theirs] = sides.map(|side| if side.is_some() { "there" } else { "not there" }.to_owned());
-            Comparison::of_unexplained(Difference { cause: Cause::Fields, at: platform.to_string(), ours, theirs })
+            let [ours, theirs] =
+                sides.map(|side| if side.is_some() { "there" } else { "not there" }.to_owned());
+            Comparison::of_unexplained(Difference {
+                cause: Cause::Fields,
+                at: platform.to_string(),
+                ours,
+                theirs,
+            })
         };
-        let [ours, theirs] = sides.map(|side| side.map_or_else(|| Digest::of(b""), |side| side.config.digest));
-        splits.push(Split { platform: platform.clone(), builders: Vec::new(), ours, theirs, differences, causes });
+        let [ours, theirs] =
+            sides.map(|side| side.map_or_else(|| Digest::of(b""), |side| side.config.digest));
+        splits.push(Split {
+            platform: platform.clone(),
+            builders: Vec::new(),
+            ours,
+            theirs,
+            differences,
+            causes,
+        });
     }
     Ok(splits)
 }
@@ -68,7 +82,8 @@ pub(super) async fn open_built_image(registry: &Registry, built: &Built) -> Resu
     let how = How { store_root: PathBuf::from("/"), gzip: false, run: false, system: None };
     let outgoing = Arc::new(Outgoing::of(registry, built, &how).await?);
     let (manifest, config) = (outgoing.manifest.clone(), outgoing.config_bytes()?);
-    ComparedImage::new(Some(manifest), &config, Layers::Built(outgoing)).ok_or_else(|| unreadable(&built.to_string()))
+    ComparedImage::new(Some(manifest), &config, Layers::Built(outgoing))
+        .ok_or_else(|| unreadable(&built.to_string()))
 }
 
 async fn open(registry: &Registry, source: &Source) -> Result<ImagesByPlatform, Error> {

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use futures_util::future::try_join;
 use serde_json::Value;
 
-use crate::diagnosis::{BuiltImage, CauseGroup, Diagnosis, DifferingEntry, LayerListing, LayerPair, PathSelection};
+use crate::diagnosis::{
+    BuiltImage, CauseGroup, Diagnosis, DifferingEntry, LayerListing, LayerPair, PathSelection,
+};
 use crate::error::Error;
 use crate::image::contents::{list_built_layer, list_stored_layer};
 use crate::image::layers::{self, Depth};
@@ -64,7 +66,11 @@ impl ComparedImage {
     }
 
     pub(super) fn as_built(&self) -> BuiltImage<'_> {
-        BuiltImage { config: &self.document, diff_ids: &self.config.diff_ids, manifest: self.manifest.as_ref() }
+        BuiltImage {
+            config: &self.document,
+            diff_ids: &self.config.diff_ids,
+            manifest: self.manifest.as_ref(),
+        }
     }
 
     /// Compares two images. The report has this many `comparisons` in all.
@@ -101,7 +107,8 @@ impl ComparedImage {
             differences.extend(found);
         }
         if pairs.len() > MAX_COMPARED_LAYERS {
-            let unread = unknown("layers", format!("only {MAX_COMPARED_LAYERS} of {} were compared", pairs.len()));
+            let unread =
+                unknown("layers", format!("only {MAX_COMPARED_LAYERS} of {} were compared", pairs.len()));
             diagnosis.add_unexplained((&unread).into());
             differences.push(unread);
         }
@@ -109,9 +116,16 @@ impl ComparedImage {
     }
 
     /// Other blobs for the same configuration may have another compression, or forged content.
-    async fn find_forged_layers(&self, registry: &Registry, theirs: &Self) -> Result<Option<Difference>, Error> {
+    async fn find_forged_layers(
+        &self,
+        registry: &Registry,
+        theirs: &Self,
+    ) -> Result<Option<Difference>, Error> {
         let digests = |image: &Self| {
-            image.manifest.as_ref().map(|manifest| manifest.layers.iter().map(|layer| layer.digest).collect::<Vec<_>>())
+            image
+                .manifest
+                .as_ref()
+                .map(|manifest| manifest.layers.iter().map(|layer| layer.digest).collect::<Vec<_>>())
         };
         if digests(self).is_none_or(|ours| Some(ours) == digests(theirs)) {
             return Ok(None);
@@ -172,7 +186,9 @@ impl ComparedImage {
         let mut merged = LayerListing::new(layers.start, selection);
         for at in layers {
             let listing = match (&self.layers, self.stored_digest(at)) {
-                (Layers::Built(outgoing), _) => Some(list_built_layer(outgoing.clone(), at, merged.selection()).await?),
+                (Layers::Built(outgoing), _) => {
+                    Some(list_built_layer(outgoing.clone(), at, merged.selection()).await?)
+                }
                 (Layers::Store(store), Some(digest)) => {
                     list_stored_layer(registry, store, digest, at, merged.selection()).await?
                 }
@@ -219,7 +235,8 @@ async fn compare_layers(
         top.map_or_else(|| "no layer".to_owned(), |digest| digest.to_string())
     });
     let mut comparison = diagnosis.compare_layers(pair);
-    let list = |side: usize, selection| images[side].list_layers(registry, pair.layers[side].clone(), selection);
+    let list =
+        |side: usize, selection| images[side].list_layers(registry, pair.layers[side].clone(), selection);
     while let Some(selection) = comparison.next_window() {
         let Some(one) = list(0, selection).await? else {
             let ours = format!("{ours}, which is not in the registry");

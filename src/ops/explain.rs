@@ -50,7 +50,14 @@ pub(super) async fn explain(
             });
             let platform = row.platform.clone();
             let builders = builders.into_iter().map(str::to_owned).collect();
-            splits.push(Split { platform, builders, ours: config, theirs: other.config, differences, causes });
+            splits.push(Split {
+                platform,
+                builders,
+                ours: config,
+                theirs: other.config,
+                differences,
+                causes,
+            });
         }
     }
     splits
@@ -124,7 +131,9 @@ async fn compare(
     };
     match ComparedImage::new(manifest, &config, Layers::Store(store)) {
         Some(theirs) => ours.compare_with(registry, &theirs, comparisons).await,
-        None => Ok(Comparison::of_unexplained(unknown("the other configuration", "it is malformed".to_owned()))),
+        None => {
+            Ok(Comparison::of_unexplained(unknown("the other configuration", "it is malformed".to_owned())))
+        }
     }
 }
 

@@ -63,18 +63,24 @@ impl Render for CheckReport {
         } else {
             Headline::new(Mark::Bad, "two builds differ")
         };
-        let mut text = headline.text(format!("commit {:.12}, {}", self.commit.as_str(), self.platform), style);
+        let mut text =
+            headline.text(format!("commit {:.12}, {}", self.commit.as_str(), self.platform), style);
         text.push_str(&describe_causes(&self.causes, 2, ["first ", "second"]));
         if let [one, other] = &self.images[..] {
             let _ = writeln!(text, "  the images:\n    {}\n    {}", one.display(), other.display());
         }
         if !self.warnings.is_empty() {
-            let _ = writeln!(text, "\n{} can change before the second builder runs:", count(self.warnings.len(), "input"));
+            let _ = writeln!(
+                text,
+                "\n{} can change before the second builder runs:",
+                count(self.warnings.len(), "input")
+            );
         }
         for FileWarning { file, warning } in &self.warnings {
             let place = file.as_ref().zip(warning.line_number).map(|(file, line)| format!("{file}:{line}: "));
             let line = format!("{}{}", place.unwrap_or_default(), warning.detail);
-            let _ = write!(text, "  ! {}  {}\n{}", warning.code, in_line(&line), describe_fix(&warning.fix, 6));
+            let _ =
+                write!(text, "  ! {}  {}\n{}", warning.code, in_line(&line), describe_fix(&warning.fix, 6));
             if let Some(image) = &warning.unpinned_image {
                 let _ = writeln!(text, "      `quorate resolve {image}` prints the digest");
             }

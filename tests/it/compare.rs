@@ -3,8 +3,9 @@
 use std::fs;
 
 use quorate_bed::client;
+use quorate_bed::image::{archive, layered_archive};
 use quorate_support::{TestEnv, build};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 fn compare(env: &TestEnv, one: &str, other: &str, code: i32) -> Value {
     env.quorate(&["compare", one, other, "-o", "json"]).exits(code).json()
@@ -92,4 +93,56 @@ fn an_index_without_its_images_cannot_be_compared() {
     assert_eq!(client::put_manifest(&env.host(), "acme/app", "empty", kind, empty.as_bytes()).unwrap(), 201);
     let empty = env.at("empty");
     env.quorate(&["compare", &empty, &empty]).exits(2).says("contains no image");
+}
+
+#[test]
+fn all_layers_are_grouped_by_cause_and_unexplained_programs_come_first() {
+    let env = TestEnv::open();
+    for (name, content) in [("one.tar", b"1"), ("other.tar", b"2")] {
+        let lower =
+            archive(&[("data\u{1b}[2J\n≠ x", content, 0o644), ("root/.npm/_logs/debug.log", content, 0o644)]);
+        env.write(name, layered_archive(&[lower, archive(&[("var/log/helper", content, 0o755)])]).0);
+    }
+    let found = compare(&env, "one.tar", "other.tar", 1);
+    let groups = found["platforms"][0]["causes"].as_array().unwrap().iter();
+    let groups: Value =
+        groups.map(|one| json!([one["cause"], one["layer"], one["programs"], one["fixes"]])).collect();
+    let fix = json!({ "action": "append-to-step", "line": "&& rm -rf /root/.npm" });
+    assert_eq!(
+        groups,
+        json!([["unexplained", 2, 1, []], ["unexplained", 1, 0, []], ["cache-files", 1, 0, [fix]]])
+    );
+    let text = env.quorate(&["compare", "one.tar", "other.tar"]).exits(1).stdout;
+    let headings: Vec<&str> =
+        text.lines().filter_map(|line| line.trim_start().strip_prefix("≠ ")).skip(1).collect();
+    let expected = [
+        "unexplained  layer 2 of 2: var/log/helper (program)",
+        "unexplained  layer 1 of 2: data[2J ≠ x",
+        "cache-files  1 file in layer 1 of 2",
+    ];
+    assert_eq!(headings, expected);
+    assert!(
+        text.contains("hint:") && text.trim_end().ends_with("append to this step: && rm -rf /root/.npm"),
+        "{text}"
+    );
+}
+
+#[test]
+fn each_image_of_a_repeated_platform_is_compared() {
+    let env = TestEnv::open();
+    let push_index = |tag: &str, messages: [&str; 2]| {
+        let manifests = messages.map(|message| {
+            let image = build("amd64", message);
+            image.push(&env.host(), "acme/app", message).unwrap();
+            json!({ "mediaType": "application/vnd.oci.image.manifest.v1+json", "digest": image.manifest_digest, "size": image.manifest.len() })
+        });
+        let kind = "application/vnd.oci.image.index.v1+json";
+        let index = json!({ "schemaVersion": 2, "mediaType": kind, "manifests": manifests }).to_string();
+        assert_eq!(client::put_manifest(&env.host(), "acme/app", tag, kind, index.as_bytes()).unwrap(), 201);
+        env.at(tag)
+    };
+    let (one, other) = (push_index("one", ["good", "last"]), push_index("other", ["evil", "last"]));
+    compare(&env, &one, &one, 0);
+    compare(&env, &one, &other, 1);
+    compare(&env, &env.at("last"), &other, 1);
 }

@@ -59,7 +59,12 @@ fn the_first_file_that_differs_is_named() {
     assert_eq!(split["builders"], serde_json::json!(["basement"]));
     assert_eq!(split["configDigest"]["theirs"], other.config_digest.as_str());
     assert!(split["differences"][1]["ours"].as_str().unwrap().starts_with("5 bytes, sha256:"));
+    assert_eq!(
+        [&split["causes"][0]["cause"], &split["causes"][0]["entries"][0]["path"]],
+        ["unexplained", "message"]
+    );
     let said = env.quorate(&["verify", &release.reference, "--explain-split"]).exits(1).stdout;
+    assert!(said.contains("≠ unexplained  layer 1 of 1: message"), "{said}");
     assert!(
         said.contains("≠ linux/amd64 image of basement: split-files: A file has different content"),
         "{said}"

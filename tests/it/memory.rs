@@ -476,3 +476,17 @@ fn pushed_images_are_not_held_in_memory() {
     let paths = ["push", "result", &env.at("paths-amd64"), "--store-root", "root"];
     assert_bounded(&env, "store paths", &paths, 1, "layer-differs");
 }
+
+#[test]
+#[ignore = "slow"]
+fn slow_large_layers_are_compared_in_bounded_memory() {
+    let (env, large) = (TestEnv::open(), vec![7; 100 * MIB]);
+    let paths: Vec<String> = (0..160_000).map(|number| format!("node_modules/package/{number}.js")).collect();
+    for (name, content) in [("one.tar", b"1"), ("other.tar", b"2")] {
+        let mut files: Vec<(&str, &[u8], u32)> =
+            paths.iter().map(|path| (path.as_str(), &b""[..], 0o644)).collect();
+        files.extend([("large", &large[..], 0o644), ("usr/bin/last", &content[..], 0o755)]);
+        env.write(name, image::layered_archive(&[image::archive(&files)]).0);
+    }
+    assert_bounded(&env, "many files", &["compare", "one.tar", "other.tar"], 1, "usr/bin/last (program)");
+}

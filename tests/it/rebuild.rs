@@ -367,6 +367,7 @@ fn a_difference_names_the_file_keeps_both_images_and_is_sent_once() {
     for _ in 0..2 {
         let run = project.rebuild(&options).exits(1);
         assert_eq!(detail(&run), "differs in layer 1 of 1: message");
+        assert_eq!(run.json()["builds"][0]["causes"][0]["entries"][0]["path"], "message");
         assert!(run.stderr.contains("after 1 identical image"), "{}", run.stderr);
         let files = &run.json()["builds"][0]["files"];
         project.env.quorate(&["compare", files[0].as_str().unwrap(), IMAGE]).exits(0);

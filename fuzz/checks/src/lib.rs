@@ -7,6 +7,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a finding is a panic")]
 
+mod diagnosis;
+
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
@@ -20,6 +22,7 @@ use quorate_core::cluster::object;
 use quorate_core::cluster::pin::Pins;
 use quorate_core::cluster::provider::Asked;
 use quorate_core::cluster::review::AdmissionRequest;
+use quorate_core::git_address::GitAddress;
 use quorate_core::monitor::{Record, State, entry, gossip};
 use quorate_core::nix::archive::ArchiveReader;
 use quorate_core::oci::handover::{self, DockerMetadata, Plan, Pushed};
@@ -28,6 +31,8 @@ use quorate_core::oci::{Config, Digest, ImageIndex, Manifest, Repository, Tag};
 use quorate_core::policy::Policy;
 use quorate_core::project::{Home, OldJobs, ReleaseTags, find_flake_images};
 use quorate_core::tlog::{LogPolicy, Note, Proof, tiles};
+
+pub use diagnosis::{dockerfile, file_formats, image_causes};
 
 const KEY: &str = include_str!("../../data/builder.pub");
 const TRUSTED_ROOT: &[u8] = include_bytes!("../../data/trusted_root.json");
@@ -211,5 +216,15 @@ pub fn policy(bytes: &[u8]) -> bool {
         let quorum = rule.bar(&quorate_core::policy::Purpose::Verify).quorum.get() as usize;
         assert!(quorum <= rule.voices, "{quorum} of {}", rule.voices);
     }
+    true
+}
+
+/// The address of a submodule or an LFS server. Git gets an address with the host that was checked.
+pub fn git_address(bytes: &[u8]) -> bool {
+    let base: GitAddress = "https://ci:secret@git.example/acme/app".parse().unwrap();
+    let Some(address) = std::str::from_utf8(bytes).ok().and_then(|text| base.resolve(text).ok()) else {
+        return false;
+    };
+    assert_eq!(address.expose().parse::<GitAddress>().unwrap().host(), address.host());
     true
 }

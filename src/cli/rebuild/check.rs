@@ -27,11 +27,15 @@ impl Arguments {
             ));
         }
         let &[system] = &self.scope.systems(None)?[..] else {
-            return Err(Error::request("`--check` builds for one system").hint("run it once for each `--system`"));
+            return Err(
+                Error::request("`--check` builds for one system").hint("run it once for each `--system`")
+            );
         };
         let tell = |text: &str| session.printer.talk(&in_line(text));
         if has_uncommitted_changes().await {
-            tell("warning: only the commit HEAD is built, and this checkout has changes that are not committed");
+            tell(
+                "warning: only the commit HEAD is built, and this checkout has changes that are not committed",
+            );
         }
         // Each checkout has a folder and a lock of its own, so a running second builder does not block the check.
         let name = Digest::of(checkout.as_os_str().as_encoded_bytes()).hex();
@@ -52,7 +56,8 @@ impl Arguments {
         let report = session.interrupt.within(Duration::ZERO, check.run()).await;
         let report = report.unwrap_or_else(|| Err(Error::interrupted("interrupted")))?;
         let error = (!report.is_same).then(|| {
-            Error::no("two builds of this commit differ").hint("apply the fixes, commit them, and run the check again")
+            Error::no("two builds of this commit differ")
+                .hint("apply the fixes, commit them, and run the check again")
         });
         Ok(Finished::new(report, error))
     }

@@ -1,7 +1,7 @@
 //! `quorate rebuild`.
 
-mod logins;
 mod check;
+mod logins;
 mod machine;
 mod scope;
 mod secrets;
@@ -138,7 +138,11 @@ impl Command for Arguments {
 
     fn settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
-            media_type: if self.check { report::rebuild_check::MEDIA_TYPE } else { report::rebuild::MEDIA_TYPE },
+            media_type: if self.check {
+                report::rebuild_check::MEDIA_TYPE
+            } else {
+                report::rebuild::MEDIA_TYPE
+            },
             time_limit: None,
             shows_progress: self.check,
             ..defaults

@@ -57,7 +57,8 @@ impl CheckoutCheck<'_> {
         interval.await;
         let second = self.build(&folders[1], Attempt::Second, Conditions::Varied).await?;
         let registry = self.registry.with_deadline(self.timeout);
-        let open = async |folder: &BuildFolder| open_built_image(&registry, &Built::Path(folder.image())).await;
+        let open =
+            async |folder: &BuildFolder| open_built_image(&registry, &Built::Path(folder.image())).await;
         let first = open(&folders[0]).await?;
         let (is_same, causes) = match second {
             BuildResult::Image(_) => {
@@ -84,13 +85,19 @@ impl CheckoutCheck<'_> {
         Ok(CheckReport { commit, platform, is_same, causes, warnings, images })
     }
 
-    async fn build(&self, folder: &BuildFolder, attempt: Attempt, conditions: Conditions) -> Result<BuildResult, Error> {
+    async fn build(
+        &self,
+        folder: &BuildFolder,
+        attempt: Attempt,
+        conditions: Conditions,
+    ) -> Result<BuildResult, Error> {
         self.machine.check_space(self.builds)?;
         let number = if attempt == Attempt::First { 1 } else { 2 };
         (self.tell)(&format!("build {number} of 2; its log is {}", folder.log().display()));
         let GitRef { name: git_ref, commit, committer_time, .. } = self.head;
         let (mirror, system, committer_time) = (self.mirror, self.system, *committer_time);
-        let order = BuildOrder { mirror, git_ref, commit, committer_time, system, target: None, attempt, conditions };
+        let order =
+            BuildOrder { mirror, git_ref, commit, committer_time, system, target: None, attempt, conditions };
         self.machine.build(&order, folder, self.tell).await.inspect_err(|_| {
             folder.last_log_lines().iter().for_each(|line| (self.tell)(&format!("| {line}")));
         })?;
@@ -98,7 +105,11 @@ impl CheckoutCheck<'_> {
     }
 
     /// The warnings about the Dockerfiles, and about the image of the first build.
-    async fn find_drift(&self, registry: &Registry, image: &ComparedImage) -> Result<Vec<FileWarning>, Error> {
+    async fn find_drift(
+        &self,
+        registry: &Registry,
+        image: &ComparedImage,
+    ) -> Result<Vec<FileWarning>, Error> {
         let Recipe::Command(command) = &self.machine.recipe else { return Ok(Vec::new()) };
         let (mut warnings, files) = (Vec::new(), read_dependency_files().await?);
         for path in find_dockerfiles(command).await? {
@@ -106,7 +117,8 @@ impl CheckoutCheck<'_> {
             let found = find_drifting_inputs(&dockerfile, &files).into_iter();
             warnings.extend(found.map(|warning| FileWarning { file: Some(path.clone()), warning }));
         }
-        let layers = image.list_layers(registry, find_own_layers(image.as_built()), PathSelection::of_shadow_file());
+        let layers =
+            image.list_layers(registry, find_own_layers(image.as_built()), PathSelection::of_shadow_file());
         let late_day = layers.await?.and_then(|layers| check_shadow_day(&layers, self.head.committer_time));
         let late_day = late_day.filter(|late| warnings.iter().all(|known| known.warning.code != late.code));
         warnings.extend(late_day.map(|warning| FileWarning { file: None, warning }));
@@ -150,7 +162,9 @@ async fn read_dependency_files() -> Result<BTreeMap<String, String>, Error> {
 
 /// Completes the fix for a base image. After an error, the report names the command that prints the digest.
 async fn add_current_digest(registry: &Registry, FileWarning { warning, .. }: &mut FileWarning) {
-    let Some(image) = warning.unpinned_image.as_ref().and_then(|name| name.parse::<Reference>().ok()) else { return };
+    let Some(image) = warning.unpinned_image.as_ref().and_then(|name| name.parse::<Reference>().ok()) else {
+        return;
+    };
     let lookup = async {
         registry.announce(&image.repository, Access::Pull)?;
         resolve(registry, &image).await

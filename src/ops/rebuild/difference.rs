@@ -33,11 +33,18 @@ impl Rebuild<'_> {
     }
 
     /// Compares a built image with the published image. Later runs read the result from the state folder.
-    pub(super) async fn report_difference(&self, job: &Job, built: &Path, record: &mut BuildRecord, row: Row) -> Row {
+    pub(super) async fn report_difference(
+        &self,
+        job: &Job,
+        built: &Path,
+        record: &mut BuildRecord,
+        row: Row,
+    ) -> Row {
         let published = self.published.join(self.build_id(job)).join(job.manifest.hex());
         let cache = published.with_extension("causes.json");
         let cached = fs::read(&cache).ok().filter(|_| record.differences.contains_key(&job.manifest));
-        let mut causes: Option<Vec<CauseGroup>> = cached.and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        let mut causes: Option<Vec<CauseGroup>> =
+            cached.and_then(|bytes| serde_json::from_slice(&bytes).ok());
         if causes.is_none() && self.download(job, &published).await.is_ok() {
             let found = self.compare_images(built, &published).await;
             // Without the file, the next run compares again.
@@ -45,7 +52,10 @@ impl Rebuild<'_> {
             record.differences.insert(job.manifest, found.place);
             causes = Some(found.causes);
         }
-        let place = record.differences.get(&job.manifest).map_or("its digest; the image cannot be downloaded", |at| at);
+        let place = record
+            .differences
+            .get(&job.manifest)
+            .map_or("its digest; the image cannot be downloaded", |at| at);
         let row = row.with(Progress::Differs, format!("differs in {place}"));
         row.with_causes(causes.unwrap_or_default()).keeping([built.to_owned(), published])
     }
@@ -74,6 +84,9 @@ impl Rebuild<'_> {
             let path = &group.entries.first()?.path;
             Some(group.layer.map_or_else(|| path.clone(), |layer| format!("{layer}: {path}")))
         });
-        ImageDifference { place: place.unwrap_or_else(|| "the configuration".to_owned()), causes: split.causes }
+        ImageDifference {
+            place: place.unwrap_or_else(|| "the configuration".to_owned()),
+            causes: split.causes,
+        }
     }
 }

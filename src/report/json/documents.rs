@@ -7,8 +7,9 @@ use super::{
     RefusedJson, Typed, UndecidedJson,
 };
 use crate::report::{
-    anchor, assemble, attachments, attest, audit, causes, compare, completions, explain, init, inspect, key, man,
-    monitor, nar_hash, node, pack, policy, promote, push, rebuild, rebuild_check, resolve, transaction, verify, webhook,
+    anchor, assemble, attachments, attest, audit, causes, compare, completions, explain, init, inspect, key,
+    man, monitor, nar_hash, node, pack, policy, promote, push, rebuild, rebuild_check, resolve, transaction,
+    verify, webhook,
 };
 
 /// Generates the schema of one Rust type.

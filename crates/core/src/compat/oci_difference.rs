@@ -61,14 +61,20 @@ impl Visit for Files {
 /// The most severe difference between two archives that are not equal, at the first file that has it.
 pub fn archives(ours: &Files, theirs: &Files) -> Difference {
     let diff_ids = [[Digest::of(b"ours")], [Digest::of(b"theirs")]];
-    let images = diff_ids.each_ref().map(|diff_ids| BuiltImage { config: &Value::Null, diff_ids, manifest: None });
+    let images =
+        diff_ids.each_ref().map(|diff_ids| BuiltImage { config: &Value::Null, diff_ids, manifest: None });
     let mut diagnosis = Diagnosis::new(images, 1);
     let found = diagnosis.layer_pairs().first().and_then(|pair| {
         let mut layers = diagnosis.compare_layers(pair);
         layers.add_window([&ours.0, &theirs.0]);
         layers.finish()
     });
-    found.unwrap_or(Difference { cause: Cause::Headers, at: String::new(), ours: String::new(), theirs: String::new() })
+    found.unwrap_or(Difference {
+        cause: Cause::Headers,
+        at: String::new(),
+        ours: String::new(),
+        theirs: String::new(),
+    })
 }
 
 #[cfg(test)]

@@ -21,8 +21,9 @@ const PROGRAM_MAGIC: [&[u8]; 7] =
 pub(super) const JAVA_ARCHIVES: [&str; 5] = ["jar", "war", "ear", "aar", "hpi"];
 /// Files with these extensions are run or loaded without an executable bit.
 const PROGRAM_EXTENSIONS: [&str; 31] = [
-    "bash", "beam", "cjs", "class", "dll", "egg", "exs", "gradle", "groovy", "js", "jsp", "jsx", "ko", "kts", "lua",
-    "mjs", "node", "phar", "php", "pl", "pm", "pth", "py", "pyc", "pyz", "rb", "sh", "so", "ts", "tsx", "wasm",
+    "bash", "beam", "cjs", "class", "dll", "egg", "exs", "gradle", "groovy", "js", "jsp", "jsx", "ko", "kts",
+    "lua", "mjs", "node", "phar", "php", "pl", "pm", "pth", "py", "pyc", "pyz", "rb", "sh", "so", "ts",
+    "tsx", "wasm",
 ];
 
 /// What a file contains, if a rule needs more than its digest.
@@ -76,7 +77,13 @@ impl ContentReader {
     pub(super) fn new(path: &str, size: u64) -> Self {
         let is_record = is_shadow(path) || RecordFormat::of_path(path).is_some();
         let is_kept_whole = size <= if is_record { MAX_RECORD_BYTES } else { MAX_TEXT_BYTES } as u64;
-        Self { path: path.to_owned(), hash: Context::new(&SHA256), start: Vec::new(), is_kept_whole, readers: None }
+        Self {
+            path: path.to_owned(),
+            hash: Context::new(&SHA256),
+            start: Vec::new(),
+            is_kept_whole,
+            readers: None,
+        }
     }
 
     pub(super) fn update(&mut self, bytes: &[u8]) {
@@ -100,7 +107,8 @@ impl ContentReader {
     pub(super) fn finish(self) -> FileContent {
         let Self { path, hash, start, is_kept_whole, readers } = self;
         let (hasher, scanner) = readers.unwrap_or_default();
-        let is_program = PROGRAM_MAGIC.iter().any(|magic| start.starts_with(magic)) || has_program_name(&path);
+        let is_program =
+            PROGRAM_MAGIC.iter().any(|magic| start.starts_with(magic)) || has_program_name(&path);
         let mut timeless = hasher.map(TimelessHasher::finish);
         let mut facts = scanner.and_then(GoBuildScanner::finish).map(FileFacts::GoProgram);
         if is_kept_whole && timeless.is_none() && facts.is_none() {
@@ -115,7 +123,13 @@ impl ContentReader {
                 timeless = digest.map(|digest| (TimedFormat::Text, digest));
             }
         }
-        FileContent { digest: Digest::finish(hash), timeless, is_program, is_script: start.starts_with(b"#!"), facts }
+        FileContent {
+            digest: Digest::finish(hash),
+            timeless,
+            is_program,
+            is_script: start.starts_with(b"#!"),
+            facts,
+        }
     }
 }
 

@@ -14,7 +14,11 @@ pub(super) struct Instruction {
 pub(super) fn parse_instructions(text: &str) -> Vec<Instruction> {
     let text = text.trim_start_matches('\u{feff}');
     let mut directives = text.lines().take_while(|line| line.starts_with('#'));
-    let escape = if directives.any(|line| line.replace(' ', "").eq_ignore_ascii_case("#escape=`")) { '`' } else { '\\' };
+    let escape = if directives.any(|line| line.replace(' ', "").eq_ignore_ascii_case("#escape=`")) {
+        '`'
+    } else {
+        '\\'
+    };
     let has_content = |(_, line): &(usize, &str)| !line.is_empty() && !line.starts_with('#');
     let mut lines = (1..).zip(text.lines().map(str::trim)).filter(has_content);
     let mut instructions = Vec::new();

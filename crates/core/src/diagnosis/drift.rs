@@ -17,9 +17,28 @@ const MAX_WARNINGS: usize = 100;
 const MAX_IMAGE_BYTES: usize = 1_000;
 /// Options of package managers whose value is the next word.
 const OPTIONS_WITH_VALUE: [&str; 22] = [
-    "-o", "-t", "-c", "-r", "-e", "-i", "-f", "-X", "--virtual", "--repository", "--target", "--prefix", "--root",
-    "--index-url", "--extra-index-url", "--find-links", "--requirement", "--constraint", "--python", "--registry",
-    "--features", "--only-binary",
+    "-o",
+    "-t",
+    "-c",
+    "-r",
+    "-e",
+    "-i",
+    "-f",
+    "-X",
+    "--virtual",
+    "--repository",
+    "--target",
+    "--prefix",
+    "--root",
+    "--index-url",
+    "--extra-index-url",
+    "--find-links",
+    "--requirement",
+    "--constraint",
+    "--python",
+    "--registry",
+    "--features",
+    "--only-binary",
 ];
 
 /// A command that installs packages by name.
@@ -33,19 +52,44 @@ struct Installer {
 }
 
 const INSTALLERS: &[Installer] = &[
-    Installer { programs: &["apt-get", "apt"], verbs: &["install"], separator: "=", pinning_options: &["--snapshot"] },
+    Installer {
+        programs: &["apt-get", "apt"],
+        verbs: &["install"],
+        separator: "=",
+        pinning_options: &["--snapshot"],
+    },
     Installer { programs: &["apk"], verbs: &["add"], separator: "=", pinning_options: &[] },
-    Installer { programs: &["dnf", "microdnf", "yum"], verbs: &["install"], separator: "-", pinning_options: &[] },
+    Installer {
+        programs: &["dnf", "microdnf", "yum"],
+        verbs: &["install"],
+        separator: "-",
+        pinning_options: &[],
+    },
     Installer {
         programs: &["pip", "pip3", "pipx"],
         verbs: &["install"],
         separator: "==",
         pinning_options: &["--require-hashes", "-c", "--constraint", "--no-index"],
     },
-    Installer { programs: &["npm", "pnpm", "yarn"], verbs: &["install", "i", "add"], separator: "@", pinning_options: &[] },
+    Installer {
+        programs: &["npm", "pnpm", "yarn"],
+        verbs: &["install", "i", "add"],
+        separator: "@",
+        pinning_options: &[],
+    },
     Installer { programs: &["go"], verbs: &["install", "get"], separator: "@", pinning_options: &[] },
-    Installer { programs: &["cargo"], verbs: &["install"], separator: "@", pinning_options: &["--version", "--path", "--rev"] },
-    Installer { programs: &["gem"], verbs: &["install"], separator: ":", pinning_options: &["-v", "--version"] },
+    Installer {
+        programs: &["cargo"],
+        verbs: &["install"],
+        separator: "@",
+        pinning_options: &["--version", "--path", "--rev"],
+    },
+    Installer {
+        programs: &["gem"],
+        verbs: &["install"],
+        separator: ":",
+        pinning_options: &["-v", "--version"],
+    },
     Installer { programs: &["composer"], verbs: &["require"], separator: ":", pinning_options: &[] },
 ];
 
@@ -85,11 +129,19 @@ impl DriftWarning {
 pub fn find_drifting_inputs(dockerfile: &str, files: &BTreeMap<String, String>) -> Vec<DriftWarning> {
     let has_snapshot = ["snapshot.debian.org", "snapshot.ubuntu.com", "repro-sources-list"];
     let has_snapshot = has_snapshot.iter().any(|sign| dockerfile.contains(sign));
-    let mut scan = DockerfileScan { files, has_snapshot, arguments: BTreeMap::new(), stages: BTreeSet::new(), stage: None };
+    let mut scan = DockerfileScan {
+        files,
+        has_snapshot,
+        arguments: BTreeMap::new(),
+        stages: BTreeSet::new(),
+        stage: None,
+    };
     let mut warnings = Vec::new();
     for instruction in parse_instructions(dockerfile) {
         let found = scan.check_instruction(&instruction).into_iter();
-        warnings.extend(found.map(|warning| DriftWarning { line_number: Some(instruction.line_number), ..warning }));
+        warnings.extend(
+            found.map(|warning| DriftWarning { line_number: Some(instruction.line_number), ..warning }),
+        );
         if warnings.len() >= MAX_WARNINGS {
             break;
         }
@@ -125,13 +177,18 @@ struct DockerfileScan<'a> {
 }
 
 impl DockerfileScan<'_> {
-    fn check_instruction(&mut self, Instruction { keyword, arguments, .. }: &Instruction) -> Vec<DriftWarning> {
+    fn check_instruction(
+        &mut self,
+        Instruction { keyword, arguments, .. }: &Instruction,
+    ) -> Vec<DriftWarning> {
         let words: Vec<&str> = arguments.split_whitespace().collect();
         match (keyword.as_str(), &mut self.stage) {
             ("FROM", _) => return self.check_from(&words).into_iter().collect(),
             ("ARG", None) => {
                 let defaults = words.iter().filter_map(|word| word.split_once('='));
-                self.arguments.extend(defaults.map(|(name, value)| (name.to_owned(), value.trim_matches('"').to_owned())));
+                self.arguments.extend(
+                    defaults.map(|(name, value)| (name.to_owned(), value.trim_matches('"').to_owned())),
+                );
             }
             ("ARG" | "ENV", Some(stage)) => {
                 stage.has_epoch |= arguments.contains("SOURCE_DATE_EPOCH");
@@ -139,14 +196,19 @@ impl DockerfileScan<'_> {
             }
             ("COPY", _) => {
                 let image = words.iter().find_map(|word| word.strip_prefix("--from="));
-                let image = image.filter(|name| name.contains([':', '/'])).and_then(|name| self.find_unpinned_image(name));
-                let pin = |image: String| warn_about_image(&image, format!("COPY --from={image}@sha256:DIGEST"));
+                let image = image
+                    .filter(|name| name.contains([':', '/']))
+                    .and_then(|name| self.find_unpinned_image(name));
+                let pin =
+                    |image: String| warn_about_image(&image, format!("COPY --from={image}@sha256:DIGEST"));
                 return image.map(pin).into_iter().collect();
             }
             ("ADD", _) if !arguments.contains("--checksum") => {
-                let is_download = words.iter().any(|word| word.starts_with("https://") || word.starts_with("http://"));
+                let is_download =
+                    words.iter().any(|word| word.starts_with("https://") || word.starts_with("http://"));
                 let fix = Fix::new(FixAction::ChangeCommand, "ADD --checksum=sha256:DIGEST");
-                let warning = DriftWarning::new("unpinned-download", "`ADD` downloads a file without a checksum", fix);
+                let warning =
+                    DriftWarning::new("unpinned-download", "`ADD` downloads a file without a checksum", fix);
                 return is_download.then_some(warning).into_iter().collect();
             }
             ("RUN", _) => return self.check_run(arguments),
@@ -181,9 +243,12 @@ impl DockerfileScan<'_> {
         for part in parts {
             let (variable, rest) = match part.strip_prefix('{') {
                 Some(braced) => braced.split_once('}')?,
-                None => part.split_at(part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(part.len())),
+                None => part.split_at(
+                    part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(part.len()),
+                ),
             };
-            let (variable, default) = variable.split_once(":-").map_or((variable, None), |(name, value)| (name, Some(value)));
+            let (variable, default) =
+                variable.split_once(":-").map_or((variable, None), |(name, value)| (name, Some(value)));
             name.push_str(self.arguments.get(variable).map(String::as_str).or(default)?);
             name.push_str(rest);
             if name.len() > MAX_IMAGE_BYTES {
@@ -212,11 +277,17 @@ impl DockerfileScan<'_> {
     fn check_stage_settings(&mut self, script: &str, words: &[&str]) -> Option<DriftWarning> {
         let stage = self.stage.as_mut()?;
         let compiles_go = words.windows(2).any(|pair| matches!(pair, ["go", "build" | "install"]));
-        if compiles_go && !std::mem::replace(&mut stage.has_fixed_go, true) && !script.contains("GOTOOLCHAIN=go") {
+        if compiles_go
+            && !std::mem::replace(&mut stage.has_fixed_go, true)
+            && !script.contains("GOTOOLCHAIN=go")
+        {
             let fix = Fix::new(FixAction::AddBeforeStep, "ENV GOTOOLCHAIN=goVERSION");
             return Some(DriftWarning::new("unpinned-go", "Go has no fixed version in this stage", fix));
         }
-        let adds_user = words.iter().find(|word| !word.contains('=')).is_some_and(|word| matches!(*word, "useradd" | "adduser"));
+        let adds_user = words
+            .iter()
+            .find(|word| !word.contains('='))
+            .is_some_and(|word| matches!(*word, "useradd" | "adduser"));
         let (action, line) = adds_user.then(|| choose_shadow_fix(&words.join(" ")))?;
         let is_fixed = stage.has_epoch && (action, line) == EPOCH_ARGUMENT || script.contains("/etc/shadow");
         let detail = "a new user gets the day of the build in /etc/shadow";
@@ -228,7 +299,8 @@ impl DockerfileScan<'_> {
         let start = words.iter().position(|word| installer.programs.contains(&name_of(word).as_str()))?;
         let program = name_of(&words[start]);
         let verb = start + words[start..].iter().position(|word| installer.verbs.contains(word))?;
-        let has_option = |word: &&str| installer.pinning_options.contains(&word.split('=').next().unwrap_or_default());
+        let has_option =
+            |word: &&str| installer.pinning_options.contains(&word.split('=').next().unwrap_or_default());
         if words.iter().any(has_option) || self.has_snapshot && program.starts_with("apt") {
             return None;
         }
@@ -236,22 +308,31 @@ impl DockerfileScan<'_> {
         for pair in words[verb..].windows(2) {
             match *pair {
                 ["-r" | "--requirement", file] => packages.extend(self.read_requirements(file)),
-                [option, _] if OPTIONS_WITH_VALUE.contains(&option) && (option != "-f" || program.starts_with("pip")) => {}
-                [_, word] if word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '@') => packages.push(word),
+                [option, _]
+                    if OPTIONS_WITH_VALUE.contains(&option)
+                        && (option != "-f" || program.starts_with("pip")) => {}
+                [_, word] if word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '@') => {
+                    packages.push(word)
+                }
                 _ => {}
             }
         }
         if packages.is_empty() && program == "npm" && !self.files.contains_key("package-lock.json") {
             let fix = Fix::new(FixAction::ChangeCommand, "npm ci");
-            return Some(DriftWarning::new("unpinned-packages", "npm has no package-lock.json; commit one", fix));
+            return Some(DriftWarning::new(
+                "unpinned-packages",
+                "npm has no package-lock.json; commit one",
+                fix,
+            ));
         }
         let separator = installer.separator;
         let unpinned = packages.into_iter().filter(|package| !is_pinned(package, separator));
         let names: Vec<&str> = unpinned.filter_map(strip_version).take(20).collect();
         let pins: Vec<String> = names.iter().map(|name| format!("{name}{separator}VERSION")).collect();
         let detail = format!("{program} installs the newest version of {}", names.join(", "));
-        (!names.is_empty())
-            .then(|| DriftWarning::new("unpinned-packages", &detail, Fix::new(FixAction::PinVersion, pins.join(" "))))
+        (!names.is_empty()).then(|| {
+            DriftWarning::new("unpinned-packages", &detail, Fix::new(FixAction::PinVersion, pins.join(" ")))
+        })
     }
 
     /// The requirements in a file of pip.
@@ -264,7 +345,11 @@ impl DockerfileScan<'_> {
 }
 
 fn warn_about_image(image: &str, line: String) -> DriftWarning {
-    let warning = DriftWarning::new("unpinned-base", &format!("{image} has no digest"), Fix::new(FixAction::ReplaceFrom, line));
+    let warning = DriftWarning::new(
+        "unpinned-base",
+        &format!("{image} has no digest"),
+        Fix::new(FixAction::ReplaceFrom, line),
+    );
     DriftWarning { unpinned_image: Some(complete_image_name(image)), ..warning }
 }
 
@@ -281,16 +366,23 @@ fn complete_image_name(image: &str) -> String {
 
 /// Whether an image is `golang` with a tag such as `1.25.5-bookworm`.
 fn has_full_go_version(image: &str) -> bool {
-    image.rsplit_once("golang:").is_some_and(|(_, tag)| tag.split('-').next().unwrap_or(tag).matches('.').count() == 2)
+    image
+        .rsplit_once("golang:")
+        .is_some_and(|(_, tag)| tag.split('-').next().unwrap_or(tag).matches('.').count() == 2)
 }
 
 /// Whether a package has a version, or is a local file.
 fn is_pinned(package: &str, separator: &str) -> bool {
     let is_version = |text: &str| {
-        text.trim_start().trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit() || c == '$') && !text.contains('*')
+        text.trim_start().trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit() || c == '$')
+            && !text.contains('*')
     };
-    let has_version = package.match_indices(separator).any(|(at, _)| is_version(&package[at + separator.len()..]));
-    has_version || [".deb", ".rpm", ".apk", ".whl", ".tgz", ".gz", ".gem"].iter().any(|ending| package.ends_with(ending))
+    let has_version =
+        package.match_indices(separator).any(|(at, _)| is_version(&package[at + separator.len()..]));
+    has_version
+        || [".deb", ".rpm", ".apk", ".whl", ".tgz", ".gz", ".gem"]
+            .iter()
+            .any(|ending| package.ends_with(ending))
 }
 
 /// The name in a text such as `flask>=3` or `@acme/tool@latest`.

@@ -19,8 +19,19 @@ const GROUP_AND_OTHER_BITS: u64 = 0o077;
 const SET_ID_BITS: u64 = 0o6000;
 /// An empty folder with such a path, or below one, is not a submodule.
 const SYSTEM_FOLDERS: [&str; 13] = [
-    "bin", "dev", "etc", "lib", "lib64", "run", "sbin", "usr/bin", "usr/lib", "usr/local/bin", "usr/local/sbin",
-    "usr/sbin", "var/spool",
+    "bin",
+    "dev",
+    "etc",
+    "lib",
+    "lib64",
+    "run",
+    "sbin",
+    "usr/bin",
+    "usr/lib",
+    "usr/local/bin",
+    "usr/local/sbin",
+    "usr/sbin",
+    "var/spool",
 ];
 /// The permissions of these files protect the accounts. No umask changes them.
 const ACCOUNT_FILES: [&str; 5] = ["etc/group", "etc/gshadow", "etc/passwd", "etc/shadow", "etc/sudoers"];
@@ -33,7 +44,8 @@ const REMOVE_SHADOW_DAYS: FixLine =
 
 /// The fix for the day in `/etc/shadow` that a command writes.
 pub(super) fn choose_shadow_fix(command: &str) -> FixLine {
-    let is_busybox = command.contains("adduser") && command.split(' ').any(|word| matches!(word, "-D" | "-S"));
+    let is_busybox =
+        command.contains("adduser") && command.split(' ').any(|word| matches!(word, "-D" | "-S"));
     if is_busybox { REMOVE_SHADOW_DAYS } else { EPOCH_ARGUMENT }
 }
 
@@ -71,14 +83,17 @@ impl<'a> EntryPair<'a> {
             // If a listing lacks the target of a hard link, the target is compared under its own path.
             let is_unresolved = ours.kind == EntryType::HardLink || theirs.kind == EntryType::HardLink;
             let is_hard_link = |entry: &ListedEntry| entry.kind != EntryType::Symlink;
-            let is_same_link = ours.link_target() == theirs.link_target() && is_hard_link(ours) && is_hard_link(theirs);
+            let is_same_link =
+                ours.link_target() == theirs.link_target() && is_hard_link(ours) && is_hard_link(theirs);
             (ours.kind, ours.content) == (theirs.kind, theirs.content) || is_unresolved && is_same_link
         })
     }
 
     /// The most severe kind of difference. `None` if the entries are equal.
     pub(super) fn find_severity(&self) -> Option<Cause> {
-        let Some((ours, theirs)) = self.both().filter(|_| self.has_same_content()) else { return Some(Cause::Files) };
+        let Some((ours, theirs)) = self.both().filter(|_| self.has_same_content()) else {
+            return Some(Cause::Files);
+        };
         if (ours.mode, ours.owner, ours.attributes) != (theirs.mode, theirs.owner, theirs.attributes) {
             Some(Cause::Permissions)
         } else if ours.mtime != theirs.mtime {
@@ -90,7 +105,8 @@ impl<'a> EntryPair<'a> {
 
     /// The value of each side for a kind of difference.
     pub(super) fn describe(&self, kind: Cause) -> [String; 2] {
-        let has_other_attributes = self.both().is_some_and(|(ours, theirs)| ours.attributes != theirs.attributes);
+        let has_other_attributes =
+            self.both().is_some_and(|(ours, theirs)| ours.attributes != theirs.attributes);
         let describe_entry = |entry: &ListedEntry| match (kind, entry.kind) {
             (Cause::Permissions, _) => {
                 let (mode, (user, group)) = (entry.mode, entry.owner);
@@ -100,7 +116,8 @@ impl<'a> EntryPair<'a> {
             }
             (Cause::Timestamps, _) => {
                 let (seconds, nanoseconds) = entry.mtime;
-                let time = i32::try_from(nanoseconds).ok().and_then(|part| Timestamp::new(seconds, part).ok());
+                let time =
+                    i32::try_from(nanoseconds).ok().and_then(|part| Timestamp::new(seconds, part).ok());
                 time.map_or_else(|| format!("mtime {seconds}"), |time| format!("mtime {time}"))
             }
             (Cause::Headers, _) => format!("header format {:02x}{:02x}", entry.format[0], entry.format[1]),
@@ -159,7 +176,8 @@ impl<'a> EntryRules<'a> {
             return Some(vec![of_content(finding)]);
         }
         let cause = find_time_cause(pair, step).or_else(|| find_lfs_cause(pair)).map(of_content);
-        let cause = cause.or_else(|| find_go_cause(pair)).or_else(|| self.packages.find_cause(pair.path, pair.sides));
+        let cause =
+            cause.or_else(|| find_go_cause(pair)).or_else(|| self.packages.find_cause(pair.path, pair.sides));
         causes.push(cause.or_else(|| self.find_leftover_cause(pair, step).map(of_content))?);
         Some(causes)
     }
@@ -174,7 +192,10 @@ impl<'a> EntryRules<'a> {
             && !ACCOUNT_FILES.contains(&pair.path);
         let is_builder = self.has_builder_owners && ours.mode & SET_ID_BITS == 0;
         let (has_other_mode, has_other_owner) = (ours.mode != theirs.mode, ours.owner != theirs.owner);
-        if ours.attributes != theirs.attributes || has_other_mode && !is_umask || has_other_owner && !is_builder {
+        if ours.attributes != theirs.attributes
+            || has_other_mode && !is_umask
+            || has_other_owner && !is_builder
+        {
             return None;
         }
         let differences = [
@@ -212,7 +233,8 @@ impl<'a> EntryRules<'a> {
 
     /// The cause of a data file or folder that only one side has.
     fn find_leftover_cause(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<Finding> {
-        let (_, entry) = pair.find_missing_side().filter(|(_, entry)| is_plain(entry) && !entry.is_program)?;
+        let (_, entry) =
+            pair.find_missing_side().filter(|(_, entry)| is_plain(entry) && !entry.is_program)?;
         if self.has_other_tools && entry.size == 0 && MOUNT_POINTS.contains(&pair.path) {
             return Some(Finding::of(DifferenceCause::BuildTool));
         }
@@ -223,11 +245,13 @@ impl<'a> EntryRules<'a> {
     pub(super) fn find_empty_folder<'p>(&self, pair: EntryPair<'p>, step: Option<&str>) -> Option<&'p str> {
         let (side, _) = pair.find_missing_side().filter(|_| !runs_command(step))?;
         let listing = self.listings[side];
-        let (folder, entry) = list_folders_above(pair.path).find_map(|path| Some((path, listing.get(path)?)))?;
+        let (folder, entry) =
+            list_folders_above(pair.path).find_map(|path| Some((path, listing.get(path)?)))?;
         // `0` follows `/`.
-        let is_empty =
-            listing.covers(&format!("{folder}0")) && listing.entries_with_prefix(&format!("{folder}/")).next().is_none();
-        (is_empty && entry.kind == EntryType::Folder && !is_below_any(folder, &SYSTEM_FOLDERS)).then_some(folder)
+        let is_empty = listing.covers(&format!("{folder}0"))
+            && listing.entries_with_prefix(&format!("{folder}/")).next().is_none();
+        (is_empty && entry.kind == EntryType::Folder && !is_below_any(folder, &SYSTEM_FOLDERS))
+            .then_some(folder)
     }
 }
 
@@ -256,7 +280,9 @@ fn find_time_cause(pair: EntryPair<'_>, step: Option<&str>) -> Option<Finding> {
     let (format, _) = ours.timeless.filter(|_| ours.timeless == theirs.timeless)?;
     Some(match format {
         TimedFormat::Pyc => Finding::of(DifferenceCause::PycTimes),
-        TimedFormat::Zip if JAVA_ARCHIVES.contains(&extension_of(pair.path)) => Finding::of(DifferenceCause::JarTimes),
+        TimedFormat::Zip if JAVA_ARCHIVES.contains(&extension_of(pair.path)) => {
+            Finding::of(DifferenceCause::JarTimes)
+        }
         TimedFormat::Zip => Finding::of(DifferenceCause::ZipTimes),
         TimedFormat::Gzip => Finding::of(DifferenceCause::GzipTimes),
         TimedFormat::Ar => Finding::of(DifferenceCause::ArTimes),
@@ -271,7 +297,8 @@ fn find_time_cause(pair: EntryPair<'_>, step: Option<&str>) -> Option<Finding> {
 fn find_lfs_cause(pair: EntryPair<'_>) -> Option<Finding> {
     let (ours, theirs) = pair.both()?;
     let points_to = |pointer: &ListedEntry, file: &ListedEntry| {
-        file.kind == EntryType::File && pointer.facts.as_deref() == Some(&FileFacts::LfsPointer(file.content, file.size))
+        file.kind == EntryType::File
+            && pointer.facts.as_deref() == Some(&FileFacts::LfsPointer(file.content, file.size))
     };
     (points_to(ours, theirs) || points_to(theirs, ours)).then(|| Finding::of(DifferenceCause::LfsPointer))
 }

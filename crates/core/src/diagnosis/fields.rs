@@ -12,7 +12,8 @@ use crate::oci::difference::visit_differing_fields;
 
 const LABELS: &str = "config/config/Labels/";
 /// Words in the names of labels that describe the checkout.
-const STAMP_WORDS: [&str; 9] = ["version", "revision", "commit", "describe", "ref", "sha", "build", "release", "tag"];
+const STAMP_WORDS: [&str; 9] =
+    ["version", "revision", "commit", "describe", "ref", "sha", "build", "release", "tag"];
 /// Fields that only some tools write. No runtime on Linux reads them.
 const TOOL_FIELDS: [&str; 8] = [
     "config/author",
@@ -43,12 +44,16 @@ pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector)
     let has_other_tools = pair.has_other_tools();
     if has_other_tools {
         let [ours, theirs] = pair.images.map(|image| describe_tool(&image));
-        add(Finding::of(DifferenceCause::BuildTool), DifferingEntry::of_field("config/history", &ours, &theirs));
+        add(
+            Finding::of(DifferenceCause::BuildTool),
+            DifferingEntry::of_field("config/history", &ours, &theirs),
+        );
     }
     let [ours, theirs] = [0, 1].map(|side| select_compared_fields(pair, side, has_other_tools));
     let mut stamps = Vec::new();
     visit_differing_fields("config", &ours, &theirs, &mut |at, ours, theirs| {
-        let texts = ours.as_str().zip(theirs.as_str()).filter(|(one, other)| !one.is_empty() && !other.is_empty());
+        let texts =
+            ours.as_str().zip(theirs.as_str()).filter(|(one, other)| !one.is_empty() && !other.is_empty());
         if let (Some(finding), Some((one, other))) = (classify_label(at, ours, theirs), texts)
             && stamps.len() < MAX_STAMPS
         {
@@ -63,7 +68,10 @@ pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector)
             return;
         }
         let finding = if is_checksum {
-            Finding::with_lines(DifferenceCause::BuildTool, &[(FixAction::AddBuildahOption, "--omit-history")])
+            Finding::with_lines(
+                DifferenceCause::BuildTool,
+                &[(FixAction::AddBuildahOption, "--omit-history")],
+            )
         } else {
             let finding = classify_label(at, ours, theirs).or_else(|| classify_field(at, ours, theirs, pair));
             let finding = finding.or_else(|| find_repeated_stamp(at, ours, theirs, &stamps));
@@ -112,7 +120,8 @@ fn describe_base(image: &BuiltImage<'_>) -> String {
 
 fn find_base_fix(pair: &ImagePair<'_>) -> Finding {
     let image = pair.images[0];
-    let name = image.annotation(BASE_NAME).and_then(|name| name.split('@').next()).filter(|name| is_safe_word(name));
+    let name =
+        image.annotation(BASE_NAME).and_then(|name| name.split('@').next()).filter(|name| is_safe_word(name));
     let digest = image.annotation(BASE_DIGEST).and_then(|digest| digest.parse::<Digest>().ok());
     let digest = digest.map_or_else(|| "sha256:DIGEST".to_owned(), |digest| digest.to_string());
     let line = format!("FROM {}@{digest}", name.unwrap_or("IMAGE"));
@@ -146,14 +155,17 @@ fn classify_label(at: &str, ours: &Value, theirs: &Value) -> Option<Finding> {
 fn classify_field(at: &str, ours: &Value, theirs: &Value, pair: &ImagePair<'_>) -> Option<Finding> {
     let is_history = at.starts_with("config/history/");
     let is_created = at == "config/created" || is_history && at.ends_with("/created");
-    let is_other_epoch = || is_history && remove_epoch(ours).is_some_and(|text| Some(text) == remove_epoch(theirs));
-    if is_created && [ours, theirs].iter().all(|value| is_time(value) || value.is_null()) || is_other_epoch() {
+    let is_other_epoch =
+        || is_history && remove_epoch(ours).is_some_and(|text| Some(text) == remove_epoch(theirs));
+    if is_created && [ours, theirs].iter().all(|value| is_time(value) || value.is_null()) || is_other_epoch()
+    {
         return Some(Finding::of(DifferenceCause::ImageTimes));
     }
     if is_history && at.ends_with("/comment") && pair.has_moved_base {
         return Some(Finding::with_lines(DifferenceCause::BaseImage, &[]));
     }
-    let is_within = |field: &&str| at.strip_prefix(*field).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+    let is_within =
+        |field: &&str| at.strip_prefix(*field).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
     let folder = |value: &'_ Value| value.as_str().unwrap_or_default().trim_end_matches('/').to_owned();
     let is_other_spelling = is_empty(ours) && is_empty(theirs) && at.matches('/').count() <= 2
         || at == "config/config/WorkingDir" && folder(ours) == folder(theirs);

@@ -41,7 +41,9 @@ impl GoBuildScanner {
         }
         self.buffer.extend_from_slice(bytes);
         let is_header = |at: &usize| match self.buffer.get(at + MAGIC.len()..at + HEADER_BYTES) {
-            Some([4 | 8, flags, zeros @ ..]) => flags & HAS_INLINE_STRINGS != 0 && zeros.iter().all(|byte| *byte == 0),
+            Some([4 | 8, flags, zeros @ ..]) => {
+                flags & HAS_INLINE_STRINGS != 0 && zeros.iter().all(|byte| *byte == 0)
+            }
             _ => false,
         };
         let header = memmem::find_iter(&self.buffer, MAGIC).find(is_header);
@@ -53,7 +55,8 @@ impl GoBuildScanner {
 
     pub(super) fn finish(self) -> Option<GoBuild> {
         let (version, rest) = split_string(&self.buffer).filter(|_| self.has_header)?;
-        let version = std::str::from_utf8(version).ok().filter(|text| (1..=MAX_VERSION_BYTES).contains(&text.len()))?;
+        let version =
+            std::str::from_utf8(version).ok().filter(|text| (1..=MAX_VERSION_BYTES).contains(&text.len()))?;
         let modules = String::from_utf8_lossy(split_string(rest).map_or(&[], |(modules, _)| modules));
         let settings = modules.lines().filter_map(|line| line.strip_prefix("build\t"));
         let settings = settings.filter(|setting| setting.len() <= MAX_SETTING_BYTES).take(MAX_SETTINGS);
@@ -84,7 +87,11 @@ impl GoBuild {
             return Some((finding, [self.version.clone(), other.version.clone()]));
         }
         let [ours, theirs] = [(self, other), (other, self)].map(|(one, other)| {
-            one.settings.iter().filter(|setting| !other.settings.contains(setting)).cloned().collect::<Vec<_>>()
+            one.settings
+                .iter()
+                .filter(|setting| !other.settings.contains(setting))
+                .cloned()
+                .collect::<Vec<_>>()
         });
         if ours.is_empty() && theirs.is_empty() {
             return None;
@@ -96,7 +103,9 @@ impl GoBuild {
         };
         let mut fixes = vec![set_variable("GOFLAGS=\"-trimpath -buildvcs=false\"")];
         fixes.extend(ours.iter().filter(is_variable).map(|variable| set_variable(variable)));
-        let describe = |settings: Vec<String>| if settings.is_empty() { "not set".to_owned() } else { settings.join(" ") };
+        let describe = |settings: Vec<String>| {
+            if settings.is_empty() { "not set".to_owned() } else { settings.join(" ") }
+        };
         Some((Finding::with_fixes(DifferenceCause::GoSettings, fixes), [ours, theirs].map(describe)))
     }
 }

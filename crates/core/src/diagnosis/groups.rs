@@ -181,10 +181,12 @@ impl GroupCollector {
 
 /// One command that removes all paths.
 fn join_removals(paths: &BTreeSet<String>) -> Option<Fix> {
-    let is_below = |path: &str, folder: &str| path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
+    let is_below =
+        |path: &str, folder: &str| path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
     let topmost = paths.iter().filter(|path| !paths.iter().any(|folder| is_below(path, folder)));
     let topmost: Vec<&str> = topmost.map(String::as_str).collect();
-    (!topmost.is_empty()).then(|| Fix::new(FixAction::AppendToStep, format!("&& rm -rf {}", topmost.join(" "))))
+    (!topmost.is_empty())
+        .then(|| Fix::new(FixAction::AppendToStep, format!("&& rm -rf {}", topmost.join(" "))))
 }
 
 /// The form of a fix for a step and a tool. `None` if the fix is for another tool.

@@ -54,16 +54,22 @@ impl<'a> BuiltImage<'a> {
     }
 
     pub(super) fn annotation(&self, key: &str) -> Option<&'a str> {
-        let annotations: Option<&BTreeMap<String, String>> = self.manifest.map(|manifest| &manifest.annotations);
+        let annotations: Option<&BTreeMap<String, String>> =
+            self.manifest.map(|manifest| &manifest.annotations);
         let label = || self.config["config"]["Labels"][key].as_str();
-        annotations.and_then(|all| all.get(key)).map(String::as_str).or_else(label).filter(|text| !text.is_empty())
+        annotations
+            .and_then(|all| all.get(key))
+            .map(String::as_str)
+            .or_else(label)
+            .filter(|text| !text.is_empty())
     }
 
     /// The tool, by the style of the last steps.
     pub(super) fn find_tool(&self) -> Option<BuildTool> {
         let history = self.history();
         let of_step = |step: &Value| {
-            let [command, comment, author] = ["created_by", "comment", "author"].map(|key| read_text(step, key));
+            let [command, comment, author] =
+                ["created_by", "comment", "author"].map(|key| read_text(step, key));
             if comment.starts_with("buildkit.") {
                 Some(BuildTool::BuildKit)
             } else if author == "kaniko" {
@@ -120,7 +126,9 @@ fn describe_step(created_by: &str) -> String {
     let line = created_by.trim_end().trim_end_matches("# buildkit");
     let is_command = line.starts_with(['/', '|']) || line.starts_with("RUN ");
     let line = match line.split_once("/bin/sh -c ").filter(|_| is_command) {
-        Some((_, command)) => command.strip_prefix("#(nop)").map_or_else(|| format!("RUN {command}"), str::to_owned),
+        Some((_, command)) => {
+            command.strip_prefix("#(nop)").map_or_else(|| format!("RUN {command}"), str::to_owned)
+        }
         None => line.to_owned(),
     };
     line.split_whitespace().collect::<Vec<_>>().join(" ")
@@ -168,7 +176,8 @@ impl<'a> ImagePair<'a> {
         let [ours, theirs] = self.images;
         let layers = self.base_layer_count(0).min(self.base_layer_count(1));
         let first_other = ours.diff_ids.iter().zip(theirs.diff_ids).position(|(one, other)| one != other);
-        let [our_steps, their_steps] = [0, 1].map(|side| self.images[side].history().get(..self.base_steps[side]));
+        let [our_steps, their_steps] =
+            [0, 1].map(|side| self.images[side].history().get(..self.base_steps[side]));
         match (ours.annotation(BASE_DIGEST), theirs.annotation(BASE_DIGEST)) {
             (Some(one), Some(other)) => {
                 one != other && (our_steps != their_steps || first_other.is_some_and(|at| at < layers.max(1)))
@@ -223,14 +232,19 @@ impl<'a> ImagePair<'a> {
         let by_position = |at: (usize, usize)| {
             let has_other_blobs = blob(0, at.0).zip(blob(1, at.1)).is_some_and(|(one, other)| one != other);
             let (layers, has_other_diff_ids) = ([at.0..at.0 + 1, at.1..at.1 + 1], !has_same_diff_id(&at));
-            (has_other_diff_ids || has_other_blobs).then_some(LayerPair { layers, has_other_diff_ids, is_moved_base })
+            (has_other_diff_ids || has_other_blobs).then_some(LayerPair {
+                layers,
+                has_other_diff_ids,
+                is_moved_base,
+            })
         };
         if ours.len() == theirs.len() {
             return ours.zip(theirs).filter_map(by_position).collect();
         }
         let lower: Vec<_> = ours.clone().zip(theirs.clone()).take_while(has_same_diff_id).collect();
         let [ours, theirs] = [ours, theirs].map(|range| range.start + lower.len()..range.end);
-        let upper: Vec<_> = ours.clone().rev().zip(theirs.clone().rev()).take_while(has_same_diff_id).collect();
+        let upper: Vec<_> =
+            ours.clone().rev().zip(theirs.clone().rev()).take_while(has_same_diff_id).collect();
         let layers = [ours, theirs].map(|range| range.start..range.end - upper.len());
         let merged = LayerPair { layers, has_other_diff_ids: true, is_moved_base };
         let (lower, upper) = (lower.into_iter(), upper.into_iter().rev());

@@ -30,7 +30,11 @@ pub struct LayerComparison<'a> {
 }
 
 impl<'a> LayerComparison<'a> {
-    pub(super) fn new(images: &'a ImagePair<'a>, pair: &'a LayerPair, groups: &'a mut GroupCollector) -> Self {
+    pub(super) fn new(
+        images: &'a ImagePair<'a>,
+        pair: &'a LayerPair,
+        groups: &'a mut GroupCollector,
+    ) -> Self {
         let (next_window, most_severe) = (Some(PathSelection::default()), MostSevere::default());
         Self { images, pair, groups, next_window, windows: 0, missing: [Vec::new(), Vec::new()], most_severe }
     }
@@ -61,8 +65,11 @@ impl<'a> LayerComparison<'a> {
                 continue;
             }
             // The programs of a submodule stay unexplained, but the report has its fix.
-            if let Some(folder) = rules.find_empty_folder(pair, origin.step).filter(|folder| *folder != last_folder) {
-                let [ours, theirs] = pair.sides.map(|entry| if entry.is_some() { "has files" } else { "empty" });
+            if let Some(folder) =
+                rules.find_empty_folder(pair, origin.step).filter(|folder| *folder != last_folder)
+            {
+                let [ours, theirs] =
+                    pair.sides.map(|entry| if entry.is_some() { "has files" } else { "empty" });
                 let entry = DifferingEntry::of_field(folder, ours, theirs);
                 self.groups.add(&origin, Finding::of(DifferenceCause::MissingSubmodule), entry);
                 last_folder = folder;
@@ -96,7 +103,10 @@ impl<'a> LayerComparison<'a> {
         for (path, entry) in std::mem::take(&mut self.missing[side]) {
             let is_repeated = has_equal_entry(layers, &path, &entry);
             let pair = EntryPair { path: &path, sides: [0, 1].map(|at| (at != side).then_some(&entry)) };
-            self.add_with_cause(pair, if is_repeated { DifferenceCause::StorageDriver } else { DifferenceCause::Unexplained });
+            self.add_with_cause(
+                pair,
+                if is_repeated { DifferenceCause::StorageDriver } else { DifferenceCause::Unexplained },
+            );
         }
     }
 
@@ -111,8 +121,11 @@ impl<'a> LayerComparison<'a> {
             Difference { cause: kind, at: String::new(), ours: text.to_owned(), theirs: text.to_owned() }
         };
         if self.next_window.is_some() {
-            let unknown = add_for_layer(DifferenceCause::Unexplained, Cause::Unknown, "not all entries were compared");
-            return Some(self.most_severe.finish().filter(|found| found.cause == Cause::Files).unwrap_or(unknown));
+            let unknown =
+                add_for_layer(DifferenceCause::Unexplained, Cause::Unknown, "not all entries were compared");
+            return Some(
+                self.most_severe.finish().filter(|found| found.cause == Cause::Files).unwrap_or(unknown),
+            );
         }
         let is_one_layer = self.pair.layers.iter().all(|layers| layers.len() == 1);
         self.most_severe.finish().or_else(|| {
@@ -149,7 +162,9 @@ impl<'a> LayerComparison<'a> {
             common.sort_unstable();
             common
         });
-        if let Some(((_, ours), (_, theirs))) = ours.into_iter().zip(theirs).find(|(ours, theirs)| ours.1 != theirs.1) {
+        if let Some(((_, ours), (_, theirs))) =
+            ours.into_iter().zip(theirs).find(|(ours, theirs)| ours.1 != theirs.1)
+        {
             let origin = self.find_origin(EntryPair { path: ours, sides: [None, None] });
             let entry = DifferingEntry::of_field("the order", ours, theirs);
             self.most_severe.add_order(&entry);
@@ -163,7 +178,9 @@ fn pair_entries(listings: [&LayerListing; 2]) -> impl Iterator<Item = EntryPair<
     let [ours, theirs] = listings;
     let in_ours = ours.entries().filter(|(path, _)| theirs.covers(path));
     let only_theirs = theirs.entries().filter(|(path, _)| ours.covers(path) && ours.get(path).is_none());
-    in_ours.chain(only_theirs).map(move |(path, _)| EntryPair { path, sides: [ours.get(path), theirs.get(path)] })
+    in_ours
+        .chain(only_theirs)
+        .map(move |(path, _)| EntryPair { path, sides: [ours.get(path), theirs.get(path)] })
 }
 
 fn describe_entry(pair: EntryPair<'_>, values: [String; 2]) -> DifferingEntry {
@@ -190,14 +207,16 @@ impl MostSevere {
         self.count = if known == Some(cause) { self.count + 1 } else { 1 };
         if self.count == 1 || rank < self.rank {
             let [ours, theirs] = pair.describe(cause).map(|value| cut_long_value(&value));
-            (self.first, self.rank) = (Some(Difference { cause, at: cut_long_value(pair.path), ours, theirs }), rank);
+            (self.first, self.rank) =
+                (Some(Difference { cause, at: cut_long_value(pair.path), ours, theirs }), rank);
         }
     }
 
     fn add_order(&mut self, entry: &DifferingEntry) {
         if self.first.as_ref().is_none_or(|first| first.cause > Cause::Order) {
             let (ours, theirs) = (entry.ours.clone(), entry.theirs.clone());
-            (self.first, self.count) = (Some(Difference { cause: Cause::Order, at: String::new(), ours, theirs }), 1);
+            (self.first, self.count) =
+                (Some(Difference { cause: Cause::Order, at: String::new(), ours, theirs }), 1);
         }
     }
 

@@ -23,7 +23,8 @@ const ENTRY_OVERHEAD_BYTES: usize = 80;
 const MAX_PATH_CHARS: usize = 1_024;
 const PERMISSION_BITS: u64 = 0o7777;
 /// The pax records that the fields of an entry already have, or that only hold times.
-const KNOWN_PAX_KEYS: [&[u8]; 8] = [b"path", b"linkpath", b"size", b"uid", b"gid", b"mtime", b"atime", b"ctime"];
+const KNOWN_PAX_KEYS: [&[u8]; 8] =
+    [b"path", b"linkpath", b"size", b"uid", b"gid", b"mtime", b"atime", b"ctime"];
 
 /// The paths that a listing keeps.
 #[derive(Debug, Clone)]
@@ -134,7 +135,10 @@ impl ListedEntry {
     }
 
     fn count_bytes(&self, path: &str) -> usize {
-        size_of::<Self>() + ENTRY_OVERHEAD_BYTES + path.len() + self.facts.as_deref().map_or(0, FileFacts::heap_bytes)
+        size_of::<Self>()
+            + ENTRY_OVERHEAD_BYTES
+            + path.len()
+            + self.facts.as_deref().map_or(0, FileFacts::heap_bytes)
     }
 }
 
@@ -213,7 +217,10 @@ impl LayerListing {
         self.entries.iter().map(|(path, entry)| (path.as_ref(), entry.as_ref()))
     }
 
-    pub(super) fn entries_with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a ListedEntry)> {
+    pub(super) fn entries_with_prefix<'a>(
+        &'a self,
+        prefix: &'a str,
+    ) -> impl Iterator<Item = (&'a str, &'a ListedEntry)> {
         let later = self.entries.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
         later.map(|(path, entry)| (&**path, &**entry)).take_while(move |(path, _)| path.starts_with(prefix))
     }
@@ -246,7 +253,11 @@ impl LayerListing {
             add_to_hash(&mut attributes, &[field(156, 157), field(329, 345)].concat());
         }
         // Names that are not UTF-8 may look equal.
-        if [Some(path), target.as_deref()].iter().flatten().any(|name| name.contains(char::REPLACEMENT_CHARACTER)) {
+        if [Some(path), target.as_deref()]
+            .iter()
+            .flatten()
+            .any(|name| name.contains(char::REPLACEMENT_CHARACTER))
+        {
             add_to_hash(&mut attributes, &[field(0, 100), field(157, 257), field(345, 500)].concat());
         }
         // A link may point to an earlier entry with the same path.
@@ -282,7 +293,8 @@ impl LayerListing {
 
     /// Gives a hard link the content of its target.
     fn resolve_hard_link(&self, link: &mut ListedEntry) {
-        let target = link.link_target().filter(|_| link.kind == EntryType::HardLink).and_then(|path| self.get(path));
+        let target =
+            link.link_target().filter(|_| link.kind == EntryType::HardLink).and_then(|path| self.get(path));
         link.is_program |= link.kind == EntryType::HardLink && link.mode & 0o111 != 0;
         if let Some(target) = target.filter(|target| target.kind == EntryType::File) {
             (link.kind, link.content, link.size) = (EntryType::File, target.content, target.size);

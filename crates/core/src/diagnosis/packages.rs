@@ -7,9 +7,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 
+use super::content::FileFacts;
 use super::fix::{Fix, FixAction, is_safe_word, pick_later_version};
 use super::groups::Finding;
-use super::content::FileFacts;
 use super::listing::{LayerListing, ListedEntry, list_folders_above};
 use super::table::DifferenceCause;
 
@@ -101,7 +101,9 @@ impl RecordFormat {
 impl PackageRecord {
     pub(super) fn heap_bytes(&self) -> usize {
         let bytes_of = |package: &RecordedPackage| {
-            160 + package.name.len() + package.version.len() + package.paths.capacity() * size_of::<OwnedPath>()
+            160 + package.name.len()
+                + package.version.len()
+                + package.paths.capacity() * size_of::<OwnedPath>()
         };
         self.packages.iter().map(bytes_of).sum()
     }
@@ -111,7 +113,8 @@ impl PackageRecord {
 fn parse_paragraphs(text: &str, name_key: &str, version_key: &str) -> Vec<RecordedPackage> {
     let mut room = MAX_OWNED_PATHS;
     let parse_package = |paragraph: &str| {
-        let find_value = |key: &str| paragraph.lines().find_map(|line| line.strip_prefix(key)).map(str::to_owned);
+        let find_value =
+            |key: &str| paragraph.lines().find_map(|line| line.strip_prefix(key)).map(str::to_owned);
         let (name, version, mut folder) = (find_value(name_key)?, find_value(version_key)?, "");
         let paths = paragraph.lines().filter_map(|line| match line.split_at_checked(2)? {
             ("F:", name) if name.len() <= MAX_NAME_BYTES => {
@@ -175,13 +178,21 @@ struct VersionedName<'a> {
 impl<'a> VersionedName<'a> {
     fn parse(path: &'a str) -> Option<Self> {
         let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let by_ending = [(".dist-info", "=="), (".egg-info", "=="), (".jar", ":"), (".gemspec", ":"), (".gem", ":")];
+        let by_ending =
+            [(".dist-info", "=="), (".egg-info", "=="), (".jar", ":"), (".gemspec", ":"), (".gem", ":")];
         let by_folder = [("/gems", ":"), ("/.pnpm", "@")];
-        let (ending, separator) = by_ending.into_iter().find(|(ending, _)| name.ends_with(ending)).or_else(|| {
-            by_folder.into_iter().find(|(end, _)| folder.ends_with(end)).map(|(_, separator)| ("", separator))
-        })?;
+        let (ending, separator) =
+            by_ending.into_iter().find(|(ending, _)| name.ends_with(ending)).or_else(|| {
+                by_folder
+                    .into_iter()
+                    .find(|(end, _)| folder.ends_with(end))
+                    .map(|(_, separator)| ("", separator))
+            })?;
         let name = name.strip_suffix(ending)?;
-        let at = name.as_bytes().windows(2).position(|pair| b"-@".contains(&pair[0]) && pair[1].is_ascii_digit())?;
+        let at = name
+            .as_bytes()
+            .windows(2)
+            .position(|pair| b"-@".contains(&pair[0]) && pair[1].is_ascii_digit())?;
         Some(Self { identity: [folder, &name[..at], ending], version: &name[at + 1..], separator })
     }
 }
@@ -215,11 +226,15 @@ impl ChangedPackages {
     /// Finds the versions that differ in a record with the same path.
     fn compare_records(&mut self, listings: [&LayerListing; 2]) {
         for (path, entry) in listings[0].entries() {
-            let Some((ours, theirs)) = record_of(entry).zip(listings[1].get(path).and_then(record_of)) else { continue };
+            let Some((ours, theirs)) = record_of(entry).zip(listings[1].get(path).and_then(record_of)) else {
+                continue;
+            };
             let theirs: BTreeMap<&str, &RecordedPackage> =
                 theirs.packages.iter().map(|package| (package.name.as_str(), package)).collect();
             for ours in &ours.packages {
-                let Some(theirs) = theirs.get(ours.name.as_str()).filter(|theirs| theirs.version != ours.version) else {
+                let Some(theirs) =
+                    theirs.get(ours.name.as_str()).filter(|theirs| theirs.version != ours.version)
+                else {
                     continue;
                 };
                 let node_package = path.strip_suffix("/package.json");
@@ -258,11 +273,13 @@ impl ChangedPackages {
             let only_here = only_here.filter(|path| listings[1 - side].get(path).is_none());
             // Some layers have no entries for folders.
             let named = only_here.flat_map(|path| [path, parent_of(path)]);
-            let named = named.filter_map(|path| VersionedName::parse(path).map(|name| (name.identity, (path, name))));
+            let named =
+                named.filter_map(|path| VersionedName::parse(path).map(|name| (name.identity, (path, name))));
             named.collect::<BTreeMap<_, _>>()
         });
         for (identity @ [folder, package, ending], (our_path, ours)) in &ours {
-            let Some((their_path, theirs)) = theirs.get(identity).filter(|(_, theirs)| theirs.version != ours.version)
+            let Some((their_path, theirs)) =
+                theirs.get(identity).filter(|(_, theirs)| theirs.version != ours.version)
             else {
                 continue;
             };
@@ -282,7 +299,11 @@ impl ChangedPackages {
     }
 
     fn add_change(&mut self, name: &str, versions: [&str; 2], separator: &'static str) -> usize {
-        self.changes.push(VersionChange { name: name.to_owned(), versions: versions.map(str::to_owned), separator });
+        self.changes.push(VersionChange {
+            name: name.to_owned(),
+            versions: versions.map(str::to_owned),
+            separator,
+        });
         self.changes.len() - 1
     }
 
@@ -299,13 +320,18 @@ impl ChangedPackages {
     }
 
     /// The cause of an entry that belongs to a changed package, and the version on each side.
-    pub(super) fn find_cause(&self, path: &str, entries: [Option<&ListedEntry>; 2]) -> Option<(Finding, [String; 2])> {
+    pub(super) fn find_cause(
+        &self,
+        path: &str,
+        entries: [Option<&ListedEntry>; 2],
+    ) -> Option<(Finding, [String; 2])> {
         if self.changes.is_empty() {
             return None;
         }
         // A nested npm package has a version of its own.
         let least_length = find_node_package(path).filter(|_| !path.contains("/.pnpm/")).map_or(0, str::len);
-        let trees = [path].into_iter().chain(list_folders_above(path)).filter(|tree| tree.len() >= least_length);
+        let trees =
+            [path].into_iter().chain(list_folders_above(path)).filter(|tree| tree.len() >= least_length);
         let mut change = trees.filter_map(|tree| self.trees.get(tree).copied()).next();
         let is_in_tree = change.is_some();
         for (recorded, entry) in self.recorded.iter().zip(entries) {

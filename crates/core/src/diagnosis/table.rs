@@ -317,7 +317,8 @@ pub(super) fn find_path_rule(path: &str) -> Option<PathMatch> {
         };
         let start = (0..starts).find(|start| matches_names(pattern, &names[*start..]))?;
         let (above, below) = names.split_at(start);
-        let matched = pattern.split('/').zip(below).map(|(part, name)| if part == "?" { *name } else { part });
+        let matched =
+            pattern.split('/').zip(below).map(|(part, name)| if part == "?" { *name } else { part });
         let target = above.iter().copied().chain(matched).collect::<Vec<_>>().join("/");
         // Only the stars of the pattern may reach a shell.
         let is_safe = is_safe_word(&target.replace('*', "x"))

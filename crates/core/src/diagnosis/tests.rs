@@ -10,12 +10,17 @@ use crate::oci::Digest;
 use crate::oci::tar::{BLOCK, Reader};
 
 fn seeded() -> ProptestConfig {
-    ProptestConfig { rng_seed: RngSeed::Fixed(55), failure_persistence: None, ..ProptestConfig::with_cases(128) }
+    ProptestConfig {
+        rng_seed: RngSeed::Fixed(55),
+        failure_persistence: None,
+        ..ProptestConfig::with_cases(128)
+    }
 }
 
 /// One entry of an archive. For a link, `content` is the target.
 fn write_entry(path: &str, kind: u8, mode: u32, mtime: u32, content: &[u8]) -> Vec<u8> {
-    let (target, content) = if matches!(kind, b'1' | b'2') { (content, &b""[..]) } else { (&b""[..], content) };
+    let (target, content) =
+        if matches!(kind, b'1' | b'2') { (content, &b""[..]) } else { (&b""[..], content) };
     let mut header = vec![0; BLOCK];
     let mut put = |at: usize, text: &[u8]| header[at..at + text.len()].copy_from_slice(text);
     put(0, path.as_bytes());
@@ -34,7 +39,12 @@ fn file(path: &str, content: impl AsRef<[u8]>) -> Vec<u8> {
     write_entry(path, b'0', 0o644, 0, content.as_ref())
 }
 
-fn list_layers(layers: &[Vec<u8>], range: Range<usize>, selection: PathSelection, piece: usize) -> LayerListing {
+fn list_layers(
+    layers: &[Vec<u8>],
+    range: Range<usize>,
+    selection: PathSelection,
+    piece: usize,
+) -> LayerListing {
     let mut merged = LayerListing::new(0, selection);
     for at in range {
         let mut reader = Reader::new(LayerListing::new(at, merged.selection()));
@@ -47,7 +57,8 @@ fn list_layers(layers: &[Vec<u8>], range: Range<usize>, selection: PathSelection
 /// Compares two images as the program does, with listings of `memory` bytes, and in pieces of `piece` bytes.
 fn diagnose_with(images: [(&Value, &[Vec<u8>]); 2], memory: usize, piece: usize) -> Vec<CauseGroup> {
     let diff_ids = images.map(|(_, layers)| layers.iter().map(|layer| Digest::of(layer)).collect::<Vec<_>>());
-    let built = [0, 1].map(|side| BuiltImage { config: images[side].0, diff_ids: &diff_ids[side], manifest: None });
+    let built =
+        [0, 1].map(|side| BuiltImage { config: images[side].0, diff_ids: &diff_ids[side], manifest: None });
     let mut diagnosis = Diagnosis::new(built, 1);
     for pair in diagnosis.layer_pairs() {
         let mut comparison = diagnosis.compare_layers(&pair);
@@ -88,16 +99,22 @@ fn write_zip(time: u8, data: &[u8], has_descriptor: bool) -> Vec<u8> {
     let sizes = [*b"crc!", size, size].concat();
     let (flags, early) = if has_descriptor { (8, vec![0; 12]) } else { (0, sizes.clone()) };
     let descriptor = if has_descriptor { [b"PK\x07\x08", &sizes[..]].concat() } else { Vec::new() };
-    let (start, names) = ([20, 0, flags, 0, 0, 0, time, time, time, time], [b'a', b'U', b'T', 5, 0, 1, time, time, time, time]);
+    let (start, names) = (
+        [20, 0, flags, 0, 0, 0, time, time, time, time],
+        [b'a', b'U', b'T', 5, 0, 1, time, time, time, time],
+    );
     let entry: [&[u8]; 7] = [b"PK\x03\x04", &start, &early, &[1, 0, 9, 0], &names, data, &descriptor];
-    let directory: [&[u8]; 7] = [b"PK\x01\x02\x14\0", &start, &sizes, &[1, 0, 9, 0], &[0; 14], &names, b"PK\x05\x06"];
+    let directory: [&[u8]; 7] =
+        [b"PK\x01\x02\x14\0", &start, &sizes, &[1, 0, 9, 0], &[0; 14], &names, b"PK\x05\x06"];
     [entry.concat(), directory.concat()].concat()
 }
 
 /// Files with a time whose every byte depends on `time`, which is from 1 to 9.
 fn write_timed_files(time: u8, data: &[u8]) -> Vec<(DifferenceCause, &'static str, Vec<u8>)> {
     let digits = |count: usize| time.to_string().repeat(count);
-    let mut gzip = flate2::GzBuilder::new().mtime(u32::from_le_bytes([time; 4])).write(Vec::new(), flate2::Compression::fast());
+    let mut gzip = flate2::GzBuilder::new()
+        .mtime(u32::from_le_bytes([time; 4]))
+        .write(Vec::new(), flate2::Compression::fast());
     gzip.write_all(data).unwrap();
     let member = format!("!<arch>\na.o/            {}0     0     644     {:<10}`\n", digits(12), data.len());
     let text = format!("built {0}{0}-{0}-{0}T{0}:{0}:{0}Z by {1:?}", digits(2), data);
@@ -108,7 +125,11 @@ fn write_timed_files(time: u8, data: &[u8]) -> Vec<(DifferenceCause, &'static st
         (DifferenceCause::GzipTimes, "a.gz", gzip.finish().unwrap()),
         (DifferenceCause::ArTimes, "a.a", [member.as_bytes(), data].concat()),
         (DifferenceCause::TextTimes, "a.txt", text.into_bytes()),
-        (DifferenceCause::ShadowDay, "etc/shadow", format!("app:!:{}:0:99999:7:::{data:?}\n", digits(5)).into_bytes()),
+        (
+            DifferenceCause::ShadowDay,
+            "etc/shadow",
+            format!("app:!:{}:0:99999:7:::{data:?}\n", digits(5)).into_bytes(),
+        ),
     ]
 }
 
@@ -230,7 +251,11 @@ fn paths_of_other_ecosystems_have_their_fix() {
         ("lib/apk/db/scripts.tar", "install-records", "/lib/apk/db/scripts.tar*"),
         ("var/log/dnf.rpm.log", "log-files", "/var/log/*.log"),
         ("var/log/nginx/error.log", "log-files", "/var/log/nginx/*"),
-        ("usr/local/share/.cache/yarn/v6/a/.yarn-metadata.json", "cache-files", "/usr/local/share/.cache/yarn"),
+        (
+            "usr/local/share/.cache/yarn/v6/a/.yarn-metadata.json",
+            "cache-files",
+            "/usr/local/share/.cache/yarn",
+        ),
         ("app/node_modules/.modules.yaml", "install-records", "/app/node_modules/.modules.yaml"),
         ("usr/local/cargo/.global-cache", "cache-files", "/usr/local/cargo/.global-cache"),
         ("home/gradle/.gradle/daemon/registry.bin", "cache-files", "/home/gradle/.gradle"),
@@ -240,7 +265,10 @@ fn paths_of_other_ecosystems_have_their_fix() {
         ("var/cache/fontconfig/a-le64.cache-8", "cache-files", "/var/cache/fontconfig/*"),
     ] {
         let groups = diagnose(&[file(path, "1")], &[file(path, "2")]);
-        assert_eq!((groups[0].cause.code(), &groups[0].fixes[0].line), (cause, &format!("&& rm -rf {target}")));
+        assert_eq!(
+            (groups[0].cause.code(), &groups[0].fixes[0].line),
+            (cause, &format!("&& rm -rf {target}"))
+        );
     }
 }
 
@@ -250,7 +278,12 @@ fn an_equal_program_in_a_random_cache_folder_is_no_changed_program() {
         let cached = format!("root/.cache/uv/{folder}/a.py");
         [[file(&cached, code), write_entry("usr/lib/a.py", b'1', 0o644, 0, cached.as_bytes())].concat()]
     };
-    let causes = |code| diagnose(&layer("x", "1"), &layer("y", code)).iter().map(|group| (group.cause, group.count)).collect::<Vec<_>>();
+    let causes = |code| {
+        diagnose(&layer("x", "1"), &layer("y", code))
+            .iter()
+            .map(|group| (group.cause, group.count))
+            .collect::<Vec<_>>()
+    };
     assert_eq!(causes("1"), [(DifferenceCause::CacheFiles, 2)]);
     assert_eq!(causes("2"), [(DifferenceCause::Unexplained, 3)]);
 }
@@ -284,7 +317,8 @@ fn the_history_shows_a_moved_base_image() {
     let image = |base_time: &str, base: &[&str], app: &str| {
         let steps = base.iter().map(|_| json!({ "created": base_time, "created_by": "ADD rootfs.tar /" }));
         let own = json!({ "created": COMMIT, "created_by": "COPY app / # buildkit", "comment": "buildkit.dockerfile.v0" });
-        let layers: Vec<_> = base.iter().map(|content| file("libc.so", content)).chain([file("app", app)]).collect();
+        let layers: Vec<_> =
+            base.iter().map(|content| file("libc.so", content)).chain([file("app", app)]).collect();
         (json!({ "created": COMMIT, "history": steps.chain([own]).collect::<Vec<_>>() }), layers)
     };
     let ours = image("2025-10-01T00:00:00Z", &["1"], "1");
@@ -308,9 +342,14 @@ fn many_labels_do_not_hide_the_user() {
 }
 
 fn list_warnings(dockerfile: &str) -> Vec<String> {
-    let files = [("requirements.txt".to_owned(), "# a\nbottle==0.13.4 \\\n --hash=sha256:0\nflask>=3 ; a\n".to_owned())];
+    let files = [(
+        "requirements.txt".to_owned(),
+        "# a\nbottle==0.13.4 \\\n --hash=sha256:0\nflask>=3 ; a\n".to_owned(),
+    )];
     let warnings = find_drifting_inputs(dockerfile, &files.into()).into_iter();
-    warnings.map(|found| format!("{} {} {}", found.line_number.unwrap(), found.code, found.fix.line)).collect()
+    warnings
+        .map(|found| format!("{} {} {}", found.line_number.unwrap(), found.code, found.fix.line))
+        .collect()
 }
 
 #[test]
@@ -340,7 +379,12 @@ fn inputs_without_a_version_are_named() {
 
 #[test]
 fn a_day_after_the_commit_is_a_warning() {
-    let layers = list_layers(&[file("./etc/shadow", "app:!:20414::::::\n")], 0..1, PathSelection::of_shadow_file(), 512);
+    let layers = list_layers(
+        &[file("./etc/shadow", "app:!:20414::::::\n")],
+        0..1,
+        PathSelection::of_shadow_file(),
+        512,
+    );
     assert_eq!(check_shadow_day(&layers, 1_763_700_000).unwrap().code, "late-shadow-day");
     assert_eq!(check_shadow_day(&layers, 1_763_700_000 + 86_400), None);
 }

@@ -49,7 +49,10 @@ enum State {
     /// Passes this many bytes. The next member of the archive follows.
     Data(u64),
     /// Passes the data of a zip entry, up to its descriptor. `recent` has the last 16 bytes.
-    UpToDescriptor { recent: u128, length: u64 },
+    UpToDescriptor {
+        recent: u128,
+        length: u64,
+    },
     Rest,
 }
 
@@ -59,11 +62,16 @@ enum Header {
     EndingInTime,
     ArMember,
     /// After a descriptor, up to `spare` further words may belong to its sizes.
-    ZipSignature { spare: u8 },
+    ZipSignature {
+        spare: u8,
+    },
     ZipEntry,
     ZipDirectoryEntry,
     /// The name and the extra fields of an entry. `data` is the size of what follows, if it is known.
-    ZipNames { name_length: usize, data: Option<u64> },
+    ZipNames {
+        name_length: usize,
+        data: Option<u64>,
+    },
 }
 
 impl TimelessHasher {
@@ -156,13 +164,17 @@ fn clear_times(kind: Header, header: &mut [u8]) -> State {
         }
         Header::ArMember => {
             let is_time = header[16..28].iter().all(|byte| byte.is_ascii_digit() || *byte == b' ');
-            let size = std::str::from_utf8(&header[48..58]).ok().and_then(|size| size.trim_end().parse::<u64>().ok());
+            let size = std::str::from_utf8(&header[48..58])
+                .ok()
+                .and_then(|size| size.trim_end().parse::<u64>().ok());
             let Some(size) = size.filter(|_| is_time && header.ends_with(b"`\n")) else { return State::Rest };
             header[16..28].fill(b' ');
             State::Data(size + size % 2)
         }
         Header::ZipSignature { .. } if header == ZIP_ENTRY => State::Header(Header::ZipEntry, 26),
-        Header::ZipSignature { .. } if header == ZIP_DIRECTORY_ENTRY => State::Header(Header::ZipDirectoryEntry, 42),
+        Header::ZipSignature { .. } if header == ZIP_DIRECTORY_ENTRY => {
+            State::Header(Header::ZipDirectoryEntry, 42)
+        }
         Header::ZipSignature { spare: 0 } => State::Rest,
         Header::ZipSignature { spare } => State::Header(Header::ZipSignature { spare: spare - 1 }, 4),
         Header::ZipEntry => {
@@ -174,7 +186,10 @@ fn clear_times(kind: Header, header: &mut [u8]) -> State {
         Header::ZipDirectoryEntry => {
             header[8..12].fill(0);
             let (name_length, comment) = (length_at(header, 24), Some(read_number(&header[28..30])));
-            State::Header(Header::ZipNames { name_length, data: comment }, name_length + length_at(header, 26))
+            State::Header(
+                Header::ZipNames { name_length, data: comment },
+                name_length + length_at(header, 26),
+            )
         }
         Header::ZipNames { name_length, data } => {
             let large_size = clear_extra_times(&mut header[name_length..]);
@@ -218,7 +233,9 @@ pub(super) fn hash_shadow_without_days(content: &[u8]) -> (Digest, u32) {
         for (number, field) in line.split_inclusive(|byte| *byte == b':').enumerate() {
             // Other values are not days: 0 forces a new password.
             match (number, field) {
-                (2, [first @ b'1'..=b'9', rest @ .., b':']) if rest.len() == 4 && rest.iter().all(u8::is_ascii_digit) => {
+                (2, [first @ b'1'..=b'9', rest @ .., b':'])
+                    if rest.len() == 4 && rest.iter().all(u8::is_ascii_digit) =>
+                {
                     let digits = [first].into_iter().chain(rest);
                     latest = latest.max(digits.fold(0, |day, digit| day * 10 + u32::from(digit - b'0')));
                     hash.update(b"10000:");

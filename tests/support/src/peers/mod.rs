@@ -103,6 +103,20 @@ pub enum Peer {
     ForgeModules,
     /// Builds programs.
     Go,
+    /// A second version of Go, 1.21 or later.
+    OtherGo,
+    /// The package manager of Debian. Its tests also use the base programs of Debian, `ar` and `zip`.
+    Dpkg,
+    /// The package manager of Fedora, with `rpmbuild`.
+    Rpm,
+    /// The package manager of Node.js.
+    Npm,
+    /// The archiver of Java 17.0.3 or later.
+    Jar,
+    /// Generates host keys.
+    SshKeygen,
+    /// Generates machine IDs.
+    DbusUuidgen,
     /// What a cluster keeps its objects in.
     Etcd,
     /// The server of a cluster that is asked for everything, and asks webhooks.
@@ -178,6 +192,13 @@ impl Peer {
         Self::WorkflowParser,
         Self::ForgeModules,
         Self::Go,
+        Self::OtherGo,
+        Self::Dpkg,
+        Self::Rpm,
+        Self::Npm,
+        Self::Jar,
+        Self::SshKeygen,
+        Self::DbusUuidgen,
         Self::Etcd,
         Self::KubeApiserver,
         Self::KubeControllerManager,
@@ -243,6 +264,13 @@ impl Peer {
             Self::WorkflowParser => "workflow-parser",
             Self::ForgeModules => "forge-modules",
             Self::Go => "go",
+            Self::OtherGo => "other-go",
+            Self::Dpkg => "dpkg",
+            Self::Rpm => "rpm",
+            Self::Npm => "npm",
+            Self::Jar => "jar",
+            Self::SshKeygen => "ssh-keygen",
+            Self::DbusUuidgen => "dbus-uuidgen",
             Self::Etcd => "etcd",
             Self::KubeApiserver => "kube-apiserver",
             Self::KubeControllerManager => "kube-controller-manager",
