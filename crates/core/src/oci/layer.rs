@@ -116,14 +116,34 @@ mod tests {
         put(0, name);
         put(100, &format!("{mode:07o}"));
         put(124, &format!("{:011o}", content.len()));
-        put(148, "        ");
         put(257, "ustar\x0000");
         header[156] = kind;
-        let sum: u32 = header.iter().map(|byte| u32::from(*byte)).sum();
-        header[148..155].copy_from_slice(format!("{sum:06o}\0").as_bytes());
+        write_checksum(&mut header);
         header.extend(content);
         header.resize(header.len().next_multiple_of(BLOCK), 0);
         header
+    }
+
+    fn write_checksum(header: &mut [u8]) {
+        header[148..156].fill(b' ');
+        let sum: u32 = header.iter().map(|byte| u32::from(*byte)).sum();
+        header[148..155].copy_from_slice(format!("{sum:06o}\0").as_bytes());
+    }
+
+    #[test]
+    fn the_times_of_a_gnu_header_are_not_part_of_the_path() {
+        for (magic, prefix_field, path) in [
+            ("ustar  \0", "14000000000\x0014000000000", "app"),
+            ("ustar  \0", "usr/bin", "usr/bin/app"),
+            ("ustar\x0000", "14000000000", "14000000000/app"),
+        ] {
+            let mut tar = entry("app", b'0', 0o755, &elf("amd64"));
+            tar[257..265].copy_from_slice(magic.as_bytes());
+            tar[345..345 + prefix_field.len()].copy_from_slice(prefix_field.as_bytes());
+            write_checksum(&mut tar[..BLOCK]);
+            tar.extend([0; 2 * BLOCK]);
+            assert_eq!(read(&tar, BLOCK), Ok(vec![(X86_64, path.to_owned())]));
+        }
     }
 
     fn elf(architecture: &str) -> Vec<u8> {

@@ -248,7 +248,15 @@ impl<V: Visit> Reader<V> {
             };
             let path = path.unwrap_or_else(|| {
                 let name = text(field(0, 100));
-                let prefix = if field(257, 262) == b"ustar" { text(field(345, 500)) } else { String::new() };
+                // A GNU header has two times at the place of the prefix. Go before 1.8 wrote a prefix there too, and
+                // Go still reads it if the fields are not times.
+                let is_time = |time: &[u8]| time.first() >= Some(&0x80) || octal(time).is_some();
+                let has_path_prefix = match field(257, 263) {
+                    b"ustar\0" => true,
+                    b"ustar " => !is_time(field(345, 357)) || !is_time(field(357, 369)),
+                    _ => false,
+                };
+                let prefix = if has_path_prefix { text(field(345, 500)) } else { String::new() };
                 if prefix.is_empty() { name } else { format!("{prefix}/{name}") }
             });
             let link = link.unwrap_or_else(|| text(field(157, 257)));
