@@ -314,13 +314,11 @@ pub(super) fn anchoring(
 }
 
 fn key(log: &str, file: &Path, passphrase: &str) -> Result<Finished, Error> {
-    let pair = if file.exists() {
-        log_keys(&[KeySource::File(file.to_owned())], passphrase)?.remove(0)
+    let (pair, new_pem) = if file.exists() {
+        (log_keys(&[KeySource::File(file.to_owned())], passphrase)?.remove(0), None)
     } else {
         let (pair, pem) = KeyPair::generate_ed25519()?;
-        files::write_new(file, pem.as_bytes(), true)
-            .map_err(|error| Error::request(format!("cannot write `{}`", shown(file))).because(error))?;
-        pair
+        (pair, Some(pem))
     };
     let name = log.split('#').next().unwrap_or_default();
     let named = name.parse::<crate::oci::Repository>().ok().and_then(|_| LogKey::new(log, pair.public()));
@@ -328,5 +326,9 @@ fn key(log: &str, file: &Path, passphrase: &str) -> Result<Finished, Error> {
         Error::request(format!("`{log}` is not a valid name of a log"))
             .hint("use the repository of the log, such as `ghcr.io/acme/app`")
     })?;
+    if let Some(pem) = new_pem {
+        files::write_new(file, pem.as_bytes(), true)
+            .map_err(|error| Error::request(format!("cannot write `{}`", shown(file))).because(error))?;
+    }
     Ok(Finished::success(KeyReport::Log { key: pair.public().clone(), private_file: shown(file), line }))
 }

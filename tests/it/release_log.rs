@@ -479,9 +479,10 @@ fn a_wrong_key_writes_nothing() {
     assert_eq!(one.exits(0).stdout, two.exits(0).stdout);
     harbour
         .env
-        .quorate(&["anchor", "key", "acme", "releases.key"])
+        .quorate(&["anchor", "key", "acme", "unused.key"])
         .exits(2)
         .says("not a valid name of a log");
+    assert!(!harbour.env.path("unused.key").exists());
 }
 
 #[test]
