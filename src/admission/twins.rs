@@ -49,7 +49,8 @@ struct ChangesHeader {
     dissents: BTreeSet<Digest>,
 }
 
-/// The response to a request for [`CHANGES_PATH`]. `run` identifies this process.
+/// The response to a request for [`CHANGES_PATH`]. `run` identifies this process. A file that cannot be read is
+/// offered again in the next response.
 pub(super) fn render_changes(folder: &Folder, run: u64, query: &str) -> Vec<u8> {
     let number = |name: &str| query.split('&').find_map(|pair| pair.strip_prefix(name)?.parse::<u64>().ok());
     let change = number("after=").filter(|_| number("run=") == Some(run)).unwrap_or(0);
@@ -59,7 +60,8 @@ pub(super) fn render_changes(folder: &Folder, run: u64, query: &str) -> Vec<u8> 
     let mut files = Vec::new();
     for (image, summary) in changes {
         header.cursor.change = summary.change;
-        let Ok(Some(kept)) = folder.peek_votes(&image) else { continue };
+        let read = folder.peek_votes(&image).inspect_err(|_| folder.mark_as_changed(&image));
+        let Ok(Some(kept)) = read else { continue };
         header.dissents.extend(summary.has_dissent.then_some(kept.about.digest));
         files.extend(kept.to_bytes().unwrap_or_default());
         if files.len() >= PAGE_BYTES {
@@ -197,5 +199,47 @@ impl Twins {
             guard.import_all(Kept::several(&files).map(share))
         };
         spawn_blocking(import).await.unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::cluster::kept::About;
+    use crate::oci::media_type::INDEX;
+    use crate::oci::pack::Parts;
+
+    #[test]
+    fn a_file_that_could_not_be_read_is_offered_again() {
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = Folder::open(temporary.path()).unwrap();
+        let parts = Parts::of(INDEX, b"index".to_vec());
+        let about = About {
+            repository: "ghcr.io/acme/app".parse().unwrap(),
+            digest: parts.digest(),
+            answered: jiff::Timestamp::UNIX_EPOCH,
+            tags: [].into(),
+        };
+        folder.put(Kept { about, parts }, &BTreeSet::new()).unwrap();
+        let mut cursor = 0;
+        let mut count_next_files = || {
+            let response = render_changes(&folder, 1, &format!("reader=2&run=1&after={cursor}"));
+            let (header, files) = response.split_at(response.iter().position(|byte| *byte == b'\n').unwrap() + 1);
+            cursor = serde_json::from_slice::<ChangesHeader>(header).unwrap().cursor.change;
+            Kept::several(files).count()
+        };
+
+        let mut paths = fs::read_dir(temporary.path()).unwrap().map(|entry| entry.unwrap().path());
+        let file = paths.find(|path| fs::metadata(path).unwrap().len() > 0).unwrap();
+        let content = fs::read(&file).unwrap();
+        fs::remove_file(&file).unwrap();
+        fs::create_dir(&file).unwrap();
+        assert_eq!(count_next_files(), 0);
+
+        fs::remove_dir(&file).unwrap();
+        fs::write(&file, content).unwrap();
+        assert_eq!([count_next_files(), count_next_files()], [1, 0]);
     }
 }

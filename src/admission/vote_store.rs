@@ -214,6 +214,15 @@ impl Folder {
         self.summary(image).map_or(0, |summary| summary.revision)
     }
 
+    /// Gives the file of an image the number of a new change.
+    pub(super) fn mark_as_changed(&self, image: &Reference) {
+        let index = &mut *self.index();
+        if let Some(entry) = index.images.get_mut(image) {
+            index.last_change += 1;
+            entry.summary.change = index.last_change;
+        }
+    }
+
     /// The files whose latest change has a number above `change`, in the order of their changes.
     pub(super) fn list_changes_after(&self, change: u64) -> Vec<(Reference, KeptSummary)> {
         let mut changes: Vec<_> = self
