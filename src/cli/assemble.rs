@@ -121,7 +121,7 @@ pub(super) struct Arguments {
     /// Format of the index: `docker` writes a manifest list without annotations
     ///
     /// The default is `oci`, or `docker` if the registry refuses an OCI index for Docker images.
-    #[arg(long, value_enum, value_name = "WHOSE", env = "QUORATE_INDEX_TYPE")]
+    #[arg(long, value_enum, value_name = "FORMAT", env = "QUORATE_INDEX_TYPE")]
     index_type: Option<Whose>,
     /// Read every layer, and compare it with the configuration and the platform
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_CHECK_CONTENT")]

@@ -29,7 +29,7 @@ pub(super) fn is_skippable(head: &[u8]) -> bool {
 
 /// Decodes frames without a dictionary, and writes their content to `W`. Skippable frames are ignored.
 ///
-/// Anything before or after the frame is an error, even another frame, because decoders treat it differently.
+/// Any other data before, between or after the frames is an error, because decoders treat it differently.
 /// After an error, the decoder cannot be used any more.
 ///
 /// The checksum must be present if the header announces it, but is not compared. Callers compare the SHA-256
