@@ -27,7 +27,8 @@ start_afresh() {
             if [[ -e $file ]]; then cp "$file" "$folder"; fi
         done
     done
-    export CARGO_HOME="$scratch/cargo" CARGO_INCREMENTAL=0
+    # Nothing is built twice or debugged here. A failed test still names its line.
+    export CARGO_HOME="$scratch/cargo" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0
     cd "$clone"
 }
 
