@@ -104,11 +104,10 @@ with_contract() {
     some_passed
 }
 
-# The release page, in Node and Chromium.
-test_page() {
+# The empty release page, for the stage `page`.
+build_page() {
     rustup target add wasm32-wasip1
-    (with_kept_crates .ci/page build "$scratch/page.html")
-    .ci/page test "$scratch/page.html"
+    with_kept_crates .ci/page build "$scratch/page.html"
 }
 
 # The archive and the packages of a release. They contain the program of the tests, because the published program takes
@@ -158,11 +157,14 @@ install_packages_of_release() {
     ln -s usr/bin debian/bin
 }
 
-# Installed from a crate, from a repository and from each package, `quorate` releases an image outside a
-# checkout. Debug builds take a fifth of the time.
-install_elsewhere() {
-    local here="$PWD" away="$scratch/away" built="$PWD/target/elsewhere" version archive way install name crate=()
-    version="$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml | head -1)"
+print_version() {
+    sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml | head -1
+}
+
+# Installs `quorate` from a crate and from a repository, for the stage `elsewhere`. Debug builds take a fifth of the time.
+install_with_cargo() {
+    local here="$PWD" away="$scratch/away" built="$PWD/target/elsewhere" version archive install name crate=()
+    version="$(print_version)"
     install=(cargo install "${UNOPTIMISED[@]}" --debug --locked --target-dir "$built")
     rm -rf "$built"
     mkdir -p "$away" "$built/debug"
@@ -181,13 +183,19 @@ install_elsewhere() {
     (cd "$away" && "${install[@]}" "${crate[@]}" --path "quorate-$version" --root crate)
     rm -r "$built/debug/.fingerprint"/quorate-*
     (cd "$away" && "${install[@]}" --git "file://$here" --root git quorate)
+    rm -r "$built"
+}
+
+# Installed by cargo and from each package, `quorate` releases an image outside a checkout.
+release_elsewhere() {
+    local here="$PWD" away="$scratch/away" way
     (cd "$away" && install_packages_of_release "$scratch/dist")
     for way in "$away"/*/bin; do
         echo "a release by the quorate of $(basename "$(dirname "$way")")"
-        "$way/quorate" --version | grep -Fx "quorate $version ($(git rev-parse HEAD | cut -c-12))"
+        "$way/quorate" --version | grep -Fx "quorate $(print_version) ($(git rev-parse HEAD | cut -c-12))"
         (cd "$away" && "$here/target/debug/examples/quickstart" --program "$way/quorate") >"$scratch/released" ||
             { cat "$scratch/released" && return 1; }
         tail -1 "$scratch/released"
     done
-    rm -r "$built" "$away"
+    rm -r "$away"
 }

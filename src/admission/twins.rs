@@ -226,7 +226,8 @@ mod tests {
         let mut cursor = 0;
         let mut count_next_files = || {
             let response = render_changes(&folder, 1, &format!("reader=2&run=1&after={cursor}"));
-            let (header, files) = response.split_at(response.iter().position(|byte| *byte == b'\n').unwrap() + 1);
+            let (header, files) =
+                response.split_at(response.iter().position(|byte| *byte == b'\n').unwrap() + 1);
             cursor = serde_json::from_slice::<ChangesHeader>(header).unwrap().cursor.change;
             Kept::several(files).count()
         };

@@ -477,11 +477,7 @@ fn a_wrong_key_writes_nothing() {
     // The same key gives the same line again.
     let [one, two] = [(); 2].map(|()| harbour.env.quorate(&["anchor", "key", &harbour.name, "releases.key"]));
     assert_eq!(one.exits(0).stdout, two.exits(0).stdout);
-    harbour
-        .env
-        .quorate(&["anchor", "key", "acme", "unused.key"])
-        .exits(2)
-        .says("not a valid name of a log");
+    harbour.env.quorate(&["anchor", "key", "acme", "unused.key"]).exits(2).says("not a valid name of a log");
     assert!(!harbour.env.path("unused.key").exists());
 }
 
