@@ -22,7 +22,7 @@ use quorate::edge::image::tree::nar_hash;
 use quorate::edge::sigstore::signer::KeyPair;
 use quorate::nix::NarHash;
 use quorate::oci::{Descriptor, Digest, ImageIndex, Manifest, Repository, media_type};
-use quorate::policy::{Candidate, Evidence, Expected, Policy, decide};
+use quorate::policy::{Candidate, ImageEvidence, Policy, ReleaseExpectations, decide};
 use ring::digest::{Context, SHA256};
 use sigstore_crypto::{CryptoProvider, HashContext, SigningScheme};
 use sigstore_types::HashAlgorithm;
@@ -151,7 +151,8 @@ fn decision(votes: u32) {
     let child = Descriptor { platform: Some("linux/amd64".parse().unwrap()), ..manifest.descriptor() };
     let index = ImageIndex::assemble(vec![child.clone()], BTreeMap::new()).unwrap();
     let repository: Repository = REPOSITORY.parse().unwrap();
-    let mut candidate = Candidate::read(repository.clone(), media_type::INDEX, index.bytes().to_vec());
+    let mut candidate =
+        Candidate::from_manifest_bytes(repository.clone(), media_type::INDEX, index.bytes().to_vec());
     candidate.add_manifest(&child, Some(manifest.bytes().to_vec()));
     candidate.add_config(&child, Some(config));
 
@@ -192,11 +193,11 @@ fn decision(votes: u32) {
         let may_sign = MaySign::Key(key.public().clone());
         verify(&Bundle::parse(bundle.to_json().unwrap().as_bytes()).unwrap(), [(&may_sign, &trust)]).unwrap()
     });
-    let evidence = Evidence { attestations: attestations.collect(), ..Evidence::default() };
+    let evidence = ImageEvidence { attestations: attestations.collect(), ..ImageEvidence::default() };
     let now = jiff::Timestamp::now();
     let time = || {
         let start = Instant::now();
-        let verdict = black_box(decide(&policy, &candidate, &evidence, now, &Expected::default()));
+        let verdict = black_box(decide(&policy, &candidate, &evidence, now, &ReleaseExpectations::default()));
         assert!(verdict.approval().is_some(), "{verdict:?}");
         start.elapsed()
     };

@@ -15,7 +15,7 @@ use crate::clock;
 use crate::error::Error;
 use crate::http::service::{Body, Service, Trouble};
 use crate::oci::Digest;
-use crate::policy::Contract;
+use crate::policy::ContractRule;
 
 /// The newest block that the chain is not expected to revert.
 const SAFE: &str = "safe";
@@ -30,7 +30,7 @@ const MAX_MESSAGE_CHARS: usize = 300;
 
 /// A recent block on which enough endpoints agree.
 pub struct Settled<'a> {
-    contract: &'a Contract,
+    contract: &'a ContractRule,
     service: &'a Service,
     block: Block,
     endpoints: Vec<&'a Url>,
@@ -42,7 +42,7 @@ impl<'a> Settled<'a> {
     ///
     /// # Errors
     /// When too few endpoints agree on a block.
-    pub async fn now(service: &'a Service, contract: &'a Contract, enough: bool) -> Result<Self, Error> {
+    pub async fn now(service: &'a Service, contract: &'a ContractRule, enough: bool) -> Result<Self, Error> {
         let (block, endpoints) = agreed(service, contract, enough).await?;
         Ok(Self { contract, service, block, endpoints })
     }
@@ -104,7 +104,7 @@ impl<'a> Settled<'a> {
 /// When no endpoint answers.
 pub async fn operators(
     service: &Service,
-    contract: &Contract,
+    contract: &ContractRule,
     keys: &[Vec<u8>],
 ) -> Result<Vec<(Vec<u8>, Digest)>, Error> {
     let address = shown(&contract.address);
@@ -136,7 +136,7 @@ pub async fn operators(
 /// The newest block that enough endpoints know, and the endpoints that agree on it.
 async fn agreed<'a>(
     service: &Service,
-    contract: &'a Contract,
+    contract: &'a ContractRule,
     enough: bool,
 ) -> Result<(Block, Vec<&'a Url>), Error> {
     let heads = contract.rpc.iter().map(async |url| {

@@ -207,7 +207,7 @@ fn proven(tools: &Path) {
         });
     let policy = policy.unwrap();
     let repository = env.repository().parse().unwrap();
-    let pinned = policy.contracts_of(&repository)[0];
+    let pinned = policy.contracts_for(&repository)[0];
     let block = chain.ask("eth_getBlockByNumber", &json!(["latest", false])).unwrap();
     let proof = |root: &Digest| {
         let slot = contract::slot(root).to_string();

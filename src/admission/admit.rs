@@ -24,7 +24,7 @@ use crate::oci::{Reference, Target};
 use crate::ops::answer::{failed, judged, unjudged};
 use crate::ops::log_check::check_logs;
 #[cfg(feature = "anchor-evm")]
-use crate::policy::Contract;
+use crate::policy::ContractRule;
 use crate::policy::Verdict;
 use crate::registry::Registry;
 use crate::report::verdict::Note;
@@ -56,7 +56,7 @@ pub struct Guard {
     logs: LogCache,
     /// Contracts that have counted the votes on an image.
     #[cfg(feature = "anchor-evm")]
-    counted: Mutex<BTreeSet<(Contract, Reference)>>,
+    counted: Mutex<BTreeSet<(ContractRule, Reference)>>,
 }
 
 impl Guard {
@@ -185,7 +185,7 @@ impl Guard {
         let ImageVotes { image, is_late } = found;
         let policy = &generation.rules.policy;
         let verdict = image.verdict(&generation.rules, name)?;
-        if !policy.is_anchored(&name.repository) {
+        if !policy.requires_log_or_contract(&name.repository) {
             return Ok(verdict);
         }
         let tag = match &name.target {

@@ -55,7 +55,7 @@ pub(crate) async fn probe_hosts(
 ) -> Vec<HostSettings> {
     // Any response shows that a registry is reachable, so the image need not exist.
     let images =
-        policy.images().iter().map(|rule| format!("{}:latest", rule.repository().replace('*', "any")));
+        policy.image_rules().iter().map(|rule| format!("{}:latest", rule.repository().replace('*', "any")));
     let images = images.filter_map(|image| image.parse::<Reference>().ok());
     let by_host: BTreeMap<String, Reference> =
         images.map(|image| (image.repository.host().to_owned(), image)).collect();

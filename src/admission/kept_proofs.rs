@@ -4,7 +4,7 @@ use crate::anchor::log::proven;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::pack::{Part, Parts};
 use crate::ops::log_check::{log_proofs, names, proofs_in, read};
-use crate::policy::{Anchor, Policy, Verdict};
+use crate::policy::{Policy, ReleaseLogRule, Verdict};
 use crate::registry::Registry;
 use crate::tlog::Proof;
 
@@ -21,8 +21,9 @@ pub(super) fn proofs(parts: &Parts) -> impl Iterator<Item = &Part> {
 pub(super) async fn add_proofs(registry: &Registry, policy: &Policy, verdict: &Verdict, parts: &mut Parts) {
     let repository = &verdict.repository;
     let (names, known) = (names(policy, verdict), log_proofs(parts));
-    let proves = |proof: &Proof, anchor: &Anchor| proven(proof, verdict.digest, &names, anchor).is_ok();
-    let mut anchors = policy.anchors_of(repository);
+    let proves =
+        |proof: &Proof, anchor: &ReleaseLogRule| proven(proof, verdict.digest, &names, anchor).is_ok();
+    let mut anchors = policy.release_logs_for(repository);
     anchors.retain(|anchor| !known.iter().any(|proof| proves(proof, anchor)));
     if anchors.is_empty() {
         return;

@@ -16,9 +16,9 @@ use crate::oci::{Reference, Tag};
 #[cfg(feature = "anchor-evm")]
 use crate::ops::log_check::ContractAnswer;
 use crate::ops::log_check::{LogProblem, ReleaseLogSource, read};
-use crate::policy::{Anchor, Verdict};
 #[cfg(feature = "anchor-evm")]
-use crate::policy::{Contract, Policy};
+use crate::policy::{ContractRule, Policy};
+use crate::policy::{ReleaseLogRule, Verdict};
 use crate::registry::Registry;
 use crate::sync::lock;
 use crate::tlog::Proof;
@@ -51,7 +51,12 @@ impl LogCache {
     /// The log of an anchor. An old copy is used only if its registry is down.
     ///
     /// Any other failure may hide a release.
-    async fn log(&self, registry: Registry, anchor: &Anchor, limits: Limits) -> Result<Arc<Log>, LogProblem> {
+    async fn log(
+        &self,
+        registry: Registry,
+        anchor: &ReleaseLogRule,
+        limits: Limits,
+    ) -> Result<Arc<Log>, LogProblem> {
         let cached = lock(&self.0).entry(anchor.key().line()).or_default().clone();
         let (old, read) = {
             let mut cached_now = lock(&cached);
@@ -86,7 +91,11 @@ impl LogCache {
 }
 
 /// Begins to read a log into the cache.
-fn begin(registry: Registry, anchor: &Anchor, cached: Arc<Mutex<Cached>>) -> SharedRead<Log, LogProblem> {
+fn begin(
+    registry: Registry,
+    anchor: &ReleaseLogRule,
+    cached: Arc<Mutex<Cached>>,
+) -> SharedRead<Log, LogProblem> {
     let anchor = anchor.clone();
     let task = async move {
         let found = read(&registry, &anchor).await.map(Arc::new);
@@ -112,7 +121,7 @@ pub(super) struct InCluster<'a> {
     pub(super) logs: &'a LogCache,
     /// Contracts that have counted the votes on an image.
     #[cfg(feature = "anchor-evm")]
-    pub(super) counted: &'a Mutex<BTreeSet<(Contract, Reference)>>,
+    pub(super) counted: &'a Mutex<BTreeSet<(ContractRule, Reference)>>,
     pub(super) generation: &'a Arc<Generation>,
     pub(super) namespace: &'a str,
     pub(super) until: tokio::time::Instant,
@@ -121,7 +130,7 @@ pub(super) struct InCluster<'a> {
 }
 
 impl ReleaseLogSource for InCluster<'_> {
-    async fn log(&self, anchor: &Anchor, lacks_release: bool) -> Result<Arc<Log>, LogProblem> {
+    async fn log(&self, anchor: &ReleaseLogRule, lacks_release: bool) -> Result<Arc<Log>, LogProblem> {
         if self.kept.is_some() {
             let key = anchor.key();
             let why = format!("the registry is down, and no kept proof shows what the log `{key}` has");
@@ -161,7 +170,7 @@ impl ReleaseLogSource for InCluster<'_> {
     async fn has_counted(
         &self,
         policy: &Policy,
-        contract: &Contract,
+        contract: &ContractRule,
         verdict: &Verdict,
     ) -> Result<ContractAnswer, Error> {
         let known = (contract.clone(), verdict.repository.at_digest(verdict.digest));
@@ -216,7 +225,7 @@ mod tests {
         );
         let read = |file: &str| Ok(if file == "log" { log.clone() } else { public.clone() }.into_bytes());
         let policy = Policy::parse(&policy, read).unwrap();
-        let anchor = &policy.anchors()[0];
+        let anchor = &policy.release_logs()[0];
         let limits = || Limits {
             max_age: Duration::ZERO,
             max_age_in_outage: Duration::from_secs(3_600),

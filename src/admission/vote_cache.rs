@@ -29,7 +29,7 @@ use crate::ops::context::{Context, Judged};
 use crate::ops::expected::expected;
 use crate::ops::gather::{assess, resolve};
 use crate::ops::log_check::log_proofs;
-use crate::policy::{Candidate, Evidence, Expected, Purpose, Verdict, decide};
+use crate::policy::{Candidate, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::Registry;
 use crate::sync::lock;
 use crate::tlog::Proof;
@@ -62,7 +62,7 @@ const CACHED_IMAGE_OVERHEAD: usize = 11 << 10;
 /// An image as its registry returned it, with its verified votes.
 pub(super) struct CachedImage {
     candidate: Candidate,
-    evidence: Evidence,
+    evidence: ImageEvidence,
     /// Proofs that the image is in the release logs of the policy.
     pub(super) proofs: Vec<Proof>,
     bytes: usize,
@@ -114,7 +114,7 @@ impl Freshness {
 impl CachedImage {
     fn new(
         candidate: Candidate,
-        evidence: Evidence,
+        evidence: ImageEvidence,
         parts: &Parts,
         answered: Timestamp,
         revision: u64,
@@ -136,7 +136,7 @@ impl CachedImage {
 
     /// The verdict on the image for a request that named it as `image`, by the current time.
     pub(super) fn verdict(&self, rules: &Rules, image: &Reference) -> Result<Verdict, Error> {
-        let mut expected = expected(&rules.policy, &image.repository, None, None, Purpose::Verify)?;
+        let mut expected = expected(&rules.policy, &image.repository, None, None, VerdictPurpose::Verify)?;
         if let Target::Tag(tag) = &image.target {
             expected.tag = Some(tag.clone());
         }
@@ -145,7 +145,13 @@ impl CachedImage {
 
     /// The verdict on the image as the release that `tag` is to leave.
     pub(super) fn verdict_on_leaving(&self, rules: &Rules, tag: &Tag) -> Verdict {
-        decide(&rules.policy, &self.candidate, &self.evidence, clock::now(), &Expected::leaving(tag))
+        decide(
+            &rules.policy,
+            &self.candidate,
+            &self.evidence,
+            clock::now(),
+            &ReleaseExpectations::for_tagged_release(tag),
+        )
     }
 
     fn freshness(&self, rules: &Rules, image: &Reference) -> Freshness {
@@ -479,7 +485,7 @@ impl VoteCache {
             (kept, answered_before) = (earlier.bundles, Some(about.answered));
         }
         let file: BTreeSet<Digest> = kept.keys().copied().collect();
-        let expected = expected(policy, repository, None, None, Purpose::Verify)?;
+        let expected = expected(policy, repository, None, None, VerdictPurpose::Verify)?;
         let judged = context.judge_parts(repository.into(), &mut parts, &skipped, kept, &expected).await?;
         let completeness = match judged.unread {
             None => Completeness::Complete,
@@ -492,7 +498,7 @@ impl VoteCache {
         let answered = answered_before.filter(|_| completeness == Completeness::Partial).unwrap_or(now);
         let tags = match &image.target {
             // With a release log, the tag is kept once the log allows it: `remember_tag`.
-            Target::Tag(tag) if !policy.is_anchored(repository) => [(tag.clone(), now)].into(),
+            Target::Tag(tag) if !policy.requires_log_or_contract(repository) => [(tag.clone(), now)].into(),
             _ => BTreeMap::new(),
         };
         let about = About { repository: repository.clone(), digest: parts.digest(), answered, tags };

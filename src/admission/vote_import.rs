@@ -14,7 +14,7 @@ use crate::oci::Digest;
 use crate::oci::pack::Parts;
 use crate::ops::expected::expected;
 use crate::ops::gather::{Gathered, Proven, assess};
-use crate::policy::{Purpose, decide};
+use crate::policy::{VerdictPurpose, decide};
 
 /// A time that is further in the future is ignored. It would keep old votes usable for too long.
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
@@ -90,8 +90,9 @@ fn verify_votes(rules: &Rules, kept: &Kept) -> VerifiedVotes {
     let (Rules { policy, trusts, .. }, repository) = (rules, &kept.about.repository);
     let Gathered { candidate, evidence, proven } =
         assess(repository, &kept.parts, Vec::new(), policy, trusts);
-    let has_dissent = expected(policy, repository, None, None, Purpose::Verify).is_ok_and(|expected| {
-        has_dissent(&decide(policy, &candidate, &evidence, clock::now(), &expected), &proven)
-    });
+    let has_dissent =
+        expected(policy, repository, None, None, VerdictPurpose::Verify).is_ok_and(|expected| {
+            has_dissent(&decide(policy, &candidate, &evidence, clock::now(), &expected), &proven)
+        });
     VerifiedVotes { proven, has_dissent }
 }

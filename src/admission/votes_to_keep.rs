@@ -9,7 +9,7 @@ use crate::cluster::kept::MAX_HEAD;
 use crate::oci::Digest;
 use crate::oci::pack::{MAX_PARTS, Parts};
 use crate::ops::gather::{Proof, Proven};
-use crate::policy::{Status, Verdict};
+use crate::policy::{Verdict, VoteStatus};
 
 /// Space for the digest, size and media type of each part in a file.
 const BYTES_PER_PART: usize = 300;
@@ -64,7 +64,7 @@ pub(super) fn to_keep(
 /// Whether a builder dissents or has conflicting votes. A waived statement counts, because its waiver can end.
 pub(super) fn has_dissent(verdict: &Verdict, proven: &[Proven]) -> bool {
     let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
-    cells.any(|cell| matches!(cell.status, Status::Dissent | Status::Equivocation))
+    cells.any(|cell| matches!(cell.status, VoteStatus::Dissent | VoteStatus::Equivocation))
         || !verdict.waived.is_empty()
         || proven.iter().any(|one| is_dissent(&one.attestation))
 }

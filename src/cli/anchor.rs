@@ -20,7 +20,7 @@ use crate::ethereum;
 use crate::files;
 use crate::oci::Reference;
 use crate::ops::anchor::{Anchoring, proofs, renew, status, submit};
-use crate::policy::{Anchor, Policy};
+use crate::policy::{Policy, ReleaseLogRule};
 use crate::registry::{Access, Registry};
 use crate::report::anchor as report;
 use crate::report::key::KeyReport;
@@ -170,7 +170,7 @@ impl Command for Arguments {
                 let mut all = report::Report::default();
                 for image in images {
                     let keys = log_keys(&members(&signer.keys), &signer.key_passphrase_env)?;
-                    let anchoring = anchoring(keys, &policy.anchors_of(&image.repository), session)?;
+                    let anchoring = anchoring(keys, &policy.release_logs_for(&image.repository), session)?;
                     // Each image has its own time limit.
                     let registry = registry.with_deadline(session.timeout_or(timeouts::ANCHOR));
                     let asked = (image, &evidence_from[..]);
@@ -188,7 +188,7 @@ impl Command for Arguments {
                 let policy = rules.policy_at_hand(session)?;
                 let registry = begun(session, &policy, Access::Push)?;
                 let keys = log_keys(&members(&signer.keys), &signer.key_passphrase_env)?;
-                let all: Vec<&Anchor> = policy.anchors().iter().collect();
+                let all: Vec<&ReleaseLogRule> = policy.release_logs().iter().collect();
                 let anchoring = anchoring(keys, &all, session)?;
                 let done = renew(&registry, &policy, &anchoring).await?;
                 let notes = done.notes.clone();
@@ -215,7 +215,7 @@ impl Command for Arguments {
 #[cfg(feature = "anchor-evm")]
 async fn transaction(image: &Reference, rules: &Rules, session: &Session) -> Result<Finished, Error> {
     let policy = rules.policy_at_hand(session)?;
-    if policy.contracts_of(&image.repository).is_empty() {
+    if policy.contracts_for(&image.repository).is_empty() {
         return Err(Error::request("the policy has no contract for this image")
             .hint("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));
     }
@@ -248,12 +248,12 @@ fn contract(quorum: usize, policy: &Policy) -> Result<Finished, Error> {
 
 /// The registry client for the release logs of a policy.
 fn begun(session: &Session, policy: &Policy, access: Access) -> Result<Registry, Error> {
-    if policy.anchors().is_empty() {
+    if policy.release_logs().is_empty() {
         return Err(Error::request("the policy has no release log").hint(ADD_LOG));
     }
     let registry = session.registry(timeouts::ANCHOR)?;
-    for anchor in policy.anchors() {
-        registry.announce(&anchor.place().repository, access)?;
+    for anchor in policy.release_logs() {
+        registry.announce(&anchor.reference().repository, access)?;
     }
     Ok(registry)
 }
@@ -287,7 +287,7 @@ pub(super) fn log_keys(sources: &[KeySource], passphrase: &str) -> Result<Vec<Ke
 /// The keys for these logs. Invalid URLs of witnesses are refused before the first request.
 pub(super) fn anchoring(
     keys: Vec<KeyPair>,
-    anchors: &[&Anchor],
+    anchors: &[&ReleaseLogRule],
     session: &Session,
 ) -> Result<Anchoring, Error> {
     let anchoring = Anchoring { keys };

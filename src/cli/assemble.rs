@@ -254,7 +254,8 @@ impl Command for Arguments {
         let here = if self.policy.is_none() && self.names_no_image() { files::policy_here() } else { None };
         let policy = self.policy.as_ref().or(here.as_ref()).map(|path| files::policy(path)).transpose()?;
         let rules = policy.as_ref().zip(self.target.repository().ok());
-        let rules = rules.map(|(policy, repository)| policy.rules(repository)).unwrap_or_default();
+        let rules =
+            rules.map(|(policy, repository)| policy.rules_for_repository(repository)).unwrap_or_default();
         let (request, mut notes) = self.request(&rules)?;
         let stores = || request.sources.iter().map(|source| source.place.store());
         // Layers may be large.

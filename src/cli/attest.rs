@@ -22,8 +22,8 @@ use crate::http::service::Service;
 use crate::oci::{Reference, Repository, Slot};
 use crate::ops::attest::{Request, Signed, attach_signed, run, signs_for_contracts, slot_of};
 use crate::ops::sign::Signing;
-use crate::policy::vote::foreseen;
-use crate::policy::{Agreement, Policy};
+use crate::policy::vote::predict_vote_rejection;
+use crate::policy::{AgreementLevel, Policy};
 use crate::registry::{Access, Registry};
 use crate::report::attest::{self as report, Report};
 use crate::sigstore::signer::KeySource;
@@ -116,15 +116,17 @@ impl Command for Arguments {
             let hand = self.signing.hand(key, "QUORATE_KEY", passphrase, &services).await?;
             let builder = self.builder(policy.as_ref(), hand.key(), session);
             let repository = &self.image.repository;
-            let rules = policy.iter().flat_map(|policy| policy.rules(repository));
+            let rules = policy.iter().flat_map(|policy| policy.rules_for_repository(repository));
             let mut build = self.build.clone();
-            build.release_repositories = rules.flat_map(|rule| rule.names().iter().cloned()).collect();
+            build.release_repositories =
+                rules.flat_map(|rule| rule.accepted_names().iter().cloned()).collect();
             build.release_repositories.push(repository.clone());
             let builds = build.builds(builder.as_deref(), &registry, session.printer).await?;
             for (policy, build) in
                 policy.iter().flat_map(|policy| builds.iter().map(move |build| (policy, build)))
             {
-                if let Some((reason, detail)) = foreseen(policy, repository, build, hand.key()) {
+                if let Some((reason, detail)) = predict_vote_rejection(policy, repository, build, hand.key())
+                {
                     let vote = format!("the policy will not count this vote on {}", build.system);
                     session.warn(&format!("{vote} ({reason}): {detail}"));
                 }
@@ -136,15 +138,18 @@ impl Command for Arguments {
                 ));
             }
             let builder = builder.as_deref().unwrap_or_default();
-            let named =
-                policy.as_ref().and_then(|policy| policy.builders().iter().find(|b| b.goes_by(builder)));
+            let named = policy
+                .as_ref()
+                .and_then(|policy| policy.builders().iter().find(|b| b.has_name_or_id(builder)));
             let slot = self.slot.clone().or_else(|| named.and_then(|builder| builder.slots.first().cloned()));
             let request = Request {
                 image: self.image.clone(),
                 builds,
                 store: store.clone(),
                 slot: slot.map_or_else(|| slot_of(builder), Ok)?,
-                agree: policy.as_ref().map_or_else(Agreement::default, |policy| policy.agreement(repository)),
+                agree: policy
+                    .as_ref()
+                    .map_or_else(AgreementLevel::default, |policy| policy.agreement(repository)),
                 record_dissent: self.record_dissent,
                 votes: signs_for_contracts(policy.as_ref(), repository, hand.key()),
                 again: self.again,
@@ -197,7 +202,8 @@ impl Arguments {
     fn builder(&self, policy: Option<&Policy>, key: Option<&PublicKey>, session: &Session) -> Option<String> {
         self.build.builder.clone().or_else(|| {
             let builder = policy.zip(key).filter(|_| !ci::is_job());
-            let name = builder.and_then(|(policy, key)| policy.builder(&key.clone().into()))?.name.clone();
+            let name =
+                builder.and_then(|(policy, key)| policy.find_builder(&key.clone().into()))?.name.clone();
             session.note(&format!("using builder {name}, the owner of the key in the policy"));
             Some(name)
         })
@@ -220,7 +226,7 @@ impl Arguments {
         }
         // A policy without the key cannot verify it.
         let policy =
-            policy.filter(|p| key.as_ref().is_none_or(|key| p.builder(&key.clone().into()).is_some()));
+            policy.filter(|p| key.as_ref().is_none_or(|key| p.find_builder(&key.clone().into()).is_some()));
         self.announce(registry, store)?;
         let trusts = match &policy {
             Some(policy) => self.trust.load_for(policy, registry, session).await?,
@@ -229,7 +235,7 @@ impl Arguments {
         let key = key.map(MaySign::Key);
         let may_sign = match (&policy, &key) {
             (Some(policy), key) => policy
-                .may_sign(&trusts)
+                .accepted_signers(&trusts)
                 .filter(|(may, _)| key.as_ref().is_none_or(|key| *may == key))
                 .collect(),
             (None, key) => key.iter().zip(trusts.get(Trusts::DEFAULT)).collect(),

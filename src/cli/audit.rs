@@ -26,7 +26,7 @@ use crate::oci::{Reference, Repository};
 use crate::ops::audit::{Rules, run};
 use crate::ops::cluster_pods::{ClusterPods, NamespaceFilter};
 use crate::ops::verify::{Request, Source};
-use crate::policy::{Policy, Purpose};
+use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
 use crate::report::audit::{self as report, Audit, AuditReport, ExemptReport};
 use crate::text::unmarked;
@@ -248,7 +248,9 @@ impl Arguments {
         let evidence_from = self.approval.rules.evidence_from(&registry)?;
         let images = workloads.iter().flat_map(|one| &one.uses).filter_map(|one| one.image.as_ref().ok());
         let repositories: BTreeSet<&Repository> = images.map(|image| &image.repository).collect();
-        for repository in repositories.into_iter().filter(|repository| policy.image(repository).is_some()) {
+        for repository in
+            repositories.into_iter().filter(|repository| policy.find_image_rule(repository).is_some())
+        {
             registry.announce(repository, Access::Pull)?;
         }
         let trusts = self.approval.rules.trust.load_for(policy, &registry, session).await?;
@@ -259,7 +261,7 @@ impl Arguments {
                 evidence_from: evidence_from.clone(),
                 bundles: files::Bundles::default(),
                 platforms: BTreeSet::new(),
-                raised: self.approval.raised(policy, &image.repository, &Purpose::Verify)?,
+                raised: self.approval.raised(policy, &image.repository, &VerdictPurpose::Verify)?,
                 commit: self.approval.expect_commit.0.clone(),
                 explain: false,
             })
@@ -340,7 +342,8 @@ fn by_owner(
         // A whole registry is left to a person.
         owner.filter(|owner| owner.matches('/').count() > 1)
     };
-    let is_judged = |owner: &str| policy.images().iter().any(|rule| rule.repository().starts_with(owner));
+    let is_judged =
+        |owner: &str| policy.image_rules().iter().any(|rule| rule.repository().starts_with(owner));
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     for owner in repositories.keys().filter_map(|repository| owner(repository)) {
         *counts.entry(owner).or_default() += 1;

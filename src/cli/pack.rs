@@ -18,7 +18,7 @@ use crate::error::Error;
 use crate::oci::{Digest, Reference};
 use crate::ops::pack::{Request, pack_image};
 use crate::page::data::{Base64, EmptyPage, PageData};
-use crate::policy::{Policy, Purpose};
+use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
 use crate::report::pack as report;
 use crate::report::verdict::{Note, refusal};
@@ -75,7 +75,7 @@ impl Command for Arguments {
         let request = Request {
             image: self.image.clone(),
             evidence_from: self.approval.rules.evidence_from(&registry)?,
-            raised: self.approval.raised(&policy, repository, &Purpose::Verify)?,
+            raised: self.approval.raised(&policy, repository, &VerdictPurpose::Verify)?,
             commit: self.approval.expect_commit.0.clone(),
             attach: self.attach,
         };

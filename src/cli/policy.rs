@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::files;
 use crate::oci::{Reference, Repository, Target};
 use crate::ops::withdraw;
-use crate::policy::version::Version;
+use crate::policy::version::ReleaseVersion;
 use crate::reason::Reason;
 use crate::registry::Access;
 use crate::report::policy::{self as report, NewBuilder, PolicyCheck, WithdrawReport};
@@ -132,7 +132,7 @@ impl Command for Arguments {
                 registry.announce(&image.repository, Access::Pull)?;
                 let (digest, configs) = withdraw::run(&registry, image).await?;
                 let version = match &image.target {
-                    Target::Tag(tag) => Version::of_tag(tag).map(|_| tag.clone()),
+                    Target::Tag(tag) => ReleaseVersion::from_tag(tag).map(|_| tag.clone()),
                     Target::Digest(_) => None,
                 };
                 let (repository, reason) = (image.repository.clone(), reason.clone());
@@ -149,7 +149,8 @@ impl Command for Arguments {
                 };
                 let builder = NewBuilder::new(name, operator, &known_by);
                 let with_it = files::policy_with(policy, &format!("\n{}", builder.to_toml()))?;
-                let operators = with_it.images().iter().map(|image| image.voices).min().unwrap_or_default();
+                let operators =
+                    with_it.image_rules().iter().map(|image| image.voices).min().unwrap_or_default();
                 let note = format!(
                     "{operators} operators can vote with this builder; `quorum` is the number that must agree"
                 );
@@ -166,7 +167,7 @@ fn check(
     strict: bool,
 ) -> Result<Finished, Error> {
     let policy = files::policy(file)?;
-    if let Some(image) = image.filter(|image| policy.rules(image).is_empty()) {
+    if let Some(image) = image.filter(|image| policy.rules_for_repository(image).is_empty()) {
         return Err(Error::no(format!(
             "the policy `{}` has no rule for `{image}` ({})",
             shown(file),

@@ -29,8 +29,8 @@ use crate::oci::{Digest, Reference, Repository, Tag};
 use crate::ops::promote::{PromoteRequest, promote};
 use crate::ops::record::{Recording, gate};
 use crate::ops::sign::Signing;
-use crate::policy::moves::Old;
-use crate::policy::{Policy, Purpose};
+use crate::policy::moves::ExpectedTagTarget;
+use crate::policy::{Policy, VerdictPurpose};
 use crate::reason::Reason;
 use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;
@@ -159,7 +159,7 @@ impl Command for Arguments {
         }
         registry.announce(place, access)?;
         let evidence_from = self.approval.rules.evidence_from(&registry)?;
-        let raised = self.approval.raised(&policy, place, &Purpose::Promote(members(&self.tags)))?;
+        let raised = self.approval.raised(&policy, place, &VerdictPurpose::Promote(members(&self.tags)))?;
         let (old, untag) = (self.old()?, self.untag(&policy)?);
         let options = &self.approval.rules.trust;
         let trusts = options.load_for(&policy, &registry, session).await?;
@@ -177,7 +177,7 @@ impl Command for Arguments {
             None
         } else {
             let keys = log_keys(&members(&self.anchor), &self.key_passphrase_env)?;
-            Some(anchoring(keys, &policy.anchors_of(place), session)?)
+            Some(anchoring(keys, &policy.release_logs_for(place), session)?)
         };
         let request = PromoteRequest {
             anchoring: anchoring.as_ref(),
@@ -234,7 +234,7 @@ impl Arguments {
         self.wait.unwrap_or_default() + copying.unwrap_or_default() + look * MAX_STEPS
     }
 
-    fn old(&self) -> Result<BTreeMap<Tag, Old>, Error> {
+    fn old(&self) -> Result<BTreeMap<Tag, ExpectedTagTarget>, Error> {
         let mut olds = BTreeMap::new();
         for Expectation(tag, old) in &members(&self.expect_old) {
             match olds.entry(tag.clone()) {
@@ -267,7 +267,7 @@ impl Arguments {
     }
 
     fn untag(&self, policy: &Policy) -> Result<Vec<CandidateTag>, Error> {
-        let rules = policy.rules(&self.image.repository);
+        let rules = policy.rules_for_repository(&self.image.repository);
         let mut tags = members(&self.untag);
         tags.sort();
         tags.dedup();
@@ -285,7 +285,7 @@ impl Arguments {
 
 /// The image that a tag must name before it moves.
 #[derive(Debug, Clone)]
-struct Expectation(Tag, Old);
+struct Expectation(Tag, ExpectedTagTarget);
 
 impl FromStr for Expectation {
     type Err = String;
@@ -294,8 +294,10 @@ impl FromStr for Expectation {
         let (tag, old) = text.split_once('=').ok_or("write TAG=DIGEST or TAG=absent")?;
         let tag = tag.parse().map_err(|error: ReferenceError| error.to_string())?;
         let old = match old {
-            "absent" => Old::Absent,
-            digest => Old::Is(digest.parse().map_err(|error| format!("{error}; or write TAG=absent"))?),
+            "absent" => ExpectedTagTarget::Absent,
+            digest => ExpectedTagTarget::Is(
+                digest.parse().map_err(|error| format!("{error}; or write TAG=absent"))?,
+            ),
         };
         Ok(Self(tag, old))
     }
@@ -336,7 +338,7 @@ fn without_build_metadata(report: &Report) -> Option<String> {
     let approval = report.verdict.approval()?;
     let git_tag = approval.git_ref()?.strip_prefix("refs/tags/").filter(|git_tag| git_tag.contains('+'))?;
     let own: Option<Tag> = git_tag.replace('+', "-").parse().ok();
-    let next = match own.filter(|own| approval.permits(own).is_some()) {
+    let next = match own.filter(|own| approval.permitted_tag_kind(own).is_some()) {
         Some(own) => {
             let others = report.tags.iter().filter(|tag| tag.refusal.is_none()).map(|tag| tag.tag.as_str());
             let tags: Vec<&str> = [own.as_str()].into_iter().chain(others).collect();

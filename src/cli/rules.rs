@@ -16,7 +16,7 @@ use crate::files;
 use crate::limits::MAX_EVIDENCE_REPOSITORIES;
 use crate::oci::{Digest, Repository};
 use crate::policy::requested_quorum::RequestedQuorum;
-use crate::policy::{Bar, Policy, Purpose};
+use crate::policy::{Policy, RequiredQuorum, VerdictPurpose};
 use crate::registry::{Access, Registry};
 
 /// Options of commands that read a policy and votes.
@@ -138,8 +138,8 @@ impl Judgement {
         &self,
         policy: &Policy,
         repository: &Repository,
-        purpose: &Purpose,
-    ) -> Result<Option<Bar>, Error> {
+        purpose: &VerdictPurpose,
+    ) -> Result<Option<RequiredQuorum>, Error> {
         let requested =
             RequestedQuorum { operators: self.quorum.0, environment: self.environment.as_deref() };
         requested.resolve(policy, repository, purpose)

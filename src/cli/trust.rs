@@ -129,11 +129,11 @@ impl TrustArguments {
         let mut sources = Vec::new();
         for (name, rule) in policy.trusts() {
             sources.push(match &rule.source {
-                policy::TrustSource::Given => self.source(session)?,
-                policy::TrustSource::PublicGood => TrustSource::Instance(Instance::PublicGood),
-                policy::TrustSource::Staging => TrustSource::Instance(Instance::Staging),
-                policy::TrustSource::Json(bytes) => TrustSource::Json(bytes.clone()),
-                policy::TrustSource::Tuf { url, root } => {
+                policy::TrustedRootSource::Given => self.source(session)?,
+                policy::TrustedRootSource::PublicGood => TrustSource::Instance(Instance::PublicGood),
+                policy::TrustedRootSource::Staging => TrustSource::Instance(Instance::Staging),
+                policy::TrustedRootSource::Json(bytes) => TrustSource::Json(bytes.clone()),
+                policy::TrustedRootSource::Tuf { url, root } => {
                     let url: Url = url.parse().map_err(|error| {
                         Error::request(format!("`tuf` in [trust.{name}] of the policy is not a URL: `{url}`"))
                             .because(error)

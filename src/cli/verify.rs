@@ -17,7 +17,7 @@ use crate::files::{self, Bundles};
 use crate::oci::{Reference, Repository};
 use crate::ops::parent_index::{is_part, parent_indexes};
 use crate::ops::verify::{Request, Source, several};
-use crate::policy::{Policy, Purpose, Verdict};
+use crate::policy::{Policy, Verdict, VerdictPurpose};
 use crate::registry::{Access, Registry};
 use crate::report::verdict::{self as report, refusal};
 use crate::report::verify::VerifyReport;
@@ -164,7 +164,7 @@ impl Arguments {
             evidence_from: evidence_from.to_vec(),
             bundles: bundles.clone(),
             platforms: members(&self.platform).into_iter().map(|platform| platform.0).collect(),
-            raised: self.approval.raised(policy, &image.repository, &Purpose::Verify)?,
+            raised: self.approval.raised(policy, &image.repository, &VerdictPurpose::Verify)?,
             commit: self.approval.expect_commit.0.clone(),
             explain: self.explain_split,
         })

@@ -20,8 +20,8 @@ use crate::clock;
 use crate::error::{Error, Kind};
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository};
-use crate::policy::promotion::decide_strictest;
-use crate::policy::{Agreement, Anchor, Policy, Purpose, Verdict};
+use crate::policy::promotion::decide_strictest_environment;
+use crate::policy::{AgreementLevel, Policy, ReleaseLogRule, Verdict, VerdictPurpose};
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::report::anchor::{Action, Anchored, Report, Shown};
@@ -48,12 +48,12 @@ struct Written {
 }
 
 impl Anchoring {
-    fn key(&self, anchor: &Anchor) -> Option<&KeyPair> {
+    fn key(&self, anchor: &ReleaseLogRule) -> Option<&KeyPair> {
         self.keys.iter().find(|pair| Some(pair.public()) == anchor.key().key().ed25519())
     }
 
     /// Whether a key for one of these logs was given.
-    pub fn signs(&self, anchors: &[&Anchor]) -> bool {
+    pub fn signs(&self, anchors: &[&ReleaseLogRule]) -> bool {
         anchors.iter().any(|anchor| self.key(anchor).is_some())
     }
 
@@ -61,9 +61,9 @@ impl Anchoring {
     async fn add(
         &self,
         registry: &Registry,
-        anchor: &Anchor,
+        anchor: &ReleaseLogRule,
         release: Option<&Release>,
-        agree: Agreement,
+        agree: AgreementLevel,
     ) -> Result<Written, Error> {
         let mut conflict = None;
         let written = self.add_with_retries(registry, anchor, release, agree, &mut conflict).await;
@@ -75,9 +75,9 @@ impl Anchoring {
     async fn add_with_retries(
         &self,
         registry: &Registry,
-        anchor: &Anchor,
+        anchor: &ReleaseLogRule,
         release: Option<&Release>,
-        agree: Agreement,
+        agree: AgreementLevel,
         conflict: &mut Option<Error>,
     ) -> Result<Written, Error> {
         let key = anchor.key();
@@ -98,7 +98,7 @@ impl Anchoring {
                 return Ok(Written { log, index: Some(index), action: Action::Already, notes });
             }
             if release.is_none() && known == 0 {
-                return Err(Error::request(format!("there is no log `{key}` at `{}`", anchor.place()))
+                return Err(Error::request(format!("there is no log `{key}` at `{}`", anchor.reference()))
                     .hint("the first release creates it: `quorate promote --anchor KEY`"));
             }
             let writer = match &mut writer {
@@ -141,13 +141,13 @@ impl Anchoring {
         }
     }
 
-    fn key_missing(&self, anchor: &Anchor) -> Error {
+    fn key_missing(&self, anchor: &ReleaseLogRule) -> Error {
         let (key, have) = (anchor.key(), self.keys.len());
         let why = format!("the policy requires the log `{key}`, and its key is not among the {have} given");
         Error::request(why).hint("give one key for each log, or run `quorate anchor submit` where the key is")
     }
 
-    fn writer<'a>(&'a self, registry: &'a Registry, anchor: &'a Anchor) -> Result<Writer<'a>, Error> {
+    fn writer<'a>(&'a self, registry: &'a Registry, anchor: &'a ReleaseLogRule) -> Result<Writer<'a>, Error> {
         Ok(Writer::new(registry, anchor, self.key(anchor).ok_or_else(|| self.key_missing(anchor))?))
     }
 
@@ -167,7 +167,7 @@ impl Anchoring {
             Error::request("this release cannot be added to a log: too few votes state the build result")
                 .hint("let as many builders as the quorum requires attest with `quorate attest`")
         })?;
-        let anchors = policy.anchors_of(repository);
+        let anchors = policy.release_logs_for(repository);
         // If a key is missing, no log is written.
         for anchor in anchors.iter().filter(|anchor| self.key(anchor).is_none()) {
             if index_of(&current_log(registry, anchor).await?, &release).is_none() {
@@ -208,10 +208,10 @@ pub(super) async fn ensure_logged(
     dry_run: bool,
 ) -> Result<Vec<Anchored>, Error> {
     let repository = &verdict.repository;
-    let anchors = context.policy.anchors_of(repository);
+    let anchors = context.policy.release_logs_for(repository);
     // Contracts are checked first: the log gets a release only when its tags can move.
     #[cfg(feature = "anchor-evm")]
-    if !context.policy.contracts_of(repository).is_empty() && !dry_run {
+    if !context.policy.contracts_for(repository).is_empty() && !dry_run {
         let source = Online { context, logs: &Logs::default() };
         let counted = match check_contracts(&source, context.policy, verdict.clone()).await {
             Ok(counted) => counted,
@@ -234,7 +234,7 @@ pub(super) async fn ensure_logged(
             let there =
                 check_logs(&source, context.policy, None, verdict.clone()).await.map(|found| found.held);
             let there = there.unwrap_or_default();
-            let planned = |anchor: &&Anchor| {
+            let planned = |anchor: &&ReleaseLogRule| {
                 let log = anchor.key().name().to_owned();
                 if let Some(held) = there.iter().find(|held| held.log == log).cloned() {
                     return Anchored { held, action: Action::Already, proof: None, notes: Vec::new() };
@@ -274,7 +274,7 @@ fn unavailable_error(log: &str) -> Error {
 }
 
 /// The current log, or an empty one if the registry has none.
-async fn current_log(registry: &Registry, anchor: &Anchor) -> Result<Log, Error> {
+async fn current_log(registry: &Registry, anchor: &ReleaseLogRule) -> Result<Log, Error> {
     match read(registry, anchor).await {
         Ok(log) => Ok(log),
         Err(LogProblem::Refused(refusal)) if refusal.reason == Reason::AnchorMissing => Ok(Log::default()),
@@ -287,7 +287,7 @@ async fn current_log(registry: &Registry, anchor: &Anchor) -> Result<Log, Error>
 }
 
 /// Whether witnesses signed the log within half of `max_age`.
-fn is_fresh(log: &Log, anchor: &Anchor) -> bool {
+fn is_fresh(log: &Log, anchor: &ReleaseLogRule) -> bool {
     let seen = log.last().and_then(|note| seen(note, anchor).ok());
     seen.is_some_and(|seen| clock::now().duration_since(seen) < anchor.max_age / 2)
 }
@@ -309,7 +309,7 @@ async fn attach(
             (layer.data.as_deref().filter(|_| layer.media_type == LOG_PROOF).and_then(read_proof), layer)
         })
         .collect();
-    let (names, anchors) = (names(policy, verdict), policy.anchors_of(repository));
+    let (names, anchors) = (names(policy, verdict), policy.release_logs_for(repository));
     let is_there = |new: &Anchored| {
         let anchor = anchors.iter().find(|anchor| anchor.key().name() == new.held.log);
         let proofs = before.iter().filter_map(|(proof, _)| proof.as_ref());
@@ -347,7 +347,7 @@ pub async fn submit(
     anchoring: &Anchoring,
 ) -> Result<(Verdict, Report), Error> {
     let context = &Context::new(registry, policy, trusts, evidence_from).with_unlisted_votes();
-    let expected = expected(policy, &image.repository, None, None, Purpose::Verify)?;
+    let expected = expected(policy, &image.repository, None, None, VerdictPurpose::Verify)?;
     let raw = resolve(registry, image).await?;
     let subject = Descriptor::of(&raw.media_type, &raw.bytes);
     let Judged { gathered, verdict, .. } = context.judge((&image.repository).into(), raw, &expected).await?;
@@ -357,7 +357,7 @@ pub async fn submit(
     // Tag rules may need more votes than the quorum, so the log records the highest
     // quorum that the release meets.
     let Gathered { candidate, evidence, .. } = &gathered;
-    let verdict = decide_strictest(policy, candidate, evidence, clock::now(), &expected);
+    let verdict = decide_strictest_environment(policy, candidate, evidence, clock::now(), &expected);
     let anchored = anchoring.submit(registry, policy, &verdict, &subject).await?;
     Ok((verdict, Report { anchored, ..Report::default() }))
 }
@@ -368,12 +368,12 @@ pub async fn submit(
 /// If a log could not be read or written, or too few witnesses signed it.
 pub async fn renew(registry: &Registry, policy: &Policy, anchoring: &Anchoring) -> Result<Report, Error> {
     let (mut logs, mut notes) = (Vec::new(), Vec::new());
-    for anchor in policy.anchors() {
+    for anchor in policy.release_logs() {
         if !anchoring.signs(&[anchor]) {
             notes.push(format!("the log `{}` was not renewed: its key was not given", anchor.key()));
             continue;
         }
-        let mut done = anchoring.add(registry, anchor, None, Agreement::Build).await?;
+        let mut done = anchoring.add(registry, anchor, None, AgreementLevel::Build).await?;
         notes.append(&mut done.notes);
         logs.push(shown(policy, anchor, &done.log));
     }
@@ -386,7 +386,7 @@ pub async fn renew(registry: &Registry, policy: &Policy, anchoring: &Anchoring) 
 /// If a log is missing, invalid or cannot be read.
 pub async fn status(registry: &Registry, policy: &Policy) -> Result<Report, Error> {
     let mut logs = Vec::new();
-    for anchor in policy.anchors() {
+    for anchor in policy.release_logs() {
         match read(registry, anchor).await {
             Ok(log) => logs.push(shown(policy, anchor, &log)),
             Err(LogProblem::Unavailable(error)) => return Err(error),
@@ -411,10 +411,10 @@ pub async fn status(registry: &Registry, policy: &Policy) -> Result<Report, Erro
 /// If a log lacks the image, or could not be read.
 pub async fn proofs(registry: &Registry, policy: &Policy, image: &Reference) -> Result<Report, Error> {
     let digest: Digest = resolve(registry, image).await?.digest;
-    let rules = policy.rules(&image.repository);
-    let names = rules.iter().flat_map(|rule| rule.names()).chain([&image.repository]).collect();
+    let rules = policy.rules_for_repository(&image.repository);
+    let names = rules.iter().flat_map(|rule| rule.accepted_names()).chain([&image.repository]).collect();
     let mut anchored = Vec::new();
-    for anchor in policy.anchors_of(&image.repository) {
+    for anchor in policy.release_logs_for(&image.repository) {
         let log = match read(registry, anchor).await {
             Ok(log) => log,
             Err(LogProblem::Unavailable(error)) => return Err(error),
@@ -447,10 +447,10 @@ pub async fn proofs(registry: &Registry, policy: &Policy, image: &Reference) -> 
     Ok(Report { anchored, ..Report::default() })
 }
 
-fn shown(policy: &Policy, anchor: &Anchor, log: &Log) -> Shown {
-    let known = policy.images().iter().flat_map(|rule| {
+fn shown(policy: &Policy, anchor: &ReleaseLogRule, log: &Log) -> Shown {
+    let known = policy.image_rules().iter().flat_map(|rule| {
         let own = rule.repository().parse::<Repository>().ok();
-        rule.names().iter().cloned().chain(own).collect::<Vec<_>>()
+        rule.accepted_names().iter().cloned().chain(own).collect::<Vec<_>>()
     });
     let known: Vec<(Names, Repository)> = known.map(|name| ([&name].into_iter().collect(), name)).collect();
     let repository = |release: &Release| {
@@ -464,7 +464,7 @@ fn shown(policy: &Policy, anchor: &Anchor, log: &Log) -> Shown {
     let seen = head.and_then(|head| seen(head, anchor).ok());
     Shown {
         log: anchor.key().name().to_owned(),
-        place: anchor.place().clone(),
+        place: anchor.reference().clone(),
         seen,
         is_stale: seen.is_none_or(|seen| clock::now().duration_since(seen) > anchor.max_age),
         witnesses: witnesses.collect(),

@@ -34,7 +34,7 @@ pub(super) async fn copy_attachments(
     release: &Gathered,
 ) -> Vec<AttachmentResult> {
     let registry = &limit_client(&context.registry);
-    let images: Vec<Digest> = release.candidate.children().map(Manifest::digest).collect();
+    let images: Vec<Digest> = release.candidate.parsed_manifests().map(Manifest::digest).collect();
     let (source, vote_types) = (Store::from(from), predicate_types(context.policy, to));
     let target = Target { registry, store: &to.into(), images: &images, vote_types: &vote_types };
     let votes: BTreeSet<Digest> = release.proven.iter().map(|proven| Digest::of(&proven.bundle)).collect();

@@ -25,7 +25,7 @@ use crate::oci::{
     Tag, media_type,
 };
 use crate::policy::collected_votes::RECOMPRESSED_HINT;
-use crate::policy::{Agreement, Policy};
+use crate::policy::{AgreementLevel, Policy};
 use crate::reason::{Mismatch, Reason};
 use crate::registry::{Collected, RawManifest, Registry};
 use crate::report::attest::{Attached, Attested, Difference, Report, Unfinished};
@@ -43,7 +43,7 @@ pub struct Request {
     /// The slot of the votes in registries without the referrers API.
     pub slot: Slot,
     /// The part of the build result that builders must agree on.
-    pub agree: Agreement,
+    pub agree: AgreementLevel,
     /// Whether to sign a dissent if the pushed image differs from the build.
     pub record_dissent: bool,
     /// Whether to also sign votes for contracts.
@@ -279,7 +279,7 @@ pub async fn attach_signed(
             "name the image as the statement does; `--attach-to` stores the bundle in another repository",
         ));
     }
-    let builder = request.policy.and_then(|policy| policy.builder(signer));
+    let builder = request.policy.and_then(|policy| policy.find_builder(signer));
     let slot = match request.slot.as_ref().or(builder.and_then(|builder| builder.slots.first())) {
         Some(slot) => slot.clone(),
         None => slot_of(&statement.build.builder)?,
@@ -314,7 +314,7 @@ pub async fn attach_signed(
     let own = request.may_sign.iter().filter(|(may_sign, _)| may_sign.is(signer));
     let own: Vec<_> = own.map(|(_, trust)| (&same, *trust)).collect();
     let mut ready = Ready { statement: statement.clone(), subject, found };
-    let agree = request.policy.map_or_else(Agreement::default, |policy| policy.agreement(repository));
+    let agree = request.policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository));
     ready.search_unlisted(registry, store, &slot, (&own, agree), Some(&warn)).await?;
     match earlier(&ready.found, (&own, agree), statement) {
         Earlier::Nothing { .. } => {}
@@ -336,7 +336,7 @@ pub(crate) fn signs_for_contracts(
     key: Option<&PublicKey>,
 ) -> bool {
     key.is_some_and(|key| key.algorithm() == KeyAlgorithm::EcdsaP256)
-        && policy.is_some_and(|policy| !policy.contracts_of(repository).is_empty())
+        && policy.is_some_and(|policy| !policy.contracts_for(repository).is_empty())
 }
 
 /// The slot that is named after a builder.
@@ -372,7 +372,7 @@ impl Ready {
         registry: &Registry,
         store: &Repository,
         slot: &Slot,
-        signer: (&[(&MaySign, &Trust)], Agreement),
+        signer: (&[(&MaySign, &Trust)], AgreementLevel),
         warn: Option<&impl Fn(&str)>,
     ) -> Result<(), Error> {
         let Earlier::Nothing { first } = earlier(&self.found, signer, &self.statement) else { return Ok(()) };
@@ -584,14 +584,14 @@ enum Earlier {
 
 fn earlier(
     found: &Collected,
-    (signer, agree): (&[(&MaySign, &Trust)], Agreement),
+    (signer, agree): (&[(&MaySign, &Trust)], AgreementLevel),
     statement: &Statement,
 ) -> Earlier {
     // Parts of the result that builders need not agree on are ignored.
     let now = statement.build.content;
     let comparable = |statement: &Statement| {
         let mut statement = statement.clone();
-        if agree.part(statement.build.content) == agree.part(now) {
+        if agree.compared_part(statement.build.content) == agree.compared_part(now) {
             statement.build.content = now;
         }
         without_run(&statement)
@@ -613,7 +613,9 @@ fn earlier(
             build.content = now;
             (s.name.clone(), build)
         };
-        if agree.part(said.build.content) != agree.part(now) && build(said) == build(statement) {
+        if agree.compared_part(said.build.content) != agree.compared_part(now)
+            && build(said) == build(statement)
+        {
             contradicts = Earlier::Contradicts(attestation.bundle(), said.build.content);
         }
     }

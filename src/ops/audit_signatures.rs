@@ -14,8 +14,8 @@ use crate::error::Error;
 use crate::limits::MAX_CHILDREN;
 use crate::monitor::{Open, Signed};
 use crate::oci::{Digest, ImageIndex, Repository, Tag, Target, media_type};
-use crate::policy::consent::{Said, is_shared};
-use crate::policy::{Evidence, Policy};
+use crate::policy::consent::{AnyStatement, is_confirmed_by_other_operator};
+use crate::policy::{ImageEvidence, Policy};
 use crate::registry::tag_writer;
 use crate::registry::{self, Access, Registry};
 
@@ -50,7 +50,7 @@ pub(super) async fn remove_corroborated(
     if !is_missing(open) {
         return errors;
     }
-    let exact = context.policy.images().iter().filter_map(|rule| rule.repository().parse().ok());
+    let exact = context.policy.image_rules().iter().filter_map(|rule| rule.repository().parse().ok());
     let repositories: BTreeSet<Repository> = exact.chain(repositories.iter().cloned()).collect();
     let mut unread = Vec::new();
     // Few votes are stored but not listed, and finding them costs a request for each builder.
@@ -63,7 +63,7 @@ pub(super) async fn remove_corroborated(
             unread.extend(looked.err());
         }
     }
-    for rule in context.policy.images() {
+    for rule in context.policy.image_rules() {
         if !repositories.iter().any(|place| rule.pattern().covers(place)) {
             unread.push(
                 Error::undecided(format!("the repositories below `{}` cannot be listed", rule.repository()))
@@ -183,8 +183,8 @@ fn match_bundles(
         };
         let statement = statement_in(bytes, payload, context.policy);
         let about = match &statement {
-            Some(Said::Build(statement)) => statement.manifest(),
-            Some(Said::Other(provenance)) => provenance.manifest,
+            Some(AnyStatement::Build(statement)) => statement.manifest(),
+            Some(AnyStatement::Other(provenance)) => provenance.manifest,
             None => image,
         };
         // An attacker can attach a vote to an image that others approved. Only the image that the vote is
@@ -192,8 +192,9 @@ fn match_bundles(
         if about != image {
             continue;
         }
-        let is_shared =
-            |said: &Said| is_shared(context.policy, place, (builder, said), &evidence, clock::now());
+        let is_shared = |said: &AnyStatement| {
+            is_confirmed_by_other_operator(context.policy, place, (builder, said), &evidence, clock::now())
+        };
         // A statement that cannot be a vote needs no corroboration.
         if statement.as_ref().is_none_or(is_shared) {
             open.retain(|open| !names.contains(&open.signed));
@@ -204,8 +205,8 @@ fn match_bundles(
     }
 }
 
-fn verified(context: &Context<'_>, bundles: &[Vec<u8>]) -> Evidence {
-    let mut evidence = Evidence::default();
+fn verified(context: &Context<'_>, bundles: &[Vec<u8>]) -> ImageEvidence {
+    let mut evidence = ImageEvidence::default();
     for bytes in bundles {
         match prove(bytes, context.policy, context.trusts) {
             Ok(Proof::Statement(verified)) => evidence.attestations.push(verified),
@@ -217,11 +218,11 @@ fn verified(context: &Context<'_>, bundles: &[Vec<u8>]) -> Evidence {
 }
 
 /// The statement in a bundle, if it can be a vote for any image of the policy.
-fn statement_in(bundle: &[u8], payload: &[u8], policy: &Policy) -> Option<Said> {
+fn statement_in(bundle: &[u8], payload: &[u8], policy: &Policy) -> Option<AnyStatement> {
     if let Ok(bundle) = Bundle::parse(bundle) {
-        return Some(Said::Build(bundle.statement().clone()));
+        return Some(AnyStatement::Build(bundle.statement().clone()));
     }
     let other = Provenance::parse(payload).ok()?;
-    let accepted = policy.images().iter().any(|rule| rule.types.contains(other.predicate_type));
-    accepted.then_some(Said::Other(other))
+    let accepted = policy.image_rules().iter().any(|rule| rule.types.contains(other.predicate_type));
+    accepted.then_some(AnyStatement::Other(other))
 }

@@ -13,7 +13,7 @@ use crate::clock;
 use crate::error::Error;
 use crate::oci::pack::Parts;
 use crate::oci::{Digest, Repository, Slot, Store};
-use crate::policy::{Expected, ImageRule, Outcome, Policy, Status, Verdict, decide};
+use crate::policy::{ImageRule, Policy, ReleaseExpectations, Verdict, VerdictOutcome, VoteStatus, decide};
 use crate::registry::{Collected, RawManifest, Referrers, Registry, Skipped};
 
 /// The time limit for the repositories in `names`, if the verdict does not depend on an answer of them.
@@ -98,7 +98,7 @@ impl<'a> Context<'a> {
         &self,
         location: Location<'_>,
         image: RawManifest,
-        expected: &Expected,
+        expected: &ReleaseExpectations,
     ) -> Result<Judged, Error> {
         let (mut parts, skipped) = self.fetch(location, image).await?;
         self.judge_parts(location, &mut parts, &skipped, BTreeMap::new(), expected).await
@@ -110,7 +110,7 @@ impl<'a> Context<'a> {
         repository: &Repository,
         image: RawManifest,
     ) -> Result<Gathered, Error> {
-        Ok(self.judge_without_names(repository, image, &Expected::default()).await?.gathered)
+        Ok(self.judge_without_names(repository, image, &ReleaseExpectations::default()).await?.gathered)
     }
 
     /// Like [`Self::judge`], but the repositories in `names` are not read.
@@ -118,7 +118,7 @@ impl<'a> Context<'a> {
         &self,
         repository: &Repository,
         image: RawManifest,
-        expected: &Expected,
+        expected: &ReleaseExpectations,
     ) -> Result<Judged, Error> {
         let (mut parts, skipped) = self.fetch(repository.into(), image).await?;
         self.judge_own_votes(repository.into(), &mut parts, &skipped, expected).await
@@ -168,7 +168,7 @@ impl<'a> Context<'a> {
         parts: &mut Parts,
         skipped: &[Rejection],
         kept: BTreeMap<Digest, Arc<[u8]>>,
-        expected: &Expected,
+        expected: &ReleaseExpectations,
     ) -> Result<Judged, Error> {
         let own = self.judge_own_votes(location, parts, skipped, expected).await?;
         let own_count = parts.bundles.len();
@@ -208,7 +208,7 @@ impl<'a> Context<'a> {
         location: Location<'_>,
         parts: &Parts,
         skipped: &[Rejection],
-        expected: &Expected,
+        expected: &ReleaseExpectations,
     ) -> Judged {
         let gathered = assess(location.judged_as, parts, skipped.to_vec(), self.policy, self.trusts);
         let verdict = decide(self.policy, &gathered.candidate, &gathered.evidence, clock::now(), expected);
@@ -221,7 +221,7 @@ impl<'a> Context<'a> {
         location: Location<'_>,
         parts: &mut Parts,
         skipped: &[Rejection],
-        expected: &Expected,
+        expected: &ReleaseExpectations,
     ) -> Result<Judged, Error> {
         if let Some(error) = withheld(self.policy, location.judged_as, skipped) {
             return Err(error);
@@ -273,8 +273,8 @@ impl<'a> Context<'a> {
         for row in &verdict.platforms {
             let Some(image) = row.digest else { continue };
             // A builder whose vote for another commit is counted may have an unlisted vote, too.
-            let is_short = matches!(verdict.outcome, Outcome::Short);
-            let missing = row.cells.iter().filter(|cell| !is_short || cell.status != Status::Counted);
+            let is_short = matches!(verdict.outcome, VerdictOutcome::Short);
+            let missing = row.cells.iter().filter(|cell| !is_short || cell.status != VoteStatus::Counted);
             let builders =
                 missing.filter_map(|cell| policy.builders().iter().find(|b| b.name == cell.builder));
             let slots: Vec<Slot> = builders.flat_map(|builder| builder.slots.iter().cloned()).collect();
@@ -294,7 +294,11 @@ impl<'a> Context<'a> {
     /// The repositories in `names` that are not among the [places of votes](Self::places_of_votes).
     fn other_names(&self, location: Location<'_>) -> BTreeSet<&Repository> {
         let already_read = self.places_of_votes(location.stored_in);
-        let names = self.policy.rules(location.judged_as).into_iter().flat_map(ImageRule::names);
+        let names = self
+            .policy
+            .rules_for_repository(location.judged_as)
+            .into_iter()
+            .flat_map(ImageRule::accepted_names);
         names.filter(|name| *name != location.judged_as && !already_read.contains(name)).collect()
     }
 
@@ -333,7 +337,7 @@ impl<'a> Context<'a> {
 
 /// Whether more votes could approve the image: it has too few, or none for the commit that its tag needs.
 fn lacks_votes(verdict: &Verdict) -> bool {
-    matches!(verdict.outcome, Outcome::Short) || verdict.is_refused_for_its_tag()
+    matches!(verdict.outcome, VerdictOutcome::Short) || verdict.is_refused_for_its_tag()
 }
 
 /// Attached artifacts that cannot be votes, as a verdict lists them.

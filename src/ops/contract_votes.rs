@@ -16,7 +16,7 @@ use crate::ethereum::{Settled, operators, shown};
 use crate::http::service::Service;
 use crate::oci::media_type::{LOG_PROOF, LOG_RECORD};
 use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository};
-use crate::policy::{Contract, Policy, Purpose, Refusal, Status, Verdict};
+use crate::policy::{ContractRule, Policy, Refusal, Verdict, VerdictPurpose, VoteStatus};
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::tlog;
@@ -30,7 +30,7 @@ const MAX_RECORDS: usize = 16;
 pub(crate) async fn has(
     registry: &Registry,
     policy: &Policy,
-    contract: &Contract,
+    contract: &ContractRule,
     verdict: &Verdict,
 ) -> Result<ContractAnswer, Error> {
     let service = Service::with_client(registry.http());
@@ -67,7 +67,11 @@ pub(crate) async fn has(
     Ok(is_stored(contract, &settled, settled.proven(&roots).await))
 }
 
-fn is_stored(contract: &Contract, settled: &Settled<'_>, answered: Result<Proven, Error>) -> ContractAnswer {
+fn is_stored(
+    contract: &ContractRule,
+    settled: &Settled<'_>,
+    answered: Result<Proven, Error>,
+) -> ContractAnswer {
     let address = shown(&contract.address);
     let refused = |reason, detail| ContractAnswer::Unusable(LogProblem::Refused(Refusal { reason, detail }));
     match answered {
@@ -142,7 +146,7 @@ pub async fn calls(
 ) -> Result<(Verdict, Vec<Call>), Error> {
     let repository = &image.repository;
     let context = &Context::new(registry, policy, trusts, evidence_from);
-    let expected = expected(policy, repository, None, None, Purpose::Verify)?;
+    let expected = expected(policy, repository, None, None, VerdictPurpose::Verify)?;
     let raw = resolve(registry, image).await?;
     let subject = Descriptor::of(&raw.media_type, &raw.bytes);
     let Judged { gathered, verdict, .. } = context.judge((&image.repository).into(), raw, &expected).await?;
@@ -159,7 +163,7 @@ pub async fn calls(
     let keys: Vec<Vec<u8>> = keys.into_iter().collect();
     let service = Service::with_client(registry.http());
     let mut calls = Vec::new();
-    for contract in policy.contracts_of(repository) {
+    for contract in policy.contracts_for(repository) {
         // A contract keeps the operators that it was created with, even if the policy has changed.
         let known: BTreeMap<Vec<u8>, Digest> =
             operators(&service, contract, &keys).await?.into_iter().collect();
@@ -234,13 +238,13 @@ fn key_of(vote: &[u8]) -> &[u8] {
 fn votes(policy: &Policy, verdict: &Verdict, gathered: &Gathered) -> BTreeMap<Digest, Vec<Vec<u8>>> {
     let rows = verdict.platforms.iter().flat_map(|row| &row.cells);
     let counted: Vec<&str> =
-        rows.filter(|cell| cell.status == Status::Counted).map(|cell| cell.builder.as_str()).collect();
+        rows.filter(|cell| cell.status == VoteStatus::Counted).map(|cell| cell.builder.as_str()).collect();
     let mut votes: BTreeMap<Digest, Vec<Vec<u8>>> = BTreeMap::new();
     for proven in &gathered.proven {
         let Proof::Statement(attestation) = &proven.attestation else { continue };
         let (statement, signer) = (attestation.statement(), attestation.signer());
         let (Signer::Key(key), Some(part)) = (signer, part_of(statement)) else { continue };
-        let builder = policy.builder(signer).filter(|builder| counted.contains(&builder.name.as_str()));
+        let builder = policy.find_builder(signer).filter(|builder| counted.contains(&builder.name.as_str()));
         let written = statement.build.remarks.vote.as_deref();
         let vote = builder.and(written).and_then(|written| vote::read(written, key, &part));
         votes.entry(part).or_default().extend(vote);
@@ -255,7 +259,7 @@ fn votes(policy: &Policy, verdict: &Verdict, gathered: &Gathered) -> BTreeMap<Di
 pub fn creation(policy: &Policy, quorum: usize) -> Result<(Creation, Vec<String>), Error> {
     let (mut keys, mut without): (Vec<(&str, &PublicKey)>, Vec<String>) = Default::default();
     for builder in policy.builders() {
-        let own = builder.keys().filter(|key| key.p256().is_some());
+        let own = builder.unrevoked_keys().filter(|key| key.p256().is_some());
         let before = keys.len();
         keys.extend(own.map(|key| (builder.operator.as_str(), key)));
         if keys.len() == before {

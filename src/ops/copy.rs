@@ -26,7 +26,7 @@ pub(super) async fn copy_release(
     to: &Repository,
     release: &Gathered,
 ) -> Result<Copied, Error> {
-    let children = try_join_all(release.candidate.children().map(|child| async move {
+    let children = try_join_all(release.candidate.parsed_manifests().map(|child| async move {
         let proven: Vec<&Proven> =
             release.proven.iter().filter(|proven| proven.child.digest == child.digest()).collect();
         Box::pin(copy_child(context, from, to, child, &proven)).await
@@ -38,7 +38,7 @@ pub(super) async fn copy_release(
         context.registry.push_manifest(to, image.media_type(), image.bytes()).await?;
     }
     #[cfg(feature = "anchor-evm")]
-    if !context.policy.contracts_of(to).is_empty() {
+    if !context.policy.contracts_for(to).is_empty() {
         let image = Descriptor::of(image.media_type(), image.bytes());
         super::contract_votes::copy_records(&context.registry, from, to, &image).await?;
     }
@@ -109,7 +109,7 @@ async fn copy_child(
 
 /// The slot in which the policy looks for the votes of a builder.
 fn slot(context: &Context<'_>, attestation: &Proof) -> Result<Slot, Error> {
-    let builder = context.policy.builder(attestation.said().1);
+    let builder = context.policy.find_builder(attestation.said().1);
     match builder.and_then(|builder| builder.slots.first()) {
         Some(slot) => Ok(slot.clone()),
         None => slot_of(attestation.builder()),

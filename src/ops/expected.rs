@@ -6,19 +6,19 @@ use std::num::NonZeroU32;
 use crate::attestation::Commit;
 use crate::error::Error;
 use crate::oci::Repository;
-use crate::policy::{Bar, Expected, Policy, Purpose, Verdict};
+use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, Verdict, VerdictPurpose};
 
 /// Checks a raised quorum: it must not be lower than the policy's, or higher than the number of operators.
 pub(crate) fn expected(
     policy: &Policy,
     repository: &Repository,
-    raised: Option<&Bar>,
+    raised: Option<&RequiredQuorum>,
     commit: Option<Commit>,
-    purpose: Purpose,
-) -> Result<Expected, Error> {
+    purpose: VerdictPurpose,
+) -> Result<ReleaseExpectations, Error> {
     let quorum = raised.map(|bar| bar.quorum);
-    let rules = policy.rules(repository);
-    let least = rules.iter().map(|rule| rule.bar(&purpose).quorum).min();
+    let rules = policy.rules_for_repository(repository);
+    let least = rules.iter().map(|rule| rule.required_quorum(&purpose).quorum).min();
     let operators = rules.iter().map(|rule| rule.voices).max().unwrap_or_default();
     if let (Some(wanted), Some(least)) = (quorum, least) {
         if wanted < least {
@@ -32,7 +32,7 @@ pub(crate) fn expected(
         }
     }
     let environment = raised.and_then(|bar| bar.environment.clone());
-    Ok(Expected { commit, quorum, environment, purpose, tag: None, platforms: BTreeSet::new() })
+    Ok(ReleaseExpectations { commit, quorum, environment, purpose, tag: None, platforms: BTreeSet::new() })
 }
 
 /// Refuses a `--quorum` below that of the rule for this release. If a repository has several rules, only the
@@ -43,13 +43,13 @@ pub(crate) fn expected(
 pub(crate) fn not_lowered(
     policy: &Policy,
     repository: &Repository,
-    expected: &Expected,
+    expected: &ReleaseExpectations,
     verdict: &Verdict,
 ) -> Result<(), Error> {
     let target = verdict.group.as_ref().and_then(|group| group.target.as_ref());
-    let rules = policy.rules(repository);
+    let rules = policy.rules_for_repository(repository);
     let rule = rules.iter().find(|rule| target.is_some_and(|target| rule.targets.contains(target)));
-    let least = rule.map(|rule| rule.bar(&expected.purpose).quorum);
+    let least = rule.map(|rule| rule.required_quorum(&expected.purpose).quorum);
     match expected.quorum.zip(least) {
         Some((wanted, least)) if wanted < least => Err(too_low(wanted, least, repository)),
         _ => Ok(()),

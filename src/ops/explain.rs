@@ -11,7 +11,7 @@ use crate::image::contents;
 use crate::oci::difference::{Cause, Difference};
 use crate::oci::pack::Parts;
 use crate::oci::{Digest, Manifest, Repository, Store};
-use crate::policy::{Evidence, PlatformRow, Policy, Verdict};
+use crate::policy::{ImageEvidence, PlatformRow, Policy, Verdict};
 use crate::registry::Registry;
 use crate::report::split::Split;
 
@@ -31,7 +31,7 @@ pub(super) async fn explain(
     repository: &Repository,
     policy: &Policy,
     parts: &Parts,
-    evidence: &Evidence,
+    evidence: &ImageEvidence,
     verdict: &Verdict,
 ) -> Vec<Split> {
     let mut splits = Vec::new();
@@ -72,7 +72,7 @@ fn judged_image(parts: &Parts, digest: Digest, store: &Store) -> Option<Compared
 /// The differing results for one platform, each with its builders.
 fn other_results<'a>(
     policy: &'a Policy,
-    evidence: &Evidence,
+    evidence: &ImageEvidence,
     verdict: &Verdict,
     row: &PlatformRow,
     config: Digest,
@@ -80,8 +80,8 @@ fn other_results<'a>(
     let mut results: BTreeMap<OtherResult, BTreeSet<&str>> = BTreeMap::new();
     for attestation in &evidence.attestations {
         let statement = attestation.statement();
-        let is_same_release = verdict.group.as_ref().is_some_and(|group| group.is_of(statement));
-        let Some(builder) = policy.builder(attestation.signer()).filter(|_| is_same_release) else {
+        let is_same_release = verdict.group.as_ref().is_some_and(|group| group.contains_statement(statement));
+        let Some(builder) = policy.find_builder(attestation.signer()).filter(|_| is_same_release) else {
             continue;
         };
         if Some(statement.build.system) != row.system {
@@ -90,7 +90,7 @@ fn other_results<'a>(
         let theirs = statement.build.content.config_digest;
         let approved = (statement.claim == Claim::Build).then_some(statement.subject);
         let manifest = approved.filter(|manifest| Some(*manifest) != row.digest);
-        let agreed = row.cells.iter().find(|cell| cell.status == crate::policy::Status::Counted);
+        let agreed = row.cells.iter().find(|cell| cell.status == crate::policy::VoteStatus::Counted);
         let is_other_path = agreed
             .and_then(|cell| cell.content)
             .is_some_and(|content| content.nar_hash != statement.build.content.nar_hash);

@@ -25,7 +25,7 @@ pub(crate) async fn resolve(registry: &Registry, reference: &Reference) -> Resul
 
 /// The error if the policy requires the votes of all builders, and the registry lists a bundle but does not return it.
 pub(crate) fn withheld(policy: &Policy, place: &Repository, skipped: &[Rejection]) -> Option<Error> {
-    if !policy.rules(place).iter().any(|rule| rule.hear_all) {
+    if !policy.rules_for_repository(place).iter().any(|rule| rule.hear_all) {
         return None;
     }
     let withheld = skipped.iter().find(|one| one.reason == Reason::BundleWithheld)?;
@@ -82,7 +82,7 @@ pub(super) async fn content(
 
 /// The predicate types that can be votes on an image of `place`.
 pub(crate) fn predicate_types(policy: &Policy, place: &Repository) -> Vec<&'static str> {
-    let accepted = policy.rules(place).into_iter().flat_map(|rule| rule.types.iter().copied());
+    let accepted = policy.rules_for_repository(place).into_iter().flat_map(|rule| rule.types.iter().copied());
     let accepted: BTreeSet<&'static str> = accepted.collect();
     PREDICATE_TYPES.into_iter().chain(accepted).collect()
 }

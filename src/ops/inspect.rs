@@ -252,7 +252,7 @@ impl Inspection<'_> {
                     (Some((policy, trusts)), _) => match prove(bytes, policy, trusts) {
                         Err(rejection) => rejected(*rejection, statement),
                         Ok(proven) => {
-                            let builder = policy.builder(proven.said().1);
+                            let builder = policy.find_builder(proven.said().1);
                             let builder = builder.map(|builder| builder.name.clone()).unwrap_or_default();
                             let time = proven.seen().map(|(first, _)| first);
                             Seen { bundle, statement, standing: Standing::Proven { builder, time } }

@@ -16,8 +16,8 @@ use crate::error::Error;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::{Digest, Manifest, Reference, Repository, Tag};
 #[cfg(feature = "anchor-evm")]
-use crate::policy::Contract;
-use crate::policy::{Anchor, Expected, Policy, Refusal, Verdict};
+use crate::policy::ContractRule;
+use crate::policy::{Policy, Refusal, ReleaseExpectations, ReleaseLogRule, Verdict};
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::tlog::Proof;
@@ -39,7 +39,7 @@ pub(crate) trait ReleaseLogSource: Sync {
     /// release, so a newer copy is needed.
     fn log(
         &self,
-        anchor: &Anchor,
+        anchor: &ReleaseLogRule,
         lacks_release: bool,
     ) -> impl Future<Output = Result<Arc<Log>, LogProblem>> + Send;
     /// The log proofs that are attached to an image.
@@ -56,7 +56,7 @@ pub(crate) trait ReleaseLogSource: Sync {
     fn has_counted(
         &self,
         policy: &Policy,
-        contract: &Contract,
+        contract: &ContractRule,
         verdict: &Verdict,
     ) -> impl Future<Output = Result<ContractAnswer, Error>> + Send;
 }
@@ -73,14 +73,14 @@ pub(crate) async fn check_logs(
     mut verdict: Verdict,
 ) -> Result<LogCheck, Error> {
     let (mut held, mut unavailable) = (Vec::new(), Vec::new());
-    for anchor in policy.anchors_of(&verdict.repository.clone()) {
+    for anchor in policy.release_logs_for(&verdict.repository.clone()) {
         if verdict.approval().is_none() {
             break;
         }
         match check_log(source, policy, anchor, tag, &verdict).await {
             Ok(Some(entry)) => held.push(entry),
             Ok(None) => unavailable.push(anchor.key().name().to_owned()),
-            Err(LogProblem::Refused(refusal)) => verdict = verdict.refused(refusal),
+            Err(LogProblem::Refused(refusal)) => verdict = verdict.with_refusal(refusal),
             Err(LogProblem::Unavailable(error)) => return Err(error),
         }
     }
@@ -104,7 +104,7 @@ pub(crate) async fn check_contracts(
     mut verdict: Verdict,
 ) -> Result<LogCheck, Error> {
     let mut unavailable = Vec::new();
-    for contract in policy.contracts_of(&verdict.repository.clone()) {
+    for contract in policy.contracts_for(&verdict.repository.clone()) {
         if verdict.approval().is_none() {
             break;
         }
@@ -113,9 +113,9 @@ pub(crate) async fn check_contracts(
             ContractAnswer::Counted => {}
             ContractAnswer::NotCounted => {
                 let detail = format!("the contract {address} has not counted the votes of this release");
-                verdict = verdict.refused(Refusal { reason: Reason::AnchorMissing, detail });
+                verdict = verdict.with_refusal(Refusal { reason: Reason::AnchorMissing, detail });
             }
-            ContractAnswer::Unusable(LogProblem::Refused(refusal)) => verdict = verdict.refused(refusal),
+            ContractAnswer::Unusable(LogProblem::Refused(refusal)) => verdict = verdict.with_refusal(refusal),
             ContractAnswer::Unusable(LogProblem::Unavailable(error)) => {
                 if !passes_unread(contract.may_be_missed, &error) {
                     return Err(error);
@@ -131,7 +131,7 @@ pub(crate) async fn check_contracts(
 async fn check_log(
     source: &impl ReleaseLogSource,
     policy: &Policy,
-    anchor: &Anchor,
+    anchor: &ReleaseLogRule,
     tag: Option<&Tag>,
     verdict: &Verdict,
 ) -> Result<Option<Held>, LogProblem> {
@@ -231,7 +231,7 @@ impl Online<'_> {
         verdict: &Verdict,
     ) -> Result<Vec<Proof>, Error> {
         let mut proofs = Vec::new();
-        for anchor in policy.anchors_of(&verdict.repository) {
+        for anchor in policy.release_logs_for(&verdict.repository) {
             let log = self.log(anchor, false).await.ok();
             let names = names(policy, verdict);
             let now = log.and_then(|log| log.proof(log.place(verdict.digest, &names)? as u64));
@@ -246,12 +246,12 @@ impl Online<'_> {
     /// Reads the logs in advance, while other data is fetched. A read that fails is
     /// repeated when the log is needed.
     pub(crate) async fn prefetch(&self, policy: &Policy, repository: &Repository) {
-        join_all(policy.anchors_of(repository).into_iter().map(|anchor| self.log(anchor, false))).await;
+        join_all(policy.release_logs_for(repository).into_iter().map(|anchor| self.log(anchor, false))).await;
     }
 }
 
 impl ReleaseLogSource for Online<'_> {
-    async fn log(&self, anchor: &Anchor, _: bool) -> Result<Arc<Log>, LogProblem> {
+    async fn log(&self, anchor: &ReleaseLogRule, _: bool) -> Result<Arc<Log>, LogProblem> {
         let cell = {
             let mut logs = self.logs.0.lock().unwrap_or_else(PoisonError::into_inner);
             logs.entry(anchor.key().line()).or_default().clone()
@@ -275,14 +275,19 @@ impl ReleaseLogSource for Online<'_> {
     async fn verdict_on_leaving(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
         let context = self.context.with_own_memory();
         let Some(raw) = context.registry.manifest(image).await? else { return Ok(None) };
-        Ok(Some(context.judge((&image.repository).into(), raw, &Expected::leaving(tag)).await?.verdict))
+        Ok(Some(
+            context
+                .judge((&image.repository).into(), raw, &ReleaseExpectations::for_tagged_release(tag))
+                .await?
+                .verdict,
+        ))
     }
 
     #[cfg(feature = "anchor-evm")]
     async fn has_counted(
         &self,
         policy: &Policy,
-        contract: &Contract,
+        contract: &ContractRule,
         verdict: &Verdict,
     ) -> Result<ContractAnswer, Error> {
         super::contract_votes::has(&self.context.registry, policy, contract, verdict).await
@@ -296,14 +301,14 @@ pub(crate) fn proofs_in(manifest: Vec<u8>) -> Vec<Proof> {
     proofs.filter_map(|layer| read_proof(&layer.data?)).collect()
 }
 
-pub(crate) async fn read(registry: &Registry, anchor: &Anchor) -> Result<Log, LogProblem> {
-    read_at(registry, anchor, anchor.place()).await
+pub(crate) async fn read(registry: &Registry, anchor: &ReleaseLogRule) -> Result<Log, LogProblem> {
+    read_at(registry, anchor, anchor.reference()).await
 }
 
 /// Reads a release log that may be under another tag than the policy names.
 pub(crate) async fn read_at(
     registry: &Registry,
-    anchor: &Anchor,
+    anchor: &ReleaseLogRule,
     place: &Reference,
 ) -> Result<Log, LogProblem> {
     let key = anchor.key();

@@ -19,7 +19,7 @@ use crate::clock;
 use crate::error::Error;
 use crate::http::service::Service;
 use crate::oci::{Reference, Target};
-use crate::policy::{Agreement, Anchor};
+use crate::policy::{AgreementLevel, ReleaseLogRule};
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::sigstore::signer::KeyPair;
@@ -36,7 +36,7 @@ const IGNORE_CONFLICTING_WITNESS_AFTER: Duration = Duration::from_secs(5);
 pub(super) struct Writer<'a> {
     registry: &'a Registry,
     service: Service,
-    anchor: &'a Anchor,
+    anchor: &'a ReleaseLogRule,
     pair: &'a KeyPair,
     /// Witnesses that have seen another history, and when they first reported it since the log last grew.
     pub(super) conflicts: BTreeMap<String, Instant>,
@@ -69,7 +69,7 @@ impl From<Error> for LogWriteError {
 }
 
 impl<'a> Writer<'a> {
-    pub(super) fn new(registry: &'a Registry, anchor: &'a Anchor, pair: &'a KeyPair) -> Self {
+    pub(super) fn new(registry: &'a Registry, anchor: &'a ReleaseLogRule, pair: &'a KeyPair) -> Self {
         Self {
             registry,
             service: Service::with_client(registry.http()),
@@ -87,7 +87,7 @@ impl<'a> Writer<'a> {
         &mut self,
         mut log: Log,
         release: Option<&Release>,
-        agree: Agreement,
+        agree: AgreementLevel,
     ) -> Result<(Log, Option<u64>), LogWriteError> {
         let anchor = self.anchor;
         // Witnesses sign the log before it grows. This shows later how new the next release is.
@@ -105,8 +105,8 @@ impl<'a> Writer<'a> {
             // No content that a witness has signed may be lost, or overwritten by another run.
             let mut next = log.clone();
             next.seal(self.sign(&log)?, anchor, clock::now());
-            self.store(anchor.next(), &next).await?;
-            match read_at(self.registry, anchor, anchor.next()).await {
+            self.store(anchor.pending_reference(), &next).await?;
+            match read_at(self.registry, anchor, anchor.pending_reference()).await {
                 Ok(there) if there.begins_with(&log) => {}
                 Ok(_) | Err(LogProblem::Refused(_)) => return Err(WitnessConflict(None).into()),
                 Err(LogProblem::Unavailable(error)) => return Err(error.into()),
@@ -116,7 +116,7 @@ impl<'a> Writer<'a> {
         // Another run may have added releases in the meantime.
         match read(self.registry, anchor).await {
             Ok(now) if now.releases().len() > log.releases().len() && now.begins_with(&log) => log = now,
-            _ => self.store(anchor.place(), &log).await?,
+            _ => self.store(anchor.reference(), &log).await?,
         }
         Ok((log, index))
     }
@@ -127,13 +127,13 @@ impl<'a> Writer<'a> {
         log: &Log,
         witnessed_size: Option<u64>,
         release: Option<&Release>,
-        agreement: Agreement,
+        agreement: AgreementLevel,
     ) -> Result<Log, LogWriteError> {
         let (anchor, size) = (self.anchor, log.releases().len());
         let conflict = Err(LogWriteError::Conflict(WitnessConflict(witnessed_size)));
         let missing = witnessed_size.and_then(|witnessed| usize::try_from(witnessed).ok()?.checked_sub(size));
         let Some(missing) = missing else { return conflict };
-        let stored = match read_at(self.registry, anchor, anchor.next()).await {
+        let stored = match read_at(self.registry, anchor, anchor.pending_reference()).await {
             Ok(stored) => stored,
             Err(LogProblem::Refused(_)) => Log::default(),
             Err(LogProblem::Unavailable(_)) => return conflict,
@@ -296,7 +296,12 @@ pub(super) fn index_of(log: &Log, release: &Release) -> Option<u64> {
 }
 
 /// Adds a release, unless the log has another result of the same build.
-fn add_release(log: &mut Log, release: &Release, anchor: &Anchor, agree: Agreement) -> Result<u64, Error> {
+fn add_release(
+    log: &mut Log,
+    release: &Release,
+    anchor: &ReleaseLogRule,
+    agree: AgreementLevel,
+) -> Result<u64, Error> {
     let index = log.releases().len();
     if let Some(other) = log.contradiction(release, agree) {
         return Err(Error::no(format!(

@@ -204,7 +204,7 @@ fn is_revoked(policy: &Policy, open: &Open) -> bool {
     credentials.any(|known| {
         let revoked = match known.may_sign {
             MaySign::Key(_) => known.revoked == Revocation::Compromised,
-            MaySign::Certificate(_) => known.revoked.covers(open.since),
+            MaySign::Certificate(_) => known.revoked.is_revoked_at(open.since),
         };
         revoked && known.may_sign.to_string() == open.signer
     })

@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::pack::Part;
 use crate::oci::{Digest, Manifest, Reference, Repository, Target};
-use crate::policy::{Bar, Expected, Outcome, Policy, Purpose};
+use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictOutcome, VerdictPurpose};
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::report::pack::{Packed, Report};
@@ -27,7 +27,7 @@ pub struct Request {
     /// Further repositories from which votes are read.
     pub evidence_from: Vec<Repository>,
     /// Stricter requirements than those of the policy.
-    pub raised: Option<Bar>,
+    pub raised: Option<RequiredQuorum>,
     /// The commit that the image must be built from.
     pub commit: Option<Commit>,
     /// Whether to attach the offline bundle to the image.
@@ -53,14 +53,14 @@ pub(crate) async fn pack_image(
         &request.image.repository,
         request.raised.as_ref(),
         request.commit.clone(),
-        Purpose::Verify,
+        VerdictPurpose::Verify,
     )?;
     // An offline bundle is verified by digest, so its tag can only be checked here.
     let tag = match &request.image.target {
         Target::Tag(tag) => Some(tag),
         Target::Digest(_) => None,
     };
-    let expected = Expected { tag: tag.cloned(), ..expected };
+    let expected = ReleaseExpectations { tag: tag.cloned(), ..expected };
     let context = &Context::new(registry, policy, trusts, &request.evidence_from).with_unlisted_votes();
     let image = resolve(registry, &request.image).await?;
     let (mut parts, mut skipped) = context.fetch(repository.into(), image).await?;
@@ -80,7 +80,7 @@ pub(crate) async fn pack_image(
     let verdict = judged.verdict;
     not_lowered(policy, repository, &expected, &verdict)?;
     parts.bundles.retain(is_from_known_signer);
-    if !matches!(verdict.outcome, Outcome::Met(_)) {
+    if !matches!(verdict.outcome, VerdictOutcome::Met(_)) {
         return Ok(Report { verdict, packed: None });
     }
     let logs = Logs::default();

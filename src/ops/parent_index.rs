@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::stream::{self, StreamExt as _};
 
 use crate::oci::{Digest, ImageIndex, Repository};
-use crate::policy::Outcome;
-use crate::policy::version::Version;
+use crate::policy::VerdictOutcome;
+use crate::policy::version::ReleaseVersion;
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::registry::tag_writer::is_of_evidence;
@@ -23,7 +23,7 @@ const AT_ONCE: usize = 8;
 /// Whether an image was refused because it is the image of one platform, and for nothing else.
 pub(crate) fn is_part(verified: &Verified) -> bool {
     let refusals = &verified.verdict.refusals;
-    matches!(verified.verdict.outcome, Outcome::Refused)
+    matches!(verified.verdict.outcome, VerdictOutcome::Refused)
         && refusals.iter().all(|refusal| refusal.reason == Reason::NotAnIndex)
 }
 
@@ -37,7 +37,7 @@ pub(crate) async fn parent_indexes(
     let mut found: BTreeMap<Digest, Vec<Digest>> = BTreeMap::new();
     let Ok(Some(tags)) = registry.tags(repository).await else { return found };
     let tags = tags.into_iter().filter(|tag| !is_of_evidence(tag));
-    let mut tags: Vec<_> = tags.map(|tag| (Version::of_tag(&tag), tag)).collect();
+    let mut tags: Vec<_> = tags.map(|tag| (ReleaseVersion::from_tag(&tag), tag)).collect();
     tags.sort_by(|one, other| other.cmp(one));
     tags.truncate(MAX_TAGS);
     let read = tags.into_iter().map(|(_, tag)| async move {

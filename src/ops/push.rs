@@ -41,7 +41,8 @@ async fn push(registry: &Registry, request: &Request) -> Result<Pushed, Stop> {
     let system = system(&config, request.system)?;
     let mut destinations = Vec::new();
     for (repository, tags) in &request.targets {
-        let rules = request.policy.as_ref().map(|policy| policy.rules(repository)).unwrap_or_default();
+        let rules =
+            request.policy.as_ref().map(|policy| policy.rules_for_repository(repository)).unwrap_or_default();
         let mut candidates = Vec::new();
         for tag in tags {
             candidates

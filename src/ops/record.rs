@@ -50,7 +50,7 @@ pub(super) async fn record(
         Error::undecided("the promotion could not be recorded, so no tag was moved").because(error).hint(hint)
     };
     let recorded = async {
-        let summary = approval.summary(&recording.verifier, clock::now());
+        let summary = approval.to_verification_summary(&recording.verifier, clock::now());
         let subject = Descriptor::of(release.media_type(), release.bytes());
         let slot = slot_of(RECORD_SLOT)?;
         let repository = approval.repository();

@@ -22,7 +22,7 @@ use crate::image::images::{self, absent};
 use crate::oci::pack::{PackError, Parts};
 use crate::oci::place::{Entry, LayoutReference};
 use crate::oci::{Digest, Place, Platform, Reference, Repository, Store, Target};
-use crate::policy::{Bar, Expected, Policy, Purpose, decide};
+use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictPurpose, decide};
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::report::verdict::{Note, Verified};
@@ -41,7 +41,7 @@ pub struct Request {
     /// The only platforms that need the quorum. If empty, all platforms need it.
     pub platforms: BTreeSet<Platform>,
     /// Stricter requirements than those of the policy.
-    pub raised: Option<Bar>,
+    pub raised: Option<RequiredQuorum>,
     /// The commit that the image must be built from.
     pub commit: Option<Commit>,
     /// Whether to compare the images of disagreeing builders.
@@ -134,13 +134,18 @@ async fn verify_once(
 ) -> Result<Verified, Error> {
     let Request { image, platforms, .. } = request;
     let repository = &image.repository;
-    let expected =
-        expected(policy, repository, request.raised.as_ref(), request.commit.clone(), Purpose::Verify)?;
+    let expected = expected(
+        policy,
+        repository,
+        request.raised.as_ref(),
+        request.commit.clone(),
+        VerdictPurpose::Verify,
+    )?;
     let tag = match &request.image.target {
         Target::Tag(tag) => Some(tag.clone()),
         Target::Digest(_) => None,
     };
-    let expected = Expected { platforms: platforms.clone(), tag, ..expected };
+    let expected = ReleaseExpectations { platforms: platforms.clone(), tag, ..expected };
     let context = &Context::new(registry, policy, trusts, &request.evidence_from);
     let online = Online { context, logs };
     let (mut parts, mut skipped, mut notes) = match &request.source {

@@ -12,7 +12,7 @@ use crate::limits::MAX_CHILDREN;
 use crate::oci::{
     Descriptor, Digest, ImageIndex, Manifest, Platform, Reference, Repository, Store, Tag, media_type,
 };
-use crate::policy::version::Version;
+use crate::policy::version::ReleaseVersion;
 use crate::registry::Registry;
 
 /// The most version tags that are read to find the tags of a withdrawn release.
@@ -55,8 +55,8 @@ pub(super) async fn remaining_tags(
     tags: &BTreeSet<Tag>,
     withdrawn: &BTreeSet<Digest>,
 ) -> Vec<Tag> {
-    let mut versions: Vec<(Version, &Tag)> =
-        tags.iter().filter_map(|tag| Some((Version::of_tag(tag)?, tag))).collect();
+    let mut versions: Vec<(ReleaseVersion, &Tag)> =
+        tags.iter().filter_map(|tag| Some((ReleaseVersion::from_tag(tag)?, tag))).collect();
     versions.sort();
     let registry = &registry.with_deadline(VERSION_TAGS_TIMEOUT);
     let highest = versions.split_off(versions.len().saturating_sub(MAX_VERSION_TAGS));

@@ -14,7 +14,7 @@ use crate::attestation::Trust;
 use crate::error::Error;
 use crate::oci::Repository;
 use crate::oci::pack::Parts;
-use crate::policy::{Expected, Policy, TrustSource};
+use crate::policy::{Policy, ReleaseExpectations, TrustedRootSource};
 use crate::report::verdict::{Note, Verified};
 
 /// The start tag of the element with the data. The number is the version of [`PageData`].
@@ -85,7 +85,7 @@ impl PageData {
         let (mut trusts, mut roots) = (Vec::new(), BTreeSet::new());
         for (name, rule) in policy.trusts() {
             let root = match &rule.source {
-                TrustSource::Json(root) => Some(root),
+                TrustedRootSource::Json(root) => Some(root),
                 _ => self.trusted_roots.get(name).map(|root| &root.0),
             };
             let root = root.ok_or("the page does not contain it").map_err(unusable("trusted root"))?;
@@ -93,7 +93,7 @@ impl PageData {
             let trust = trust.map_err(unusable("trusted root"))?;
             trusts.push((name.clone(), if rule.only_v2 { trust.only_v2() } else { trust }));
             roots.insert(root.clone());
-            if rule.source == TrustSource::Given {
+            if rule.source == TrustedRootSource::Given {
                 files.insert(ROOT_FILE.to_owned(), Base64(root.clone()));
             }
         }
@@ -106,7 +106,7 @@ impl PageData {
             skipped: Vec::new(),
             policy: &policy,
             trusts: &trusts,
-            expected: &Expected::default(),
+            expected: &ReleaseExpectations::default(),
             now,
         })?;
         let verified = Verified::new(&gathered.candidate, logs, vec![Note::PackAlone]);

@@ -45,8 +45,8 @@ impl CandidateTag {
     /// and tags that store votes are refused.
     pub fn new<'a>(tag: Tag, rules: impl IntoIterator<Item = &'a ImageRule>) -> Result<Self, Error> {
         let mut rules = rules.into_iter().peekable();
-        let is_version = rules.peek().is_none() && tag::is_version(&tag);
-        let why = if rules.any(|rule| rule.tag(&tag).is_some()) {
+        let is_version = rules.peek().is_none() && tag::is_version_tag(&tag);
+        let why = if rules.any(|rule| rule.find_tag_kind(&tag).is_some()) {
             Some("the policy governs it")
         } else if tag.as_str() == "latest" {
             Some("`latest` names releases")
@@ -178,7 +178,7 @@ pub async fn write_approved(
     image: &Candidate,
     interrupt: &Interrupt,
 ) -> Result<(), Error> {
-    if approval.permits(tag).is_none() || image.digest() != approval.digest() {
+    if approval.permitted_tag_kind(tag).is_none() || image.digest() != approval.digest() {
         return Err(Error::request(format!("the approval of {} is not for `{tag}`", approval.digest())));
     }
     let (repository, media_type) = (approval.repository(), image.media_type());

@@ -7,7 +7,7 @@ use super::verdict::{Verified, gap, headline, refusal};
 use crate::attestation::Content;
 use crate::error::Error;
 use crate::oci::{Digest, Reference, Tag};
-use crate::policy::{Cell, PlatformRow, Status, Verdict};
+use crate::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 use crate::reason::Reason;
 
 /// Everything that a report shows about a verdict. All text in it is untrusted.
@@ -122,12 +122,12 @@ impl Field {
     }
 
     /// How the vote of a builder counts, as a symbol and a word.
-    pub(super) fn vote(cell: &Cell) -> Self {
+    pub(super) fn vote(cell: &BuilderCell) -> Self {
         let (symbol, mark) = match cell.status {
-            Status::Counted => ("✓", Some(Mark::Good)),
-            Status::Missing | Status::Waived => ("·", None),
-            Status::Rejected | Status::Dissent => ("✗", Some(Mark::Bad)),
-            Status::Equivocation => ("!", Some(Mark::Bad)),
+            VoteStatus::Counted => ("✓", Some(Mark::Good)),
+            VoteStatus::Missing | VoteStatus::Waived => ("·", None),
+            VoteStatus::Rejected | VoteStatus::Dissent => ("✗", Some(Mark::Bad)),
+            VoteStatus::Equivocation => ("!", Some(Mark::Bad)),
         };
         let text = format!("{symbol} {}", cell.status.as_str());
         Self { mark, reason: cell.reason.map(Reason::code), ..Self::plain(text) }
@@ -177,7 +177,8 @@ fn build(verdict: &Verdict) -> Vec<String> {
 
 fn votes(verdict: &Verdict) -> Table {
     let Some(first) = verdict.platforms.first() else { return Table::default() };
-    let builder = |cell: &Cell| Field { detail: Some(cell.operator.clone()), ..Field::plain(&cell.builder) };
+    let builder =
+        |cell: &BuilderCell| Field { detail: Some(cell.operator.clone()), ..Field::plain(&cell.builder) };
     let header = ["platform", "quorum"].map(Field::plain).into_iter().chain(first.cells.iter().map(builder));
     let rows = verdict.platforms.iter().map(|row| {
         let start = [Field::code(&row.platform), Field::plain(format!("{} of {}", row.have, row.need))];
@@ -187,8 +188,9 @@ fn votes(verdict: &Verdict) -> Table {
 }
 
 fn remarks(verdict: &Verdict) -> Vec<Remark> {
-    let has_remark =
-        |cell: &&Cell| cell.reason.is_some() || cell.status == Status::Counted && cell.detail.is_some();
+    let has_remark = |cell: &&BuilderCell| {
+        cell.reason.is_some() || cell.status == VoteStatus::Counted && cell.detail.is_some()
+    };
     let mut remarks = Vec::new();
     for row in &verdict.platforms {
         for cell in row.cells.iter().filter(has_remark) {
@@ -208,18 +210,18 @@ fn remarks(verdict: &Verdict) -> Vec<Remark> {
     remarks
 }
 
-fn disagreement(row: &PlatformRow, cell: &Cell) -> Option<Disagreement> {
+fn disagreement(row: &PlatformRow, cell: &BuilderCell) -> Option<Disagreement> {
     let sides = Some(sides(row, cell)).filter(|sides| !sides.is_empty())?;
-    let verb = if cell.status == Status::Equivocation { "has conflicting votes" } else { "disagrees" };
+    let verb = if cell.status == VoteStatus::Equivocation { "has conflicting votes" } else { "disagrees" };
     let title = format!("{}: {} {verb}", row.platform, cell.builder);
     Some(Disagreement { title, sides, statements: cell.statements.keys().copied().collect() })
 }
 
 /// The different results behind a disagreement, each with its builder or statement. Empty for every other cell.
-fn sides(row: &PlatformRow, cell: &Cell) -> Vec<(String, Content)> {
+fn sides(row: &PlatformRow, cell: &BuilderCell) -> Vec<(String, Content)> {
     let with = |status| row.cells.iter().filter(move |cell| cell.status == status);
     match (cell.status, cell.content) {
-        (Status::Equivocation, _) => {
+        (VoteStatus::Equivocation, _) => {
             let mut sides: Vec<(String, Content)> = Vec::new();
             for (number, content) in cell.statements.values().enumerate() {
                 let Some(content) = content else { continue };
@@ -229,12 +231,12 @@ fn sides(row: &PlatformRow, cell: &Cell) -> Vec<(String, Content)> {
             }
             sides
         }
-        (Status::Dissent, Some(content)) => {
-            let agreed = with(Status::Counted).find_map(|other| other.content);
+        (VoteStatus::Dissent, Some(content)) => {
+            let agreed = with(VoteStatus::Counted).find_map(|other| other.content);
             let others = match agreed {
                 Some(agreed) => vec![("the others".to_owned(), agreed)],
                 // Without an agreed result, each builder is compared with each other one.
-                None => with(Status::Dissent)
+                None => with(VoteStatus::Dissent)
                     .filter(|other| other.builder != cell.builder)
                     .filter_map(|other| Some((other.builder.clone(), other.content?)))
                     .collect(),
@@ -255,14 +257,16 @@ fn commands(verdict: &Verdict, row: &PlatformRow) -> Vec<String> {
         let rest = git_ref.strip_prefix("refs/");
         rest.is_some_and(|rest| rest.split(['/', '+', '@']).all(plain))
     };
-    let is_due = |cell: &&Cell| cell.status == Status::Missing || cell.reason == Some(Reason::VersionMissing);
+    let is_due = |cell: &&BuilderCell| {
+        cell.status == VoteStatus::Missing || cell.reason == Some(Reason::VersionMissing)
+    };
     let due = row.cells.iter().filter(|cell| cell.able).filter(is_due);
     // All builders must vote for the same target.
     let target = verdict.group.as_ref().and_then(|group| group.target.as_deref());
     let target = target.filter(|name| plain(name) && !name.starts_with('-'));
     // Without the git tag, the release lacks its version.
     let git_ref = verdict.git_ref.as_deref().filter(is_plain_ref);
-    let command = |cell: &Cell| {
+    let command = |cell: &BuilderCell| {
         let options = [
             Some(format!("--builder {}", cell.builder)),
             Some(format!("--system {system}")),

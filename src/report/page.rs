@@ -14,7 +14,7 @@ use crate::attestation::{Sealed, Signer};
 use crate::error::Error;
 use crate::oci::Digest;
 use crate::page::data::{BUNDLE_FILE, Checked, POLICY_FILE, PageData, ROOT_FILE};
-use crate::policy::{Cell, PlatformRow, Status, Verdict};
+use crate::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 use crate::reason::Reason;
 
 /// A page that was made more seconds than this in the future shows that the clock of the device is behind.
@@ -45,7 +45,7 @@ pub(crate) fn release(data: &PageData, checked: &Checked, now: Timestamp) -> Str
         page.markup("<p class=\"name\">").text(&title(verdict)).markup("</p>\n");
         page.result(&headline(verdict, &document), |page| explanation(page, data, verdict, &document, now));
         let group = verdict.group.as_ref();
-        let counted = votes.iter().filter(|vote| vote.cell.status == Status::Counted);
+        let counted = votes.iter().filter(|vote| vote.cell.status == VoteStatus::Counted);
         page.facts([
             ("Image", Some(Field::code(&document.image))),
             ("Commit", group.map(|group| Field::code(&group.commit))),
@@ -128,7 +128,7 @@ fn age(page: &mut Page, data: &PageData) {
 /// A verified statement, and its place in the table of votes.
 struct SignedVote<'a> {
     row: &'a PlatformRow,
-    cell: &'a Cell,
+    cell: &'a BuilderCell,
     proven: &'a Proven,
 }
 
@@ -139,7 +139,7 @@ fn signed_votes(checked: &Checked) -> Vec<SignedVote<'_>> {
             // Another builder can sign the same statement.
             let is_own = |proven: &&Proven| {
                 let (statement, signer) = proven.attestation.said();
-                cell.statements.contains_key(&statement) && builder.credential(signer).is_some()
+                cell.statements.contains_key(&statement) && builder.find_credential(signer).is_some()
             };
             votes.extend(checked.proven.iter().filter(is_own).map(|proven| SignedVote { row, cell, proven }));
         }

@@ -15,10 +15,11 @@ use crate::cluster::Cluster;
 pub use crate::compat::report::policy::*;
 use crate::glob::Glob;
 use crate::oci::{Digest, Platform, Repository, Tag};
-use crate::policy::builder::{Credential, Revocation};
-use crate::policy::version::GitTags;
+use crate::policy::builder::{BuilderCredential, Revocation};
+use crate::policy::version::GitTagTemplate;
 use crate::policy::{
-    Agreement, Builder, Domain, ImageRule, Policy, TagKind, TrustRule, TrustSource, WeakSpot, weak_spots,
+    AgreementLevel, Builder, ImageRule, IndependenceDomain, Policy, TagKind, TrustRule, TrustedRootSource,
+    WeakSpot, find_weak_spots,
 };
 use crate::reason::WeakSpotCode;
 use crate::text::in_line;
@@ -34,7 +35,7 @@ pub fn text(policy: &Policy, rules: &[&ImageRule]) -> String {
         for (name, value) in settings(rule) {
             wrap(&mut text, &format!("  {name:<13} "), 16, &shortened(&in_line(&value)));
         }
-        let mut spots = weak_spots(policy, rule);
+        let mut spots = find_weak_spots(policy, rule);
         if policy.builders().len() == 1 {
             single_builder(&mut text, &mut spots);
         }
@@ -51,11 +52,11 @@ pub fn text(policy: &Policy, rules: &[&ImageRule]) -> String {
             wrap(&mut text, "  ", 4, &format!("{name}: {}", in_line(&wanted(rule))));
         }
     }
-    if !policy.anchors().is_empty() {
+    if !policy.release_logs().is_empty() {
         text.push_str("\nrelease logs\n");
     }
-    for anchor in policy.anchors() {
-        let of = anchor.images.written();
+    for anchor in policy.release_logs() {
+        let of = anchor.images.to_pattern_strings();
         let of = if of.is_empty() { "all images".to_owned() } else { of.join(", ") };
         let witnesses: Vec<String> =
             anchor.log.witnesses().iter().map(|known| known.witness.to_string()).collect();
@@ -111,7 +112,7 @@ fn settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
         format!("{}: {}", release.unwrap_or_default(), one.reason)
     });
     let age = |age: Option<SignedDuration>| age.map(format_age).unwrap_or_default();
-    let apart = rule.distinct_by.besides().map(|also| format!(", each from another {also}"));
+    let apart = rule.distinct_by.describe_extra_domains().map(|also| format!(", each from another {also}"));
     let apart = format!("operators{}", apart.unwrap_or_default());
     let environments = rule.environments.iter().map(|(name, quorum)| format!("{name} {quorum}")).collect();
     let run = rule.run.environment.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
@@ -138,12 +139,16 @@ fn settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
         ("environments", list(environments)),
         (
             "agree on",
-            if rule.agree == Agreement::Build { String::new() } else { "only the image".to_owned() },
+            if rule.agree == AgreementLevel::Build { String::new() } else { "only the image".to_owned() },
         ),
         ("votes from", if rule.hear_all { "every builder".to_owned() } else { String::new() }),
         (
             "git tags",
-            if rule.git_tags == GitTags::default() { String::new() } else { rule.git_tags.to_string() },
+            if rule.git_tags == GitTagTemplate::default() {
+                String::new()
+            } else {
+                rule.git_tags.to_string()
+            },
         ),
         ("withdrawn", withdrawn.collect::<Vec<_>>().join("; ")),
         ("sources", strings(&rule.sources)),
@@ -177,7 +182,7 @@ fn tags(rule: &ImageRule) -> String {
             TagKind::Newest => "newest",
             TagKind::Forward => "forward",
         };
-        let is_open = tag.feed.targets.is_empty() && tag.feed.is_open();
+        let is_open = tag.feed.targets.is_empty() && tag.feed.accepts_any_ref();
         let moves = if is_open { moves.to_owned() } else { format!("{moves} from {}", tag.feed) };
         match groups.iter_mut().find(|(known, _)| *known == moves) {
             Some((_, names)) => names.push(tag.tags.to_string()),
@@ -227,17 +232,17 @@ fn wanted(rule: &TrustRule) -> String {
 }
 
 /// The source of a trusted root.
-fn root(source: &TrustSource) -> String {
+fn root(source: &TrustedRootSource) -> String {
     match source {
-        TrustSource::Given => "the trusted root that the command is given".to_owned(),
-        TrustSource::PublicGood => "public-good Sigstore".to_owned(),
-        TrustSource::Staging => "staging Sigstore".to_owned(),
-        TrustSource::Json(bytes) => format!("the trusted root {}", Digest::of(bytes)),
-        TrustSource::Tuf { url, .. } => format!("the TUF repository {url}"),
+        TrustedRootSource::Given => "the trusted root that the command is given".to_owned(),
+        TrustedRootSource::PublicGood => "public-good Sigstore".to_owned(),
+        TrustedRootSource::Staging => "staging Sigstore".to_owned(),
+        TrustedRootSource::Json(bytes) => format!("the trusted root {}", Digest::of(bytes)),
+        TrustedRootSource::Tuf { url, .. } => format!("the TUF repository {url}"),
     }
 }
 
-fn credential(credential: &Credential) -> String {
+fn credential(credential: &BuilderCredential) -> String {
     let mut text = match &credential.may_sign {
         MaySign::Key(key) => format!("{key:?}"),
         MaySign::Certificate(matcher) => format!("certificates of {matcher}"),
@@ -467,10 +472,10 @@ pub(crate) fn check_json(
     rules: &[&ImageRule],
     cluster: Option<(&Cluster, &[WeakSpot])>,
 ) -> Value {
-    let anchors = policy.anchors().iter().map(|anchor| LogRuleJson {
+    let anchors = policy.release_logs().iter().map(|anchor| LogRuleJson {
         log: anchor.key().name(),
-        place: anchor.place().to_string(),
-        images: strings(anchor.images.written()),
+        place: anchor.reference().to_string(),
+        images: strings(anchor.images.to_pattern_strings()),
         max_age: anchor.max_age.as_secs(),
         witnesses: strings(anchor.log.witnesses().iter().map(|known| &known.witness)),
     });
@@ -515,9 +520,9 @@ fn rule_json<'a>(policy: &Policy, rule: &'a ImageRule) -> ImageRuleJson<'a> {
         withdrawn: withdrawn.collect(),
         quorum: rule.run.quorum,
         voices: rule.voices,
-        distinct_by: rule.distinct_by.iter().map(Domain::as_str).collect(),
+        distinct_by: rule.distinct_by.iter().map(IndependenceDomain::as_str).collect(),
         environments: &rule.environments,
-        weak: weak_spots(policy, rule).iter().map(Into::into).collect(),
+        weak: find_weak_spots(policy, rule).iter().map(Into::into).collect(),
     }
 }
 
@@ -568,13 +573,13 @@ impl PolicyCheck {
     /// The image rules that are shown.
     pub(crate) fn rules(&self) -> Vec<&ImageRule> {
         match &self.image {
-            None => self.policy.images().iter().collect(),
-            Some(image) => self.policy.rules(image),
+            None => self.policy.image_rules().iter().collect(),
+            Some(image) => self.policy.rules_for_repository(image),
         }
     }
 
     pub(crate) fn count_weak_spots(&self) -> usize {
-        let of_rules: usize = self.rules().iter().map(|rule| weak_spots(&self.policy, rule).len()).sum();
+        let of_rules: usize = self.rules().iter().map(|rule| find_weak_spots(&self.policy, rule).len()).sum();
         of_rules + self.cluster.as_ref().map_or(0, |(_, spots)| spots.len())
     }
 }

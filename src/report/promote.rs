@@ -17,7 +17,7 @@ use super::verify::{VerdictJson, verdict_json, verdict_outputs};
 use super::{markdown, text, verdict};
 use crate::error::Error;
 use crate::oci::{Digest, Repository, Tag};
-use crate::policy::version::Version;
+use crate::policy::version::ReleaseVersion;
 use crate::policy::{TagKind, Verdict};
 use crate::reason::Reason;
 use crate::text::in_line;
@@ -72,7 +72,7 @@ pub struct TagReport {
     /// The image that the tag named before.
     pub before: Option<Digest>,
     /// The version of that image, if its votes state one.
-    pub(crate) before_version: Option<Version>,
+    pub(crate) before_version: Option<ReleaseVersion>,
     /// The image that the tag names now. Meaningless if the action is `Unknown`.
     pub after: Option<Digest>,
     /// The action.
@@ -375,7 +375,7 @@ impl Report {
 
     /// Whether a tag such as `1.4` is immutable only because the policy has no tag rules.
     pub fn is_line(&self, tag: &Tag) -> bool {
-        self.verdict.approval().is_some_and(|approval| approval.is_line(tag))
+        self.verdict.approval().is_some_and(|approval| approval.is_frozen_line_tag(tag))
     }
 
     /// Notes on tags that moved.
@@ -389,18 +389,18 @@ impl Report {
                  `--wait` and `--expect-commit`"
             ));
         }
-        if let Some(line) = approval.missing_line() {
+        if let Some(line) = approval.suggest_git_tags_setting() {
             notes.push(format!(
                 "the policy reads no version from the git tag of the votes; if the tag is for this image, add: {line}"
             ));
         }
         let named = |tag: &&TagReport| matches!(tag.action, Action::Created | Action::Moved);
         let moved: Vec<&Tag> = self.tags.iter().filter(named).map(|tag| &tag.tag).collect();
-        if let Some(tag) = moved.iter().find(|tag| approval.is_line(tag)) {
+        if let Some(tag) = moved.iter().find(|tag| approval.is_frozen_line_tag(tag)) {
             notes.push(format!("`{tag}` will always name this release: {LINES}"));
         }
-        let newest = moved.iter().find(|tag| approval.permits(tag) == Some(TagKind::Newest));
-        let version = self.tags.iter().find_map(|tag| Version::of_tag(&tag.tag));
+        let newest = moved.iter().find(|tag| approval.permitted_tag_kind(tag) == Some(TagKind::Newest));
+        let version = self.tags.iter().find_map(|tag| ReleaseVersion::from_tag(&tag.tag));
         if let (Some(newest), Some(version), None) =
             (newest, version, newest.and_then(|tag| approval.version_for(tag)))
         {
@@ -436,8 +436,8 @@ impl Report {
                 tag.before.map_or_else(String::new, |before| before.to_string())
             ));
         }
-        let moves = |tag: &Tag| !matches!(approval.permits(tag), None | Some(TagKind::Immutable));
-        let own = approval.tags().into_iter().filter(moves);
+        let moves = |tag: &Tag| !matches!(approval.permitted_tag_kind(tag), None | Some(TagKind::Immutable));
+        let own = approval.release_tags().into_iter().filter(moves);
         let left: Vec<String> = own
             .filter(|tag| !self.tags.iter().any(|asked| asked.tag == *tag))
             .map(|tag| format!("`{tag}`"))
@@ -455,8 +455,9 @@ impl Report {
     /// The release that a tag names: its version, or the first digits of its digest.
     fn release(&self, tag: &TagReport) -> String {
         let approval = self.verdict.approval();
-        let version =
-            approval.and_then(|approval| approval.newness(&tag.tag)).and_then(|(version, _)| version);
+        let version = approval
+            .and_then(|approval| approval.release_order_for(&tag.tag))
+            .and_then(|(version, _)| version);
         version.map_or_else(|| short(self.verdict.digest), |version| version.to_string())
     }
 

@@ -6,7 +6,7 @@ use super::document::{Disagreement, Document, Field, Table};
 use super::split;
 use super::style::{COLUMNS, Headline, Mark, Style, shortened, wrap};
 use super::verdict::{Asked, Verified, lacking};
-use crate::policy::{Outcome, Verdict};
+use crate::policy::{Verdict, VerdictOutcome};
 use crate::text::{in_line, printable};
 
 /// The result for one image as text.
@@ -26,7 +26,7 @@ pub fn render_list(all: &[Asked], style: Style) -> String {
     let one = |(asked, result): &Asked| match result {
         Ok(found) => {
             let mut text = render_verified(found, style);
-            if matches!(found.verdict.outcome, Outcome::Short) {
+            if matches!(found.verdict.outcome, VerdictOutcome::Short) {
                 wrap(&mut text, "", 2, &in_line(&lacking(&found.verdict)));
             }
             text

@@ -11,7 +11,7 @@ use crate::anchor::Held;
 pub use crate::compat::report::verdict::*;
 use crate::error::{Error, Kind};
 use crate::oci::{Digest, Reference, Tag};
-use crate::policy::{Candidate, Cell, Outcome, PlatformRow, Status, Verdict};
+use crate::policy::{BuilderCell, Candidate, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
 pub use crate::reason::Note;
 use crate::reason::Reason;
 use crate::text::in_line;
@@ -44,7 +44,7 @@ impl Verified {
         let LogCheck { verdict, held, unavailable } = logs;
         notes.extend(candidate.is_single().then_some(Note::Single));
         notes.extend((!unavailable.is_empty()).then_some(Note::LogMissed));
-        Self { verdict, tag: None, notes, split: None, anchors: held, holds: candidate.configs() }
+        Self { verdict, tag: None, notes, split: None, anchors: held, holds: candidate.config_digests() }
     }
 }
 
@@ -69,11 +69,11 @@ pub fn most_severe(all: &[Asked]) -> Option<&Asked> {
 /// The result of the verdict in words.
 pub(super) fn headline(verdict: &Verdict) -> Headline {
     match (&verdict.outcome, next(verdict)) {
-        (Outcome::Short, Some((why, _))) => Headline::new(Mark::Open, format!("refused: {why}")),
-        (Outcome::Dissent | Outcome::Equivocation, Some((why, _))) => {
+        (VerdictOutcome::Short, Some((why, _))) => Headline::new(Mark::Open, format!("refused: {why}")),
+        (VerdictOutcome::Dissent | VerdictOutcome::Equivocation, Some((why, _))) => {
             Headline::new(Mark::Bad, format!("refused: {why}"))
         }
-        (Outcome::Refused, _) => Headline::new(Mark::Bad, "refused"),
+        (VerdictOutcome::Refused, _) => Headline::new(Mark::Bad, "refused"),
         _ => Headline::new(Mark::Good, "approved"),
     }
 }
@@ -106,7 +106,7 @@ pub fn in_brief(verdict: &Verdict) -> String {
     let what = next(verdict).map_or("", |(what, _)| what);
     match (verdict.refusals.first(), &verdict.outcome) {
         (Some(refusal), _) => format!("{}: {}", refusal.reason, refusal.detail),
-        (None, Outcome::Short) => lacking(verdict),
+        (None, VerdictOutcome::Short) => lacking(verdict),
         _ => why(verdict).map_or_else(|| what.to_owned(), |who| format!("{what}: {who}")),
     }
 }
@@ -115,7 +115,7 @@ pub fn in_brief(verdict: &Verdict) -> String {
 pub(crate) fn refusal(verdict: &Verdict) -> Option<Error> {
     let (what, hint) = next(verdict)?;
     let message = match (&verdict.outcome, why(verdict)) {
-        (Outcome::Short, _) => lacking(verdict),
+        (VerdictOutcome::Short, _) => lacking(verdict),
         (_, Some(why)) => format!("{what} ({why})"),
         (_, None) => what.to_owned(),
     };
@@ -126,34 +126,36 @@ pub(crate) fn refusal(verdict: &Verdict) -> Option<Error> {
 pub fn next(verdict: &Verdict) -> Option<(&'static str, &'static str)> {
     const MISSING: &str = "votes are missing";
     let rows = &verdict.platforms;
-    let is_rejected = |row: &PlatformRow| row.cells.iter().any(|cell| cell.status == Status::Rejected);
+    let is_rejected = |row: &PlatformRow| row.cells.iter().any(|cell| cell.status == VoteStatus::Rejected);
     Some(match verdict.outcome {
-        Outcome::Met(_) => return None,
-        Outcome::Refused => {
+        VerdictOutcome::Met(_) => return None,
+        VerdictOutcome::Refused => {
             let reason = verdict.refusals.first().map(|refusal| refusal.reason);
             ("the image is refused", reason.map_or("", Reason::hint))
         }
-        Outcome::Equivocation => (
+        VerdictOutcome::Equivocation => (
             "conflicting votes",
             "find out why one builder signed two results for one build, before you trust it again",
         ),
-        Outcome::Dissent => (
+        VerdictOutcome::Dissent => (
             "a builder disagrees",
             "`quorate verify --explain-split` names the field, layer or file that differs",
         ),
-        Outcome::Short if verdict.group.is_none() && rows.iter().any(is_rejected) => (MISSING, FIX_VOTES),
-        Outcome::Short if verdict.group.is_none() => (
+        VerdictOutcome::Short if verdict.group.is_none() && rows.iter().any(is_rejected) => {
+            (MISSING, FIX_VOTES)
+        }
+        VerdictOutcome::Short if verdict.group.is_none() => (
             MISSING,
             "no builder of the policy has voted for this image: check its name. If the registry is a cache or a mirror, \
              `--evidence-from REPOSITORY` reads the votes in the original repository",
         ),
-        Outcome::Short if rows.iter().any(|row| without(verdict, row)) => {
+        VerdictOutcome::Short if rows.iter().any(|row| without(verdict, row)) => {
             (MISSING, "assemble an index with all platforms of the policy; more votes do not help")
         }
-        Outcome::Short if rows.iter().all(|row| row.have >= row.need) => {
+        VerdictOutcome::Short if rows.iter().all(|row| row.have >= row.need) => {
             (MISSING, "the policy requires a vote from every builder: have the missing builders attest")
         }
-        Outcome::Short => (MISSING, more_votes(verdict)),
+        VerdictOutcome::Short => (MISSING, more_votes(verdict)),
     })
 }
 
@@ -163,7 +165,7 @@ const FIX_VOTES: &str = "fix the rejected votes, or have another builder attest;
 /// How to get the missing votes.
 fn more_votes(verdict: &Verdict) -> &'static str {
     let short = verdict.platforms.iter().filter(|row| row.have < row.need);
-    let rejected = |cell: &&Cell| cell.status == Status::Rejected && cell.able;
+    let rejected = |cell: &&BuilderCell| cell.status == VoteStatus::Rejected && cell.able;
     let reasons: BTreeSet<Reason> =
         short.flat_map(|row| row.cells.iter().filter(rejected)).filter_map(|cell| cell.reason).collect();
     if reasons.contains(&Reason::VersionMissing) {
@@ -183,8 +185,8 @@ pub fn why(verdict: &Verdict) -> Option<String> {
         return Some(refusal.reason.to_string());
     }
     let status = match verdict.outcome {
-        Outcome::Equivocation => Status::Equivocation,
-        _ => Status::Dissent,
+        VerdictOutcome::Equivocation => VoteStatus::Equivocation,
+        _ => VoteStatus::Dissent,
     };
     let cells = verdict.platforms.iter().flat_map(|row| &row.cells).filter(|cell| cell.status == status);
     let names: BTreeSet<String> = cells.map(|cell| in_line(&cell.builder)).collect();
@@ -193,7 +195,7 @@ pub fn why(verdict: &Verdict) -> Option<String> {
 
 /// Whether the index lacks a platform that this release must have. It is refused as soon as it has enough votes.
 fn without(verdict: &Verdict, row: &PlatformRow) -> bool {
-    row.digest.is_none() && matches!(verdict.outcome, Outcome::Short)
+    row.digest.is_none() && matches!(verdict.outcome, VerdictOutcome::Short)
 }
 
 /// What a platform still needs. The name of the platform goes between both parts.
@@ -210,31 +212,31 @@ pub(super) fn gap(verdict: &Verdict, row: &PlatformRow) -> Option<Gap> {
         return Some(Gap { what, from: String::new() });
     }
     row.digest?;
-    if matches!(verdict.outcome, Outcome::Refused) {
+    if matches!(verdict.outcome, VerdictOutcome::Refused) {
         return None;
     }
-    let names = |cells: &[&Cell]| cells.iter().map(|cell| in_line(&cell.builder)).collect::<Vec<_>>();
+    let names = |cells: &[&BuilderCell]| cells.iter().map(|cell| in_line(&cell.builder)).collect::<Vec<_>>();
     if row.have >= row.need {
-        let silent: Vec<&Cell> =
+        let silent: Vec<&BuilderCell> =
             row.cells.iter().filter(|cell| cell.reason == Some(Reason::BuilderSilent)).collect();
-        let is_missing = matches!(verdict.outcome, Outcome::Short) && !silent.is_empty();
+        let is_missing = matches!(verdict.outcome, VerdictOutcome::Short) && !silent.is_empty();
         return is_missing.then(|| Gap {
             what: "the policy requires a vote from every builder on".to_owned(),
             from: format!(": {}", either(&names(&silent), "and")),
         });
     }
     let counted: Vec<&str> =
-        row.cells.iter().filter(|c| c.status == Status::Counted).map(|c| c.operator.as_str()).collect();
-    let may_vote = |cell: &&Cell| cell.may_yet_count() && !counted.contains(&cell.operator.as_str());
-    let (rejected, silent): (Vec<&Cell>, Vec<&Cell>) = row
+        row.cells.iter().filter(|c| c.status == VoteStatus::Counted).map(|c| c.operator.as_str()).collect();
+    let may_vote = |cell: &&BuilderCell| cell.can_still_count() && !counted.contains(&cell.operator.as_str());
+    let (rejected, silent): (Vec<&BuilderCell>, Vec<&BuilderCell>) = row
         .cells
         .iter()
         .filter(may_vote)
-        .filter(|cell| matches!(cell.status, Status::Missing | Status::Waived | Status::Rejected))
-        .partition(|cell| cell.status == Status::Rejected);
+        .filter(|cell| matches!(cell.status, VoteStatus::Missing | VoteStatus::Waived | VoteStatus::Rejected))
+        .partition(|cell| cell.status == VoteStatus::Rejected);
     let lacking = row.need - row.have;
     let (votes, each) = if lacking == 1 { ("vote is", "") } else { ("votes are", "each ") };
-    let mut from = match verdict.distinct_by.besides() {
+    let mut from = match verdict.distinct_by.describe_extra_domains() {
         Some(also) => format!(", {each}from another {also}"),
         None => String::new(),
     };

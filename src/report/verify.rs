@@ -13,7 +13,7 @@ use super::verdict::{Asked, LIST_MEDIA_TYPE, MEDIA_TYPE, Verified, most_severe};
 use super::{html, markdown, text};
 use crate::error::Error;
 use crate::oci::Tag;
-use crate::policy::{Cell, PlatformRow, Verdict};
+use crate::policy::{BuilderCell, PlatformRow, Verdict};
 use crate::reason::Reason;
 
 json_types! {
@@ -195,7 +195,7 @@ fn row_json(row: &PlatformRow) -> RowJson<'_> {
     }
 }
 
-fn cell_json(cell: &Cell) -> CellJson<'_> {
+fn cell_json(cell: &BuilderCell) -> CellJson<'_> {
     let said = cell.statements.iter().filter_map(|(statement, content)| {
         content.map(|content| ContentJson {
             statement: statement.to_string(),

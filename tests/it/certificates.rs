@@ -25,7 +25,9 @@ use quorate::edge::sigstore::signer::{KeyPair, KeySource};
 use quorate::edge::sigstore::tsa;
 use quorate::nix::NarHash;
 use quorate::oci::{Digest, ImageIndex};
-use quorate::policy::{Candidate, Evidence, Expected, Policy, Verdict, decide, weak_spots};
+use quorate::policy::{
+    Candidate, ImageEvidence, Policy, ReleaseExpectations, Verdict, decide, find_weak_spots,
+};
 use quorate::reason::Reason;
 use quorate_bed::image::{self, Image};
 use quorate_bed::issuer::github_job;
@@ -1009,7 +1011,8 @@ impl Judged {
         }]);
         let kind = "application/vnd.oci.image.index.v1+json";
         let index = json!({ "schemaVersion": 2, "mediaType": kind, "manifests": manifests }).to_string();
-        let mut candidate = Candidate::read(NAME.parse().unwrap(), kind, index.clone().into_bytes());
+        let mut candidate =
+            Candidate::from_manifest_bytes(NAME.parse().unwrap(), kind, index.clone().into_bytes());
         let child = ImageIndex::parse(index.into_bytes()).unwrap().manifests.remove(0);
         candidate.add_manifest(&child, Some(built.manifest.clone()));
         candidate.add_config(&child, Some(&built.config));
@@ -1023,15 +1026,15 @@ impl Judged {
     }
 
     fn verdict(&self, policy: &Policy, trusts: &Trusts, bundles: &[Value]) -> Verdict {
-        let mut evidence = Evidence::default();
+        let mut evidence = ImageEvidence::default();
         for bundle in bundles {
             let bundle = Bundle::parse(bundle.to_string().as_bytes()).unwrap();
-            match verify(&bundle, policy.may_sign(trusts)) {
+            match verify(&bundle, policy.accepted_signers(trusts)) {
                 Ok(attestation) => evidence.attestations.push(attestation),
                 Err(rejection) => evidence.rejections.push(*rejection),
             }
         }
-        decide(policy, &self.candidate, &evidence, jiff::Timestamp::now(), &Expected::default())
+        decide(policy, &self.candidate, &evidence, jiff::Timestamp::now(), &ReleaseExpectations::default())
     }
 }
 
@@ -1172,7 +1175,7 @@ fn a_statement_that_contradicts_its_certificate_is_no_dissent() {
 fn weak_spots_of_certificates_are_reported() {
     let codes = |lines: &str| {
         let policy = policy(lines);
-        let spots = weak_spots(&policy, &policy.images()[0]);
+        let spots = find_weak_spots(&policy, &policy.image_rules()[0]);
         spots
             .into_iter()
             .map(|spot| spot.code)

@@ -22,7 +22,7 @@ use quorate::edge::sigstore::signer::KeyPair;
 use quorate::edge::sigstore::{log, tsa};
 use quorate::nix::NarHash;
 use quorate::oci::{Digest, ImageIndex};
-use quorate::policy::{Candidate, Evidence, Expected, Outcome, Policy, decide};
+use quorate::policy::{Candidate, ImageEvidence, Policy, ReleaseExpectations, VerdictOutcome, decide};
 use quorate::reason::Reason;
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Log, Tsa, trusted_root};
@@ -920,7 +920,8 @@ fn copies_of_a_vote_are_one_vote() {
     }]);
     let kind = "application/vnd.oci.image.index.v1+json";
     let index = json!({ "schemaVersion": 2, "mediaType": kind, "manifests": manifests }).to_string();
-    let mut candidate = Candidate::read(NAME.parse().unwrap(), kind, index.clone().into_bytes());
+    let mut candidate =
+        Candidate::from_manifest_bytes(NAME.parse().unwrap(), kind, index.clone().into_bytes());
     let child = ImageIndex::parse(index.into_bytes()).unwrap().manifests.remove(0);
     candidate.add_manifest(&child, Some(built.manifest.clone()));
     candidate.add_config(&child, Some(&built.config));
@@ -935,12 +936,13 @@ fn copies_of_a_vote_are_one_vote() {
         );
         Policy::parse(&text, |_| Err("inline".to_owned())).unwrap()
     };
-    let evidence = Evidence { attestations, ..Evidence::default() };
+    let evidence = ImageEvidence { attestations, ..ImageEvidence::default() };
     let now = jiff::Timestamp::now();
-    let judged = |quorum| decide(&policy(quorum), &candidate, &evidence, now, &Expected::default());
-    assert!(matches!(judged(1).outcome, Outcome::Met(_)), "{:?}", judged(1));
+    let judged =
+        |quorum| decide(&policy(quorum), &candidate, &evidence, now, &ReleaseExpectations::default());
+    assert!(matches!(judged(1).outcome, VerdictOutcome::Met(_)), "{:?}", judged(1));
     let two = judged(2);
-    assert!(matches!(two.outcome, Outcome::Short), "{two:?}");
+    assert!(matches!(two.outcome, VerdictOutcome::Short), "{two:?}");
     assert_eq!(two.platforms[0].have, 1);
 }
 

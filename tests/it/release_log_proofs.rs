@@ -13,7 +13,7 @@ use data_encoding::HEXLOWER;
 use jiff::Timestamp;
 use quorate::anchor::Release;
 use quorate::oci::{Digest, Repository};
-use quorate::policy::Agreement;
+use quorate::policy::AgreementLevel;
 use quorate::tlog::{LogPolicy, Note, Proof};
 use quorate_bed::{Log, Tree, image, leaf_hash};
 use ring::rand::SystemRandom;
@@ -178,7 +178,7 @@ fn two_results_of_one_build_are_a_contradiction() {
     };
     let release = of(&|_| {});
     let other = || Value::from(Digest::of(b"other").to_string());
-    let (system, agree) = ("armv7l-linux", Agreement::Build);
+    let (system, agree) = ("armv7l-linux", AgreementLevel::Build);
     for (change, contradicts) in [
         (
             &(|r: &mut Value| (r["images"][system]["narHash"], r["index"]) = (other(), other()))

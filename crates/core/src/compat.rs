@@ -2,26 +2,32 @@
 //!
 //! Each module here completes the module of the same path, which imports it with one line.
 
+pub(crate) mod renamed;
+
 pub(crate) mod oci_difference;
 
 pub(crate) mod policy {
     /// The decision, and its inputs.
     pub mod decide {
         pub use crate::policy::decision::decide;
-        pub use crate::policy::question::{Evidence, Expected, Purpose};
+        pub use crate::policy::question::{
+            ImageEvidence as Evidence, ReleaseExpectations as Expected, VerdictPurpose as Purpose,
+        };
     }
 
     /// The policy, and its parts.
     pub mod file {
         pub use crate::policy::model::{
-            Agreement, Anchor, Contract, Field, ImageRule, Policy, TrustRule, TrustSource, Waiver, Withdrawn,
+            AgreementLevel as Agreement, ContractRule as Contract, ImageRule, OptionalVoteField as Field,
+            Policy, ReleaseLogRule as Anchor, TrustRule, TrustedRootSource as TrustSource, Waiver,
+            Withdrawal as Withdrawn,
         };
         pub use crate::policy::parser::error::PolicyError;
     }
 }
 
 pub(crate) mod policy_verdict {
-    pub use crate::policy::tag::Newness;
+    pub use crate::policy::tag::ReleaseOrder as Newness;
 }
 
 pub(crate) mod cluster_install {

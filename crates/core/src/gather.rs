@@ -9,13 +9,13 @@ use crate::attestation::{Attestation, Bundle, Provenance, Rejection, Sealed, Sig
 use crate::limits::MAX_CHILDREN;
 use crate::oci::pack::{Part, Parts};
 use crate::oci::{Descriptor, Digest, ImageIndex, Repository, media_type};
-use crate::policy::{Candidate, Evidence, Policy};
+use crate::policy::{Candidate, ImageEvidence, Policy};
 use crate::reason::Reason;
 
 /// An image with its verified and rejected statements.
 pub struct Gathered {
     pub candidate: Candidate,
-    pub evidence: Evidence,
+    pub evidence: ImageEvidence,
     /// The bundles whose attestations are in the evidence.
     pub proven: Vec<Proven>,
 }
@@ -84,7 +84,8 @@ pub fn assess(
     trusts: &Trusts,
 ) -> Gathered {
     let root = &parts.root;
-    let mut candidate = Candidate::read(repository.clone(), &root.media_type, root.bytes.clone());
+    let mut candidate =
+        Candidate::from_manifest_bytes(repository.clone(), &root.media_type, root.bytes.clone());
     let children = children(parts, policy, repository);
     for child in &children {
         let config = candidate.add_manifest(child, parts.child(child.digest).map(<[u8]>::to_vec));
@@ -92,7 +93,7 @@ pub fn assess(
             candidate.add_config(child, parts.child(config.digest));
         }
     }
-    let mut evidence = Evidence { rejections: skipped, ..Evidence::default() };
+    let mut evidence = ImageEvidence { rejections: skipped, ..ImageEvidence::default() };
     let mut proven = Vec::new();
     for bytes in parts.bundles.values() {
         match prove(bytes, policy, trusts) {
@@ -117,7 +118,9 @@ pub fn assess(
 /// without an index, that image is its own child.
 pub fn children(parts: &Parts, policy: &Policy, place: &Repository) -> Vec<Descriptor> {
     let Part { media_type, bytes } = &parts.root;
-    if media_type::is_manifest(media_type) && policy.rules(place).iter().any(|rule| rule.single) {
+    if media_type::is_manifest(media_type)
+        && policy.rules_for_repository(place).iter().any(|rule| rule.single)
+    {
         return vec![Descriptor::of(media_type, bytes)];
     }
     let index = media_type::is_index(media_type).then(|| ImageIndex::parse(bytes.clone()).ok()).flatten();
@@ -128,10 +131,10 @@ pub fn children(parts: &Parts, policy: &Policy, place: &Repository) -> Vec<Descr
 pub fn prove(bytes: &[u8], policy: &Policy, trusts: &Trusts) -> Result<Proof, Box<Rejection>> {
     let rejected = |why| Box::new(Rejection::of_bytes(bytes, why));
     match Bundle::parse(bytes) {
-        Ok(bundle) => verify(&bundle, policy.may_sign(trusts)).map(Proof::Statement),
+        Ok(bundle) => verify(&bundle, policy.accepted_signers(trusts)).map(Proof::Statement),
         Err((Reason::PredicateType, _)) => {
             let sealed = Sealed::parse(bytes).map_err(rejected)?;
-            verify_provenance(&sealed, policy.may_sign(trusts)).map(Proof::Provenance)
+            verify_provenance(&sealed, policy.accepted_signers(trusts)).map(Proof::Provenance)
         }
         Err(why) => Err(rejected(why)),
     }

@@ -10,7 +10,7 @@ use crate::gather::{Gathered, assess};
 use crate::oci::Repository;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::pack::Parts;
-use crate::policy::{Expected, Policy, Verdict, decide};
+use crate::policy::{Policy, ReleaseExpectations, Verdict, decide};
 use crate::tlog::Proof;
 
 /// The result of the release log check.
@@ -32,7 +32,7 @@ pub struct OfflineRequest<'a> {
     pub skipped: Vec<Rejection>,
     pub policy: &'a Policy,
     pub trusts: &'a Trusts,
-    pub expected: &'a Expected,
+    pub expected: &'a ReleaseExpectations,
     /// The time of the decision.
     pub now: Timestamp,
 }
@@ -55,7 +55,7 @@ fn check_proofs(policy: &Policy, proofs: &[Proof], verdict: Verdict) -> Result<L
     if verdict.approval().is_none() {
         return Ok(LogCheck { verdict, held, unavailable });
     }
-    for anchor in policy.anchors_of(&verdict.repository) {
+    for anchor in policy.release_logs_for(&verdict.repository) {
         match LogQuery::new(policy, anchor, &verdict).find_in_proofs(proofs) {
             Some(entry) => held.push(entry),
             None if anchor.may_be_missed => unavailable.push(anchor.key().name().to_owned()),
@@ -66,7 +66,7 @@ fn check_proofs(policy: &Policy, proofs: &[Proof], verdict: Verdict) -> Result<L
             }
         }
     }
-    for contract in policy.contracts_of(&verdict.repository) {
+    for contract in policy.contracts_for(&verdict.repository) {
         if !contract.may_be_missed {
             return Err(Error::undecided("a contract cannot be read without a network")
                 .hint("verify the image in its registry"));

@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::oci::Repository;
-use crate::policy::{Outcome, Verdict};
+use crate::policy::{Verdict, VerdictOutcome};
 
 /// A repository whose votes could not be read.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ pub fn verdict_stands(
     unread: &UnreadVotes,
 ) -> bool {
     match verdict.outcome {
-        Outcome::Met(_) => is_mirror_with_quorum(own, repository) && unread.failure.is_outage(),
+        VerdictOutcome::Met(_) => is_mirror_with_quorum(own, repository) && unread.failure.is_outage(),
         _ => is_final_refusal(verdict),
     }
 }
@@ -46,7 +46,8 @@ pub fn may_stand(own: &Verdict, repository: &Repository) -> bool {
 }
 
 fn is_final_refusal(verdict: &Verdict) -> bool {
-    !matches!(verdict.outcome, Outcome::Met(_) | Outcome::Short) && !verdict.is_refused_for_its_tag()
+    !matches!(verdict.outcome, VerdictOutcome::Met(_) | VerdictOutcome::Short)
+        && !verdict.is_refused_for_its_tag()
 }
 
 /// Whether the image is approved by votes that name another repository.

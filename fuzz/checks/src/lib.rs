@@ -212,8 +212,9 @@ pub fn policy(bytes: &[u8]) -> bool {
     let _ = OldJobs::find(file(".github/workflows/release.yml"), &home, &ReleaseTags::default());
     let _ = find_flake_images(&file("flake.nix"));
     let Ok(policy) = Policy::parse(text, key) else { return false };
-    for rule in policy.images() {
-        let quorum = rule.bar(&quorate_core::policy::Purpose::Verify).quorum.get() as usize;
+    for rule in policy.image_rules() {
+        let quorum =
+            rule.required_quorum(&quorate_core::policy::VerdictPurpose::Verify).quorum.get() as usize;
         assert!(quorum <= rule.voices, "{quorum} of {}", rule.voices);
     }
     true

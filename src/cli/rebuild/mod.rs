@@ -310,9 +310,9 @@ impl Arguments {
     fn builder<'p>(&self, policy: &'p Policy, key: Option<&PublicKey>) -> Result<&'p Builder, Error> {
         let (found, what) = match (&self.builder, key) {
             (Some(name), _) => {
-                (policy.builders().iter().find(|builder| builder.goes_by(name)), format!("`{name}`"))
+                (policy.builders().iter().find(|builder| builder.has_name_or_id(name)), format!("`{name}`"))
             }
-            (None, Some(key)) => (policy.builder(&key.clone().into()), "with this key".to_owned()),
+            (None, Some(key)) => (policy.find_builder(&key.clone().into()), "with this key".to_owned()),
             (None, None) => return Err(unnamed()),
         };
         found.ok_or_else(|| {

@@ -88,7 +88,7 @@ impl ScopeArguments {
         let mut projects = Vec::new();
         let mut images = BTreeSet::new();
         for (repository, candidate) in self.images(policy)? {
-            let rules = policy.map(|policy| policy.rules(&repository));
+            let rules = policy.map(|policy| policy.rules_for_repository(&repository));
             if rules.as_ref().is_some_and(Vec::is_empty) {
                 return Err(Error::request(format!("the policy has no rule for `{repository}`"))
                     .hint("name a repository of the policy, or none"));
@@ -140,8 +140,9 @@ impl ScopeArguments {
         if !self.images.is_empty() {
             return Ok(self.images.clone());
         }
-        let names = policy
-            .and_then(|policy| policy.images().iter().map(|rule| rule.repository().parse().ok()).collect());
+        let names = policy.and_then(|policy| {
+            policy.image_rules().iter().map(|rule| rule.repository().parse().ok()).collect()
+        });
         let names: BTreeSet<Repository> = names.ok_or_else(|| {
             Error::request("the images are not known: there is no policy, or it has a path with `/*`")
                 .hint("name each repository: `quorate rebuild IMAGE…`")
@@ -181,7 +182,7 @@ impl ScopeArguments {
             })?);
         }
         if let Some(system) =
-            systems.iter().find(|system| builder.is_some_and(|builder| !builder.builds(**system)))
+            systems.iter().find(|system| builder.is_some_and(|builder| !builder.can_vote_for(**system)))
         {
             return Err(Error::request(format!(
                 "the policy does not let this builder vote for {system} ({})",

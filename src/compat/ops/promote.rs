@@ -11,8 +11,8 @@ use crate::oci::{Digest, Reference, Repository, Tag};
 use crate::ops::anchor::Anchoring;
 use crate::ops::promote::{PromoteRequest, promote};
 use crate::ops::record::Recording;
-use crate::policy::moves::{Allowances, Old};
-use crate::policy::{Bar, Policy};
+use crate::policy::moves::{ExpectedTagTarget, MoveAllowances};
+use crate::policy::{Policy, RequiredQuorum};
 use crate::registry::Registry;
 use crate::registry::tag_writer::CandidateTag;
 use crate::report::promote::Report;
@@ -28,13 +28,13 @@ pub struct Request<'a> {
     /// The tags to move. If empty, all tags that the policy gives the release.
     pub tags: Vec<Tag>,
     /// A higher quorum than the policy requires.
-    pub raised: Option<Bar>,
+    pub raised: Option<RequiredQuorum>,
     /// The commit that the image must be built from.
     pub commit: Option<Commit>,
     /// The expected current values of tags (`--expect-old`).
-    pub old: BTreeMap<Tag, Old>,
+    pub old: BTreeMap<Tag, ExpectedTagTarget>,
     /// The allowed exceptions to the tag rules.
-    pub allow: Allowances,
+    pub allow: MoveAllowances,
     /// Unapproved images that tags may leave, in addition to the image in `allow`.
     pub adopt: Vec<Digest>,
     /// How long to wait for missing votes, and for a registry or service that is down.

@@ -12,11 +12,11 @@ use crate::error::Error;
 use crate::oci::{Digest, Tag};
 use crate::ops::gather::Gathered;
 use crate::ops::log_check::{Logs, Online, check_logs};
-use crate::policy::moves::Before;
+use crate::policy::moves::CurrentTagTarget;
 use crate::policy::plan::{
-    CurrentTag, TagOptions, TagStep, needed_searches, plan_tags, stays_on_newer_release,
+    CurrentTag, TagMoveOptions, TagStep, list_needed_searches, plan_tags, stays_on_newer_release,
 };
-use crate::policy::{Expected, TagKind, Verdict};
+use crate::policy::{ReleaseExpectations, TagKind, Verdict};
 use crate::registry::{Held, RawManifest};
 
 /// A tag, and the image that it names before the promotion.
@@ -78,7 +78,7 @@ impl Promotion<'_> {
         &self,
         image: &ApprovedImage,
         tags: &mut CurrentTags,
-        options: &TagOptions,
+        options: &TagMoveOptions,
     ) -> Result<(), Error> {
         let context = &self.step_context();
         let source = Online { context, logs: &Logs::default() };
@@ -90,7 +90,7 @@ impl Promotion<'_> {
                 continue;
             };
             let verdict = check_logs(&source, context.policy, None, verdict).await?.verdict;
-            tagged.current.before = Before::of(&verdict, &tagged.current.tag);
+            tagged.current.target = CurrentTagTarget::from_verdict(&verdict, &tagged.current.tag);
             tagged.verdict = Some(verdict);
         }
         Ok(())
@@ -101,7 +101,11 @@ impl Promotion<'_> {
         if !self.named_tags.is_empty() {
             return self.named_tags.clone();
         }
-        approval.tags().into_iter().filter_map(|tag| approval.permits(&tag).map(|kind| (tag, kind))).collect()
+        approval
+            .release_tags()
+            .into_iter()
+            .filter_map(|tag| approval.permitted_tag_kind(&tag).map(|kind| (tag, kind)))
+            .collect()
     }
 
     async fn read_tags_and_list(
@@ -139,8 +143,9 @@ impl Promotion<'_> {
                 continue;
             };
             reads.push(async move {
-                let judged =
-                    context.judge(repository.into(), manifest.clone(), &Expected::leaving(tag)).await?;
+                let judged = context
+                    .judge(repository.into(), manifest.clone(), &ReleaseExpectations::for_tagged_release(tag))
+                    .await?;
                 Ok::<_, Error>((manifest.digest, judged.gathered))
             });
         }
@@ -151,16 +156,25 @@ impl Promotion<'_> {
             let old =
                 digest.and_then(|digest| old_images.get(&digest)).filter(|_| *kind != TagKind::Immutable);
             let (before, verdict) = match (digest, old) {
-                (None, _) => (Before::Absent, None),
-                (Some(digest), _) if digest == promoted_digest => (Before::Same, None),
-                (Some(digest), None) => (Before::Other { digest }, None),
+                (None, _) => (CurrentTagTarget::Absent, None),
+                (Some(digest), _) if digest == promoted_digest => (CurrentTagTarget::Same, None),
+                (Some(digest), None) => (CurrentTagTarget::Other { digest }, None),
                 (Some(_), Some(Gathered { candidate, evidence, .. })) => {
-                    let (before, verdict) =
-                        Before::find(context.policy, candidate, evidence, clock::now(), tag);
+                    let (before, verdict) = CurrentTagTarget::judge_tagged_image(
+                        context.policy,
+                        candidate,
+                        evidence,
+                        clock::now(),
+                        tag,
+                    );
                     (before, Some(verdict))
                 }
             };
-            TaggedImage { current: CurrentTag { tag: tag.clone(), kind: *kind, before }, manifest, verdict }
+            TaggedImage {
+                current: CurrentTag { tag: tag.clone(), kind: *kind, target: before },
+                manifest,
+                verdict,
+            }
         };
         Ok(tags.iter().zip(manifests).map(judge_tag).collect())
     }
@@ -170,7 +184,7 @@ impl Promotion<'_> {
         &self,
         image: &ApprovedImage,
         tags: &mut CurrentTags,
-        options: &TagOptions,
+        options: &TagMoveOptions,
     ) {
         let current = tags.for_plan();
         let approval = &image.approval;
@@ -178,12 +192,15 @@ impl Promotion<'_> {
         let steps = plan_tags(approval, &current, &BTreeMap::new(), options).steps;
         let taken = current.iter().zip(steps).filter(|(_, step)| !matches!(step, TagStep::Skip(_)));
         let ignored = &taken.map(|(current, _)| current.tag.clone()).collect();
-        for (CurrentTag { tag, before, .. }, scope) in needed_searches(approval, &current, options) {
+        for (CurrentTag { tag, target: before, .. }, scope) in
+            list_needed_searches(approval, &current, options)
+        {
             let list = match &tags.list {
                 Some(list) => list,
                 None => tags.list.insert(self.list_tags().await),
             };
-            let search = Search { promotion: self, approval, tag, scope, before: before.digest(), ignored };
+            let search =
+                Search { promotion: self, approval, tag, scope, before: before.other_digest(), ignored };
             tags.searches.insert(tag.clone(), search.run(list).await);
         }
     }

@@ -15,8 +15,8 @@ use crate::ops::context::{Judged, Location};
 use crate::ops::copy;
 use crate::ops::expected::not_lowered;
 use crate::ops::gather::resolve;
-use crate::policy::promotion::{UnapprovedCommit, decide_promotion};
-use crate::policy::{Evidence, Expected, Purpose, Question, Verdict, decide};
+use crate::policy::promotion::{UnapprovedCommitAction, decide_promotion};
+use crate::policy::{DecisionInput, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::RawManifest;
 use crate::report::promote::Report;
 use crate::report::verdict::Note;
@@ -24,7 +24,7 @@ use crate::report::verdict::Note;
 /// An approved release, with the report so far.
 pub(super) struct JudgedRelease {
     pub(super) image: Arc<ApprovedImage>,
-    pub(super) evidence: Evidence,
+    pub(super) evidence: ImageEvidence,
     pub(super) report: Report,
 }
 
@@ -72,17 +72,20 @@ impl Promotion<'_> {
     fn apply_request(&self, judged: Judged) -> Judged {
         let (candidate, evidence) = (&judged.gathered.candidate, &judged.gathered.evidence);
         let (policy, expected) = (self.context.policy, &self.expected);
-        let question = Question { policy, candidate, evidence, now: clock::now(), expected };
-        let unapproved =
-            if self.request.wait.is_some() { UnapprovedCommit::Await } else { UnapprovedCommit::Ignore };
+        let question = DecisionInput { policy, candidate, evidence, now: clock::now(), expected };
+        let unapproved = if self.request.wait.is_some() {
+            UnapprovedCommitAction::Await
+        } else {
+            UnapprovedCommitAction::Ignore
+        };
         let verdict = decide_promotion(&question, &self.commit_hints, unapproved);
         Judged { verdict, ..judged }
     }
 
     /// The verdict on the commit by which an approved release gets `tags`, for its entry in a release log.
     pub(super) fn judge_commit(&self, release: &JudgedRelease, commit: &Commit, tags: Vec<Tag>) -> Verdict {
-        let (commit, purpose) = (Some(commit.clone()), Purpose::Promote(tags));
-        let expected = Expected { commit, purpose, ..self.expected.clone() };
+        let (commit, purpose) = (Some(commit.clone()), VerdictPurpose::Promote(tags));
+        let expected = ReleaseExpectations { commit, purpose, ..self.expected.clone() };
         decide(self.context.policy, &release.image.candidate, &release.evidence, clock::now(), &expected)
     }
 }

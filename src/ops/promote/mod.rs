@@ -37,7 +37,7 @@ use crate::files::journal::{About, Earlier, Journal};
 use crate::image::images::absent;
 use crate::oci::Tag;
 use crate::policy::promotion::CommitHints;
-use crate::policy::{Approval, Candidate, Expected, Policy, Purpose, TagKind};
+use crate::policy::{Approval, Candidate, Policy, ReleaseExpectations, TagKind, VerdictPurpose};
 use crate::registry::{RawManifest, Registry};
 use crate::report::promote::Report;
 
@@ -45,7 +45,7 @@ use crate::report::promote::Report;
 struct Promotion<'a> {
     request: &'a PromoteRequest<'a>,
     context: Context<'a>,
-    expected: Expected,
+    expected: ReleaseExpectations,
     commit_hints: CommitHints,
     /// The tags of the request, and how each may move. Empty if the policy derives them from the votes.
     named_tags: Vec<(Tag, TagKind)>,
@@ -83,7 +83,7 @@ pub(crate) async fn promote(
     request: &PromoteRequest<'_>,
     progress: Progress<'_>,
 ) -> Result<Report, Error> {
-    let purpose = Purpose::Promote(request.tags.clone());
+    let purpose = VerdictPurpose::Promote(request.tags.clone());
     let promotion = Promotion {
         request,
         named_tags: request.named_tags(policy)?,

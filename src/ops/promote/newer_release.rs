@@ -13,8 +13,8 @@ use crate::oci::{Digest, Tag};
 use crate::ops::context::{Context, Judged};
 use crate::ops::gather::Gathered;
 use crate::ops::log_check::{Logs, Online, check_logs};
-use crate::policy::moves::Before;
-use crate::policy::{Approval, Expected, Outcome, Purpose, SearchScope, decide};
+use crate::policy::moves::CurrentTagTarget;
+use crate::policy::{Approval, ReleaseExpectations, TagSearchScope, VerdictOutcome, VerdictPurpose, decide};
 use crate::registry::tag_writer::is_of_evidence;
 use crate::registry::{self, is_too_much};
 use crate::report::verdict::in_brief;
@@ -45,7 +45,7 @@ pub(super) struct Search<'a> {
     pub(super) approval: &'a Approval,
     /// The tag that should name the newest release.
     pub(super) tag: &'a Tag,
-    pub(super) scope: SearchScope,
+    pub(super) scope: TagSearchScope,
     /// The digest that the tag names now. It is not a newer release.
     pub(super) before: Option<Digest>,
     /// Tags that are known to name no newer release.
@@ -97,7 +97,7 @@ impl Search<'_> {
                 let newest = Box::pin(self.find_newest(listed)).await?;
                 newest.map(|(found_by, gathered)| self.approve(found_by, gathered)).transpose()
             }
-            TagList::Unsupported if self.scope == SearchScope::HigherVersions => Ok(None),
+            TagList::Unsupported if self.scope == TagSearchScope::HigherVersions => Ok(None),
             TagList::Unsupported => Err(unlisted()),
             TagList::Failed(error) => Err(unlisted().because(error.repeated())),
         }
@@ -111,7 +111,7 @@ impl Search<'_> {
             self.before.into_iter().chain([approval.digest()]).map(|digest| (digest, false)).collect();
         let (mut best, mut newest) = (approval.clone(), None);
         let (mut releases, mut unapproved) = (0, Vec::new());
-        let mut rivals = VecDeque::from(approval.rivals(tag, listed, scope));
+        let mut rivals = VecDeque::from(approval.possibly_newer_tags(tag, listed, scope));
         rivals.retain(|rival| !is_of_evidence(rival) && !self.ignored.contains(rival));
         while let Some(rival) = rivals.pop_front() {
             match Box::pin(self.read_rival(context, &rival, &mut known)).await? {
@@ -121,13 +121,15 @@ impl Search<'_> {
                     let (release, gathered) = *release;
                     releases += 1;
                     if release.is_newer_than(&best, tag) {
-                        rivals = release.rivals(tag, &rivals.into_iter().collect(), scope).into();
+                        rivals =
+                            release.possibly_newer_tags(tag, &rivals.into_iter().collect(), scope).into();
                         (best, newest) = (release, Some((rival, gathered)));
                     }
                 }
             }
             if releases + unapproved.len() >= MAX_TAGS && !rivals.is_empty() {
-                if releases == 0 || best.newness(tag).is_some_and(|(version, _)| version.is_some()) {
+                if releases == 0 || best.release_order_for(tag).is_some_and(|(version, _)| version.is_some())
+                {
                     unapproved.extend(rivals);
                     return Err(too_many_rivals(tag, &unapproved));
                 }
@@ -157,13 +159,15 @@ impl Search<'_> {
             if let Some(is_unapproved) = known.get(&digest) {
                 return Ok(if *is_unapproved { RivalImage::Unapproved } else { RivalImage::Irrelevant });
             }
-            let Judged { gathered, verdict, .. } =
-                context.judge(repository.into(), image, &Expected::leaving(tag)).await?;
-            let is_withdrawn = matches!(Before::of(&verdict, tag), Before::Withdrawn { .. });
+            let Judged { gathered, verdict, .. } = context
+                .judge(repository.into(), image, &ReleaseExpectations::for_tagged_release(tag))
+                .await?;
+            let is_withdrawn =
+                matches!(CurrentTagTarget::from_verdict(&verdict, tag), CurrentTagTarget::Withdrawn { .. });
             // Anyone can push a tag: a release is in the logs that the policy names.
             let source = Online { context, logs: &Logs::default() };
             let image = match check_logs(&source, context.policy, None, verdict).await?.verdict.outcome {
-                Outcome::Met(approval) => RivalImage::Release(Box::new((approval, gathered))),
+                VerdictOutcome::Met(approval) => RivalImage::Release(Box::new((approval, gathered))),
                 _ if is_withdrawn => RivalImage::Irrelevant,
                 _ => RivalImage::Unapproved,
             };
@@ -190,8 +194,8 @@ impl Search<'_> {
         Gathered { candidate, evidence, .. }: Gathered,
     ) -> Result<NewerRelease, Error> {
         let Self { promotion, tag, .. } = *self;
-        let purpose = Purpose::Promote(vec![tag.clone()]);
-        let expected = Expected { commit: None, purpose, ..promotion.expected.clone() };
+        let purpose = VerdictPurpose::Promote(vec![tag.clone()]);
+        let expected = ReleaseExpectations { commit: None, purpose, ..promotion.expected.clone() };
         let verdict = decide(promotion.context.policy, &candidate, &evidence, clock::now(), &expected);
         if let Some(approval) = verdict.approval().filter(|newer| newer.is_newer_than(self.approval, tag)) {
             let image = Arc::new(ApprovedImage { approval: approval.clone(), candidate });

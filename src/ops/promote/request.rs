@@ -10,10 +10,10 @@ use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Reference, Repository, Tag, Target};
 use crate::ops::anchor::Anchoring;
 use crate::ops::record::Recording;
-use crate::policy::moves::Old;
-use crate::policy::plan::TagOptions;
+use crate::policy::moves::ExpectedTagTarget;
+use crate::policy::plan::TagMoveOptions;
 use crate::policy::promotion::CommitHints;
-use crate::policy::{Bar, Policy, TagKind};
+use crate::policy::{Policy, RequiredQuorum, TagKind};
 use crate::registry::tag_writer::{self, CandidateTag};
 
 /// A receiver of progress messages and notes.
@@ -32,13 +32,13 @@ pub(crate) struct PromoteRequest<'a> {
     /// The tags to move. If empty, all tags that the policy gives the release.
     pub(crate) tags: Vec<Tag>,
     /// A higher quorum than the policy requires.
-    pub(crate) raised_quorum: Option<Bar>,
+    pub(crate) raised_quorum: Option<RequiredQuorum>,
     /// The commit that the image must be built from.
     pub(crate) commit: Option<Commit>,
     /// The commit that is checked out in the current folder.
     pub(crate) checkout: Option<Commit>,
     /// The expected current values of tags.
-    pub(crate) expect_old: BTreeMap<Tag, Old>,
+    pub(crate) expect_old: BTreeMap<Tag, ExpectedTagTarget>,
     /// Whether tags may move back to an older release.
     pub(crate) allow_rollback: bool,
     /// Unapproved images that tags may leave.
@@ -69,12 +69,12 @@ impl PromoteRequest<'_> {
         self.to.as_ref().unwrap_or(&self.image.repository)
     }
 
-    pub(super) fn tag_options(&self) -> TagOptions {
-        TagOptions {
+    pub(super) fn tag_options(&self) -> TagMoveOptions {
+        TagMoveOptions {
             are_tags_named: !self.tags.is_empty(),
-            expected: self.expect_old.clone(),
+            expected_targets: self.expect_old.clone(),
             allow_rollback: self.allow_rollback,
-            adopt: self.adopt.clone(),
+            adopted_digests: self.adopt.clone(),
         }
     }
 
@@ -83,7 +83,7 @@ impl PromoteRequest<'_> {
             Target::Tag(tag) => Some(tag.clone()),
             Target::Digest(_) => None,
         };
-        CommitHints { candidate_tag, checkout: self.checkout.clone() }
+        CommitHints { candidate_tag, checked_out_commit: self.checkout.clone() }
     }
 
     /// The tags of the request, and how each may move.
@@ -94,7 +94,7 @@ impl PromoteRequest<'_> {
         }
         let mut kinds: Vec<(Tag, TagKind)> = Vec::new();
         // An image without a rule is refused by the decision, not here.
-        let rules = policy.rules(self.destination());
+        let rules = policy.rules_for_repository(self.destination());
         if rules.is_empty() {
             return Ok(kinds);
         }
@@ -106,7 +106,7 @@ impl PromoteRequest<'_> {
                 ))
                 .hint("name the release by a tag that does not begin with `sha256-`"));
             }
-            let found = rules.iter().enumerate().find_map(|(at, rule)| Some((at, rule.tag(tag)?)));
+            let found = rules.iter().enumerate().find_map(|(at, rule)| Some((at, rule.find_tag_kind(tag)?)));
             let (at, kind) = found.ok_or_else(|| {
                 Error::request(format!(
                     "the policy has no rule for the tag `{tag}` of `{}`",

@@ -17,8 +17,8 @@ use crate::oci::{Descriptor, Digest, Tag};
 use crate::ops::anchor::ensure_logged;
 use crate::ops::record::record;
 use crate::ops::withdraw::remaining_tags;
-use crate::policy::plan::{SearchResult, TagOptions, plan_tags};
-use crate::policy::{SearchScope, TagKind};
+use crate::policy::plan::{NewerReleaseResult, TagMoveOptions, plan_tags};
+use crate::policy::{TagKind, TagSearchScope};
 use crate::report::promote::Report;
 
 /// A release whose tags have a plan that no rule forbids.
@@ -46,15 +46,15 @@ struct WritePlan {
 }
 
 impl WritePlan {
-    fn new(image: &Arc<ApprovedImage>, tags: CurrentTags, options: &TagOptions) -> Self {
+    fn new(image: &Arc<ApprovedImage>, tags: CurrentTags, options: &TagMoveOptions) -> Self {
         let current = tags.for_plan();
         let (mut results, mut newer_images, mut failed_search) = (BTreeMap::new(), BTreeMap::new(), None);
         for (tag, search) in tags.searches {
             match search {
-                Ok(None) => results.extend([(tag, SearchResult::NoNewerRelease)]),
+                Ok(None) => results.extend([(tag, NewerReleaseResult::NoNewerRelease)]),
                 Ok(Some(newer)) => {
                     newer_images.insert(newer.tag.clone(), newer.image);
-                    results.insert(tag, SearchResult::NewerRelease(newer.tag));
+                    results.insert(tag, NewerReleaseResult::NewerRelease(newer.tag));
                 }
                 Err(error) => failed_search = failed_search.or(Some(error)),
             }
@@ -169,7 +169,7 @@ impl Promotion<'_> {
         PromotionState { release, plan }: &mut PromotionState,
     ) -> Result<(), Error> {
         let (request, image) = (self.request, release.image.clone());
-        if !self.context.policy.is_anchored(request.destination()) {
+        if !self.context.policy.requires_log_or_contract(request.destination()) {
             return Ok(());
         }
         let commits = image.approval.other_commits_for(plan.writes.iter().map(TagWrite::tag));
@@ -221,7 +221,8 @@ impl Promotion<'_> {
         };
         let own_tags: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
         for write in plan.writes.iter_mut().filter(|write| write.follows_versions()) {
-            let (approval, tag, scope) = (&write.target().approval, write.tag(), SearchScope::HigherVersions);
+            let (approval, tag, scope) =
+                (&write.target().approval, write.tag(), TagSearchScope::HigherVersions);
             let search = Search { promotion: self, approval, tag, scope, before: None, ignored: &own_tags };
             if let Some(newer) = search.run(&new_tags).await? {
                 let now = self.move_to_newer_release(tag, &newer, journal).await?;
@@ -240,7 +241,7 @@ impl Promotion<'_> {
     ) -> Result<Option<Digest>, Error> {
         let tags = self.read_tagged_images(newer.image.manifest(), &[(tag.clone(), TagKind::Newest)]).await?;
         let tags = CurrentTags { tags, list: None, searches: BTreeMap::from([(tag.clone(), Ok(None))]) };
-        let mut plan = WritePlan::new(&newer.image, tags, &TagOptions::default());
+        let mut plan = WritePlan::new(&newer.image, tags, &TagMoveOptions::default());
         let result = self.tag_writer().write(&mut plan.writes, journal).await;
         self.confirm_writes(&mut plan, result, journal).await?;
         let Some(report) = plan.writes.pop().map(|write| write.finish(false)) else { return Ok(None) };

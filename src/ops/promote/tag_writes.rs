@@ -12,7 +12,7 @@ use crate::error::{Error, Kind};
 use crate::files::journal::Journal;
 use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Reference, Tag};
-use crate::policy::moves::{Before, Move};
+use crate::policy::moves::{CurrentTagTarget, TagMove};
 use crate::policy::plan::{CurrentTag, TagStep};
 use crate::policy::{Refusal, TagKind};
 use crate::reason::Reason;
@@ -39,7 +39,7 @@ const _: () =
 /// A tag, its planned step, and how far that step has come.
 pub(super) struct TagWrite {
     kind: TagKind,
-    before: Before,
+    before: CurrentTagTarget,
     /// The manifest that the tag named before.
     old_manifest: Option<Arc<RawManifest>>,
     /// The image that the tag is to name.
@@ -173,7 +173,7 @@ impl TagWriter<'_> {
     async fn retain(&self, image: &ApprovedImage, retention: IndexRetention) -> Result<(), Error> {
         let (candidate, repository) = (&image.candidate, image.approval.repository());
         let mut pushes = Vec::new();
-        for child in candidate.children().filter(|_| !candidate.is_single()) {
+        for child in candidate.parsed_manifests().filter(|_| !candidate.is_single()) {
             pushes.push(self.registry.retain_manifest(repository, &child.media_type, child.bytes()));
         }
         try_join_all(pushes).await?;
@@ -239,7 +239,7 @@ impl TagWrite {
         promoted: &Arc<ApprovedImage>,
         newer_images: &BTreeMap<Tag, Arc<ApprovedImage>>,
     ) -> Self {
-        let TaggedImage { current: CurrentTag { tag, kind, before }, manifest, verdict } = tagged;
+        let TaggedImage { current: CurrentTag { tag, kind, target: before }, manifest, verdict } = tagged;
         let why_unapproved = verdict.as_ref().map(in_brief).filter(|why| !why.is_empty());
         let newer =
             if let TagStep::WriteNewer(_, newer) = &step { newer_images.get_key_value(newer) } else { None };
@@ -250,13 +250,15 @@ impl TagWrite {
         };
         let (action, allowed, refusal) = match step {
             TagStep::Keep => (Action::Unchanged, None, None),
-            TagStep::Write(Move::Create) | TagStep::WriteNewer(Move::Create, _) => {
+            TagStep::Write(TagMove::Create) | TagStep::WriteNewer(TagMove::Create, _) => {
                 (Action::Created, None, None)
             }
-            TagStep::Write(how) | TagStep::WriteNewer(how, _) => (Action::Moved, how.allowed(), None),
+            TagStep::Write(how) | TagStep::WriteNewer(how, _) => {
+                (Action::Moved, how.required_allowance(), None)
+            }
             TagStep::Skip(refusal) => (Action::Skipped, None, Some(explain(refusal))),
             TagStep::Refuse(refusal) => (Action::Refused, None, Some(explain(refusal))),
-            TagStep::Unsettled => {
+            TagStep::SearchIncomplete => {
                 let detail = "it is not known whether a newer release should have it";
                 (Action::Skipped, None, Some((Reason::TagUnsettled, detail.to_owned())))
             }
@@ -266,7 +268,7 @@ impl TagWrite {
         let report = TagReport {
             tag,
             before: old_digest,
-            before_version: if let Before::Release { version, .. } = &before {
+            before_version: if let CurrentTagTarget::Release { version, .. } = &before {
                 version.clone()
             } else {
                 None
@@ -310,7 +312,7 @@ impl TagWrite {
 
     /// The withdrawn image that the tag named before.
     pub(super) fn withdrawn_image(&self) -> Option<Digest> {
-        self.report.before.filter(|_| matches!(self.before, Before::Withdrawn { .. }))
+        self.report.before.filter(|_| matches!(self.before, CurrentTagTarget::Withdrawn { .. }))
     }
 
     /// Records that the tag was passed on to a newer release, after it was written.

@@ -39,7 +39,7 @@ async fn remove_platform_tag(
     let Some(digest) = registry.digest_now(&repository.at_tag(tag.tag().clone())).await? else {
         return Ok(Removal::Absent);
     };
-    if release.manifests().iter().all(|child| child.digest != digest) {
+    if release.manifest_descriptors().iter().all(|child| child.digest != digest) {
         return Ok(Removal::Kept(format!("it names {digest}, which is not an image of this release")));
     }
     if dry_run {

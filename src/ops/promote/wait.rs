@@ -39,7 +39,8 @@ impl<'a> Wait<'a> {
         match &report.unfinished {
             Some(error) => self.pause_after_error(error).await,
             None => {
-                report.verdict.is_within_reach() && self.pause(lacking(&report.verdict), Duration::ZERO).await
+                report.verdict.can_still_reach_quorum()
+                    && self.pause(lacking(&report.verdict), Duration::ZERO).await
             }
         }
     }

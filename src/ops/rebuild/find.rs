@@ -13,8 +13,10 @@ use crate::error::Error;
 use crate::oci::{Digest, Reference, System, Tag};
 use crate::ops::attest::child;
 use crate::ops::gather::{Gathered, resolve};
-use crate::policy::Agreement;
-use crate::policy::rebuild::{Checkout, Order, Work, allows_ref, work};
+use crate::policy::AgreementLevel;
+use crate::policy::rebuild::{
+    RebuildAction, RebuildOrder, RefToRebuild, plan_rebuild_actions, rule_allows_ref,
+};
 use crate::policy::rejected_votes::find_rejected_votes;
 use crate::rebuild::job::Job;
 use crate::rebuild::mirror::{GitRef, Mirror};
@@ -53,10 +55,11 @@ impl Rebuild<'_> {
     }
 
     fn allowed_refs<'m>(&self, project: &Project, mirror: &'m Mirror) -> Vec<&'m GitRef> {
-        let rules = self.context.as_ref().map(|context| context.policy.rules(&project.repository));
+        let rules =
+            self.context.as_ref().map(|context| context.policy.rules_for_repository(&project.repository));
         let is_allowed = |GitRef { name, .. }: &&GitRef| {
             self.scope.includes_ref(name)
-                && rules.as_ref().is_none_or(|rules| rules.iter().any(|rule| allows_ref(rule, name)))
+                && rules.as_ref().is_none_or(|rules| rules.iter().any(|rule| rule_allows_ref(rule, name)))
         };
         mirror.refs.iter().filter(is_allowed).collect()
     }
@@ -158,7 +161,7 @@ impl Rebuild<'_> {
         {
             let target = self.scope.target.clone();
             let work = if let Some((policy, Gathered { candidate, evidence, .. })) = &votes {
-                let checkout = Checkout {
+                let checkout = RefToRebuild {
                     builder: &self.voter.name,
                     source: project.source_uri.as_deref(),
                     git_ref: &git_ref.name,
@@ -168,8 +171,8 @@ impl Rebuild<'_> {
                     target: target.as_deref(),
                     system,
                 };
-                let work = work(policy, candidate, evidence, checkout, clock::now());
-                if work == [Work::Wait] {
+                let work = plan_rebuild_actions(policy, candidate, evidence, checkout, clock::now());
+                if work == [RebuildAction::Wait] {
                     let rejected = find_rejected_votes(policy, candidate, evidence, checkout, clock::now());
                     tasks.push(Task::Report(row(project, git_ref, Some(system)).waiting(&rejected)));
                     continue;
@@ -179,12 +182,12 @@ impl Rebuild<'_> {
                 // Without a policy, no vote can be verified: every candidate is work.
                 let (_, manifest) = child(&registry, &candidate, &image, system).await?;
                 let (manifest, config_digest) = (manifest.digest(), manifest.config.digest);
-                vec![Work::Build(Box::new(Order {
+                vec![RebuildAction::Build(Box::new(RebuildOrder {
                     target,
                     manifest,
                     config_digest,
-                    results: [].into(),
-                    is_of_ref: false,
+                    other_results: [].into(),
+                    is_build_of_ref: false,
                 }))]
             };
             tasks.extend(work.into_iter().map(|work| self.task(project, git_ref, system, work)));
@@ -192,20 +195,20 @@ impl Rebuild<'_> {
         Ok(tasks)
     }
 
-    fn task(&self, project: &Project, git_ref: &GitRef, system: System, work: Work) -> Task {
+    fn task(&self, project: &Project, git_ref: &GitRef, system: System, work: RebuildAction) -> Task {
         let row = row(project, git_ref, Some(system));
         Task::Report(match work {
-            Work::Wait => row.waiting(&[]),
-            Work::Voted => row.with(Progress::Already, "voted before"),
-            Work::Dissented => row.with(Progress::Dissented, "differs, and the dissent is signed"),
-            Work::Contradiction(detail) => row.with(Progress::Contradiction, detail),
-            Work::UnlistedTarget(target) => row.failed(
+            RebuildAction::Wait => row.waiting(&[]),
+            RebuildAction::Voted => row.with(Progress::Already, "voted before"),
+            RebuildAction::Dissented => row.with(Progress::Dissented, "differs, and the dissent is signed"),
+            RebuildAction::Contradiction(detail) => row.with(Progress::Contradiction, detail),
+            RebuildAction::UnlistedTarget(target) => row.failed(
                 &Error::request(format!("a vote names the target {target:?}, and the policy lists no targets")).hint(format!(
                     "if this is the released package, add `targets = [{target:?}]` to `[[image]]`, or `--target NAME`"
                 )),
             ),
-            Work::Build(order) => {
-                let must_equal = self.agreement(&project.repository) == Agreement::Build;
+            RebuildAction::Build(order) => {
+                let must_equal = self.agreement(&project.repository) == AgreementLevel::Build;
                 return Task::Run(Job {
                     repository: project.repository.clone(),
                     source_uri: project.source_uri.clone(),
@@ -216,8 +219,8 @@ impl Rebuild<'_> {
                     target: order.target,
                     manifest: order.manifest,
                     config_digest: order.config_digest,
-                    nar_hashes: order.results.iter().filter(|_| must_equal).map(|result| result.nar_hash).collect(),
-                    may_dissent: order.is_of_ref,
+                    nar_hashes: order.other_results.iter().filter(|_| must_equal).map(|result| result.nar_hash).collect(),
+                    may_dissent: order.is_build_of_ref,
                 });
             }
         })

@@ -20,7 +20,7 @@ use super::context::Context;
 use crate::clock;
 use crate::error::Error;
 use crate::oci::{Reference, Repository, System};
-use crate::policy::{Agreement, Glob};
+use crate::policy::{AgreementLevel, Glob};
 use crate::rebuild::job::Job;
 use crate::rebuild::machine::Machine;
 use crate::rebuild::mirror::Mirror;
@@ -110,11 +110,12 @@ impl Rebuild<'_> {
     fn tell_other_systems(&self) {
         let Some(Context { policy, .. }) = &self.context else { return };
         let builder = policy.builders().iter().find(|builder| builder.name == self.voter.name);
-        let rules = self.scope.projects.iter().flat_map(|project| policy.rules(&project.repository));
+        let rules =
+            self.scope.projects.iter().flat_map(|project| policy.rules_for_repository(&project.repository));
         let others: BTreeSet<&str> = rules
             .flat_map(|rule| rule.required.values())
             .filter(|system| !self.scope.systems.contains(system))
-            .filter(|system| builder.is_some_and(|builder| builder.builds(**system)))
+            .filter(|system| builder.is_some_and(|builder| builder.can_vote_for(**system)))
             .map(System::as_str)
             .collect();
         if !others.is_empty() {
@@ -206,7 +207,9 @@ impl Rebuild<'_> {
         self.registry.with_deadline(self.timeout)
     }
 
-    fn agreement(&self, repository: &Repository) -> Agreement {
-        self.context.as_ref().map_or_else(Agreement::default, |context| context.policy.agreement(repository))
+    fn agreement(&self, repository: &Repository) -> AgreementLevel {
+        self.context
+            .as_ref()
+            .map_or_else(AgreementLevel::default, |context| context.policy.agreement(repository))
     }
 }

@@ -57,7 +57,7 @@ impl Rebuild<'_> {
         };
         statement.content = first;
         let agree = self.agreement(&job.repository);
-        let is_unstable = |second: Content| agree.part(second) != agree.part(first);
+        let is_unstable = |second: Content| agree.compared_part(second) != agree.compared_part(first);
         if job.expects(first) && !record.result(2).is_some_and(is_unstable) {
             let row = self.vote(job, statement, row).await?;
             if matches!(row.status, Progress::Voted | Progress::Already) {

@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::nix::NarHash;
 use crate::oci::{Digest, Repository, Slot};
 use crate::ops::attest::{Request, signs_for_contracts};
-use crate::policy::vote::foreseen;
+use crate::policy::vote::predict_vote_rejection;
 use crate::reason::Mismatch;
 use crate::rebuild::job::Job;
 use crate::rebuild::mirror::Mirror;
@@ -57,7 +57,9 @@ impl Rebuild<'_> {
         };
         build.to_predicate().map_err(|why| Error::request(format!("the vote would be invalid: {why}")))?;
         let policy = self.context.as_ref().map(|context| context.policy);
-        match policy.and_then(|policy| foreseen(policy, &job.repository, &build, self.voter.key.as_ref())) {
+        match policy.and_then(|policy| {
+            predict_vote_rejection(policy, &job.repository, &build, self.voter.key.as_ref())
+        }) {
             Some((reason, detail)) => {
                 Err(Error::request(format!("the policy would not count the vote ({reason}): {detail}"))
                     .hint(format!("`quorate explain {reason}` has the fix")))

@@ -11,9 +11,9 @@ use super::{Names, Release};
 use crate::error::Error;
 use crate::oci::{Digest, Tag};
 use crate::policy::model::{ImageDigests, ReleaseIdentity};
-use crate::policy::moves::{self, Allowances, Before, Old};
-use crate::policy::tag::Newness;
-use crate::policy::{Anchor, Approval, ImageRule, Outcome, Policy, Refusal, TagKind, Verdict};
+use crate::policy::moves::{self, CurrentTagTarget, ExpectedTagTarget, MoveAllowances};
+use crate::policy::tag::ReleaseOrder;
+use crate::policy::{Approval, ImageRule, Policy, Refusal, ReleaseLogRule, TagKind, Verdict, VerdictOutcome};
 use crate::reason::Reason;
 use crate::tlog::Proof;
 
@@ -23,7 +23,7 @@ pub const MAX_NEWER_RELEASES_JUDGED: usize = 32;
 /// An approved image that is looked up in one release log.
 pub struct LogQuery<'a> {
     policy: &'a Policy,
-    anchor: &'a Anchor,
+    anchor: &'a ReleaseLogRule,
     verdict: &'a Verdict,
     names: Names,
 }
@@ -42,7 +42,7 @@ pub enum TagToConfirm<'a> {
 pub struct NewerEntry<'a> {
     pub release: &'a Release,
     /// The position of the release, as the log states it.
-    newness: Newness,
+    newness: ReleaseOrder,
 }
 
 /// Whether a tag would move to a newer release.
@@ -60,19 +60,19 @@ pub fn passes_unread(may_be_missed: bool, failure: &Error) -> bool {
 }
 
 impl<'a> LogQuery<'a> {
-    pub fn new(policy: &'a Policy, anchor: &'a Anchor, verdict: &'a Verdict) -> Self {
+    pub fn new(policy: &'a Policy, anchor: &'a ReleaseLogRule, verdict: &'a Verdict) -> Self {
         Self { policy, anchor, verdict, names: names(policy, verdict) }
     }
 
     /// How the log must confirm the tag of a request. `None` if the votes confirm it.
     pub fn tag_to_confirm<'t>(&self, tag: &'t Tag) -> Option<TagToConfirm<'t>> {
         let rules = self.rules_for(tag);
-        if rules.iter().find_map(|rule| rule.tag(tag))? != TagKind::Immutable {
+        if rules.iter().find_map(|rule| rule.find_tag_kind(tag))? != TagKind::Immutable {
             return Some(TagToConfirm::Mutable(tag));
         }
-        let (named, _) = rules.iter().find_map(|rule| rule.versions_of(tag, None))?;
-        let mut stated = self.verdict.approval().into_iter().flat_map(Approval::versions);
-        (!stated.any(|stated| named.covers(stated))).then_some(TagToConfirm::OtherVersion(tag))
+        let (named, _) = rules.iter().find_map(|rule| rule.tag_and_ref_versions(tag, None))?;
+        let mut stated = self.verdict.approval().into_iter().flat_map(Approval::approved_versions);
+        (!stated.any(|stated| named.equals_or_is_line_of(stated))).then_some(TagToConfirm::OtherVersion(tag))
     }
 
     /// The entry of the image, as one of these proofs shows it.
@@ -139,8 +139,10 @@ impl<'a> LogQuery<'a> {
     pub fn check_version_tag(&self, log: &Log, tag: &Tag) -> Result<(), Refusal> {
         let rules = self.rules_for(tag);
         let has_the_version = |release: &&Release| {
-            let versions = rules.iter().find_map(|rule| rule.versions_of(tag, release.git_ref()));
-            versions.is_some_and(|(named, stated)| stated.is_some_and(|stated| named.covers(&stated)))
+            let versions = rules.iter().find_map(|rule| rule.tag_and_ref_versions(tag, release.git_ref()));
+            versions.is_some_and(|(named, stated)| {
+                stated.is_some_and(|stated| named.equals_or_is_line_of(&stated))
+            })
         };
         let releases = log.releases().iter().filter(|release| release.is_of(&self.names));
         let releases: Vec<&Release> = releases.filter(has_the_version).collect();
@@ -164,7 +166,7 @@ impl<'a> LogQuery<'a> {
     ) -> Vec<NewerEntry<'l>> {
         let rules = self.rules_for(tag);
         let own = [self.verdict, verdict]
-            .map(|verdict| verdict.approval()?.newness(tag))
+            .map(|verdict| verdict.approval()?.release_order_for(tag))
             .into_iter()
             .max()
             .flatten();
@@ -178,7 +180,8 @@ impl<'a> LogQuery<'a> {
                 continue;
             }
             let (build, quorum) = ((release.target(), release.git_ref()), release.quorum().into());
-            let newness = rules.iter().find_map(|rule| rule.newness(tag, build, release.sequence(), quorum));
+            let newness =
+                rules.iter().find_map(|rule| rule.release_order_for(tag, build, release.sequence(), quorum));
             let best_so_far = by_image.get(&release.index()).map(|entry| &entry.newness).or(own.as_ref());
             if let Some(newness) = newness.filter(|newness| Some(newness) > best_so_far) {
                 by_image.insert(release.index(), NewerEntry { release, newness });
@@ -253,7 +256,7 @@ impl<'a> LogQuery<'a> {
     }
 
     fn rules_for(&self, tag: &Tag) -> Vec<&'a ImageRule> {
-        self.policy.rules_for(&self.verdict.repository, std::slice::from_ref(tag))
+        self.policy.rules_for_tags(&self.verdict.repository, std::slice::from_ref(tag))
     }
 
     fn invalid_log(&self, why: &str) -> Refusal {
@@ -270,31 +273,44 @@ fn would_move(tag: &Tag, entry: &NewerEntry<'_>, current: &Verdict, other: &Verd
         let is_about_the_entry =
             other.group.as_ref().is_some_and(|group| (&group.commit, group.sequence) == recorded);
         return match other.outcome {
-            Outcome::Short => WouldMove::Unknown,
+            VerdictOutcome::Short => WouldMove::Unknown,
             // One builder can sign a dissent about a build that never happened.
-            Outcome::Dissent | Outcome::Equivocation if !is_about_the_entry => WouldMove::Unknown,
-            Outcome::Refused if other.refusals.iter().any(is_hidden) => WouldMove::Unknown,
+            VerdictOutcome::Dissent | VerdictOutcome::Equivocation if !is_about_the_entry => {
+                WouldMove::Unknown
+            }
+            VerdictOutcome::Refused if other.refusals.iter().any(is_hidden) => WouldMove::Unknown,
             _ => WouldMove::No,
         };
     };
-    if let Some(kind) = newer.permits(tag) {
+    if let Some(kind) = newer.permitted_tag_kind(tag) {
         let replaces = |approval, before: &Verdict| {
-            moves::plan(approval, tag, kind, &Before::of(before, tag), Old::Any, &Allowances::default())
-                .is_ok()
+            moves::plan_tag_move(
+                approval,
+                tag,
+                kind,
+                &CurrentTagTarget::from_verdict(before, tag),
+                ExpectedTagTarget::Any,
+                &MoveAllowances::default(),
+            )
+            .is_ok()
         };
         // If the current release may not have the tag at all, any release that may have it replaces it.
-        let own = current.approval().filter(|own| own.permits(tag).is_some());
+        let own = current.approval().filter(|own| own.permitted_tag_kind(tag).is_some());
         if own.is_none_or(|own| replaces(newer, current) && !replaces(own, other)) {
             return WouldMove::Yes;
         }
     }
-    if newer.newness(tag).as_ref() < Some(&entry.newness) { WouldMove::Unknown } else { WouldMove::No }
+    if newer.release_order_for(tag).as_ref() < Some(&entry.newness) {
+        WouldMove::Unknown
+    } else {
+        WouldMove::No
+    }
 }
 
 /// The names that votes use for the repository of an image.
 pub fn names(policy: &Policy, verdict: &Verdict) -> Names {
-    let rules = policy.rules(&verdict.repository);
-    let known = rules.iter().flat_map(|rule| rule.names()).chain([&verdict.repository]);
+    let rules = policy.rules_for_repository(&verdict.repository);
+    let known = rules.iter().flat_map(|rule| rule.accepted_names()).chain([&verdict.repository]);
     known.chain(verdict.group.as_ref().map(|group| &group.name)).collect()
 }
 
@@ -323,7 +339,7 @@ mod tests {
     use data_encoding::BASE64;
 
     use super::*;
-    use crate::policy::Expected;
+    use crate::policy::ReleaseExpectations;
     use crate::policy::samples::{SampleImage, sample_policy, sample_time};
 
     /// A verifier key (C2SP signed-note) of this name.
@@ -344,8 +360,10 @@ mod tests {
         let mut log = Log::default();
         for (image, commit) in releases {
             log.add(
-                Release::of(&SampleImage::new(image, &[commit]).verdict(policy, &Expected::default()))
-                    .unwrap(),
+                Release::of(
+                    &SampleImage::new(image, &[commit]).verdict(policy, &ReleaseExpectations::default()),
+                )
+                .unwrap(),
             );
         }
         log
@@ -369,10 +387,10 @@ mod tests {
             ("latest", vec![v142], vec!["5 main main"], "undecided"),
         ] {
             let tag: Tag = tag.parse().unwrap();
-            let leaving = Expected::leaving(&tag);
+            let leaving = ReleaseExpectations::for_tagged_release(&tag);
             let current = SampleImage::new("tagged", &commits).verdict(&policy, &leaving);
             let newer = SampleImage::new("fix", &fix).verdict(&policy, &leaving);
-            let query = LogQuery::new(&policy, &policy.anchors()[0], &current);
+            let query = LogQuery::new(&policy, &policy.release_logs()[0], &current);
             assert_eq!(query.tag_to_confirm(&tag), Some(TagToConfirm::Mutable(&tag)));
             let entries = query.newer_entries(&log, &tag, &current, sample_time());
             let result =
@@ -391,8 +409,8 @@ mod tests {
         let policy = policy_with_log(r#"tag = [{ name = "v*", rule = "immutable" }]"#);
         let log = log_of(&policy, &[("tagged", "1 v1.0.0 v1.0.0"), ("other", "2 v1.1.0 v1.1.0")]);
         let verdict = SampleImage::new("tagged", &["1 v1.0.0 v1.0.0", "3 main main"])
-            .verdict(&policy, &Expected::default());
-        let query = LogQuery::new(&policy, &policy.anchors()[0], &verdict);
+            .verdict(&policy, &ReleaseExpectations::default());
+        let query = LogQuery::new(&policy, &policy.release_logs()[0], &verdict);
         let [own, taken, free] = ["v1.0.0", "v1.1.0", "v1.2.0"].map(|tag| tag.parse::<Tag>().unwrap());
         assert_eq!(query.tag_to_confirm(&own), None);
         assert_eq!(query.tag_to_confirm(&taken), Some(TagToConfirm::OtherVersion(&taken)));

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::attestation::PublicKey;
 use crate::oci::Digest;
-use crate::policy::Contract;
+use crate::policy::ContractRule;
 
 /// The compiled contract.
 const COMPILED_CONTRACT: &str = include_str!("Releases.json");
@@ -109,7 +109,7 @@ pub enum Proven {
 /// # Errors
 /// Why the proof is rejected.
 pub fn proven(
-    contract: &Contract,
+    contract: &ContractRule,
     block: &Block,
     roots: &[Digest],
     response: &Value,

@@ -14,7 +14,7 @@ use crate::attestation::{LogKey, Witness};
 use crate::oci::manifest::ManifestError;
 use crate::oci::media_type::{LOG, LOG_CHECKPOINT, LOG_ENTRIES};
 use crate::oci::{Descriptor, Digest, Manifest};
-use crate::policy::{Agreement, Anchor};
+use crate::policy::{AgreementLevel, ReleaseLogRule};
 use crate::tlog::{LogPolicy, Note, Proof, merkle, tiles};
 
 const RECORDS_PER_LAYER: usize = 256;
@@ -173,7 +173,7 @@ impl Log {
 
     /// The releases that tags must already follow: all except those that are missing in a checkpoint from the
     /// last [`GRACE`] period.
-    pub fn settled(&self, anchor: &Anchor, now: Timestamp) -> &[Release] {
+    pub fn settled(&self, anchor: &ReleaseLogRule, now: Timestamp) -> &[Release] {
         let recent = self.checkpoints.iter().filter(|note| is_recent(note, anchor, now));
         let size = recent
             .map(Note::size)
@@ -200,7 +200,7 @@ impl Log {
     }
 
     /// Adds a signed checkpoint for the whole log. Earlier checkpoints are kept only if they are recent.
-    pub fn seal(&mut self, note: Note, anchor: &Anchor, now: Timestamp) {
+    pub fn seal(&mut self, note: Note, anchor: &ReleaseLogRule, now: Timestamp) {
         self.checkpoints.retain(|earlier| earlier.size() < note.size() && is_recent(earlier, anchor, now));
         self.checkpoints.truncate(MAX_CHECKPOINTS - 1);
         self.checkpoints.insert(0, note);
@@ -227,7 +227,12 @@ impl Log {
     ///
     /// # Errors
     /// Why the latest checkpoint is not trusted.
-    pub fn find(&self, image: Digest, names: &Names, anchor: &Anchor) -> Result<Option<Held>, String> {
+    pub fn find(
+        &self,
+        image: Digest,
+        names: &Names,
+        anchor: &ReleaseLogRule,
+    ) -> Result<Option<Held>, String> {
         let Some(index) = self.place(image, names) else { return Ok(None) };
         let note = self.last().ok_or("the release log has no checkpoint")?;
         let (log, seen) = (anchor.key().name().to_owned(), seen(note, anchor)?);
@@ -240,7 +245,7 @@ impl Log {
     }
 
     /// The index of a logged release that contradicts `release`.
-    pub fn contradiction(&self, release: &Release, agree: Agreement) -> Option<usize> {
+    pub fn contradiction(&self, release: &Release, agree: AgreementLevel) -> Option<usize> {
         self.releases.iter().position(|other| other.contradicts(release, agree))
     }
 
@@ -259,13 +264,13 @@ impl Log {
 ///
 /// # Errors
 /// Why the checkpoint is not trusted.
-pub fn seen(note: &Note, anchor: &Anchor) -> Result<Timestamp, String> {
+pub fn seen(note: &Note, anchor: &ReleaseLogRule) -> Result<Timestamp, String> {
     // The policy parser refuses release logs without witnesses.
     anchor.log.seen(note.checkpoint())?.ok_or_else(|| "the release log requires no witnesses".to_owned())
 }
 
 /// Whether a quorum of witnesses cosigned a checkpoint within the last [`GRACE`] period.
-fn is_recent(note: &Note, anchor: &Anchor, now: Timestamp) -> bool {
+fn is_recent(note: &Note, anchor: &ReleaseLogRule, now: Timestamp) -> bool {
     seen(note, anchor).is_ok_and(|seen| now.duration_since(seen) < GRACE)
 }
 
@@ -273,7 +278,7 @@ fn is_recent(note: &Note, anchor: &Anchor, now: Timestamp) -> bool {
 ///
 /// # Errors
 /// Why the proof is rejected.
-pub fn proven(proof: &Proof, image: Digest, names: &Names, anchor: &Anchor) -> Result<Held, String> {
+pub fn proven(proof: &Proof, image: Digest, names: &Names, anchor: &ReleaseLogRule) -> Result<Held, String> {
     let release = Release::parse(proof.entry()).map_err(|error| error.to_string())?;
     if !release.has(image) || !release.is_of(names) {
         return Err("the proof is for another release".to_owned());

@@ -27,7 +27,7 @@ use crate::attestation::source::source;
 use crate::attestation::{Claim, Commit, Content, Statement};
 use crate::nix::NarHash;
 use crate::oci::{Digest, Repository};
-use crate::policy::{Agreement, Status, Verdict};
+use crate::policy::{AgreementLevel, Verdict, VoteStatus};
 use crate::tlog::merkle::{self, Frontier};
 
 /// The first byte of a leaf is its type.
@@ -91,7 +91,7 @@ impl Release {
         for row in &verdict.platforms {
             let Some(manifest) = row.digest else { continue };
             let mut counted =
-                row.cells.iter().filter(|cell| cell.status == Status::Counted && row.have >= row.need);
+                row.cells.iter().filter(|cell| cell.status == VoteStatus::Counted && row.have >= row.need);
             let content = counted.find_map(|cell| cell.content)?;
             let image = Image { manifest, config: content.config_digest, nar_hash: content.nar_hash };
             images.insert(row.system?.as_str().to_owned(), image);
@@ -148,9 +148,10 @@ impl Release {
 
     /// Whether both releases have the same build input, but different results. `agreement` selects the hash on
     /// which builders must agree. Another compression, git ref or index is not a contradiction.
-    pub fn contradicts(&self, other: &Self, agree: Agreement) -> bool {
-        let result =
-            |image: &Image| agree.part(Content { nar_hash: image.nar_hash, config_digest: image.config });
+    pub fn contradicts(&self, other: &Self, agree: AgreementLevel) -> bool {
+        let result = |image: &Image| {
+            agree.compared_part(Content { nar_hash: image.nar_hash, config_digest: image.config })
+        };
         let differs = |(system, ours): (&String, &Image)| {
             other.images.get(system).is_some_and(|theirs| result(theirs) != result(ours))
         };

@@ -9,8 +9,8 @@ use toml::Spanned;
 
 use crate::oci::pattern::RepositoryPattern;
 use crate::oci::{Digest, Repository};
-use crate::policy::moment::{Age, Moment};
-use crate::policy::parser::error::{line_of, rule, text};
+use crate::policy::parser::error::{check_text, line_at_offset, table_error};
+use crate::policy::time_values::{PolicyDuration, PolicyTimestamp};
 use crate::policy::{ImageRule, Policy, PolicyError, WeakSpot};
 use crate::reason::WeakSpotCode;
 
@@ -77,7 +77,7 @@ pub fn standing<'a>(
 ) -> Standing<'a> {
     match cluster.and_then(|cluster| cluster.exemption(policy, repository, digest, now)) {
         Some(exemption) => Standing::Exempt(exemption),
-        None if policy.image(repository).is_some() => Standing::Judged,
+        None if policy.find_image_rule(repository).is_some() => Standing::Judged,
         None => Standing::Uncovered,
     }
 }
@@ -90,7 +90,7 @@ struct WireCluster {
     mode: Mode,
     #[serde(default)]
     node: Mode,
-    stale: Option<Age>,
+    stale: Option<PolicyDuration>,
     #[serde(default)]
     namespace: Vec<Spanned<FileNamespace>>,
     #[serde(default)]
@@ -109,7 +109,7 @@ struct FileNamespace {
 struct FileExemption {
     repository: String,
     reason: String,
-    until: Option<Moment>,
+    until: Option<PolicyTimestamp>,
     digest: Option<Digest>,
 }
 
@@ -118,7 +118,7 @@ impl WireCluster {
         let read: Self = toml::from_str(file)?;
         match read.version {
             1 => Ok(read),
-            other => Err(rule("version", format!("version {other} is not supported; use version 1"))),
+            other => Err(table_error("version", format!("version {other} is not supported; use version 1"))),
         }
     }
 }
@@ -133,14 +133,14 @@ impl Cluster {
         let WireCluster { mode, node, stale, namespace, exempt, .. } = WireCluster::read(file)?;
         let mut exemptions: Vec<Exemption> = Vec::new();
         for exemption in exempt {
-            let line = line_of(file, exemption.span().start);
+            let line = line_at_offset(file, exemption.span().start);
             let exemption =
-                exemption.into_inner().read(policy, &exemptions).map_err(|error| error.on(line))?;
+                exemption.into_inner().read(policy, &exemptions).map_err(|error| error.with_line(line))?;
             exemptions.push(exemption);
         }
         let mut namespaces = BTreeMap::new();
         for one in namespace {
-            let line = line_of(file, one.span().start);
+            let line = line_at_offset(file, one.span().start);
             let FileNamespace { name, mode } = one.into_inner();
             let place = format!("[[namespace]] {name:?}");
             let is_plain = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
@@ -151,7 +151,7 @@ impl Cluster {
             } else {
                 continue;
             };
-            return Err(rule(&place, why).on(line));
+            return Err(table_error(&place, why).with_line(line));
         }
         let stale = stale.map_or(STALE, |stale| stale.0);
         Ok(Self { digest: Digest::of(file.as_bytes()), mode, node, namespaces, exemptions, stale })
@@ -210,7 +210,7 @@ impl Cluster {
                 && (one.digest.is_none() || one.digest == digest)
         };
         let matching = || self.exemptions.iter().filter(applies);
-        let rule = policy.image(repository).map(|rule| rule.pattern().weight());
+        let rule = policy.find_image_rule(repository).map(|rule| rule.pattern().weight());
         let more_specific = matching().filter(|one| rule.is_none_or(|rule| rule < one.pattern.weight()));
         matching()
             .find(|one| one.is_break_glass())
@@ -233,7 +233,7 @@ impl Cluster {
                 );
             }
             let taken = |rule: &&ImageRule| rule.pattern().is_above(&one.pattern);
-            if let Some(rule) = policy.images().iter().find(taken).filter(|_| !one.is_break_glass()) {
+            if let Some(rule) = policy.image_rules().iter().find(taken).filter(|_| !one.is_break_glass()) {
                 let rule = rule.repository();
                 weak(
                     WeakSpotCode::ExemptPolicy,
@@ -260,15 +260,16 @@ impl Exemption {
 impl FileExemption {
     fn read(self, policy: &Policy, before: &[Exemption]) -> Result<Exemption, PolicyError> {
         let place = format!("[[exempt]] {:?}", self.repository);
-        let pattern = RepositoryPattern::parse_wide(&self.repository).map_err(|why| rule(&place, why))?;
-        text(&place, "reason", &self.reason, MAX_REASON)?;
+        let pattern =
+            RepositoryPattern::parse_wide(&self.repository).map_err(|why| table_error(&place, why))?;
+        check_text(&place, "reason", &self.reason, MAX_REASON)?;
         let until = self.until.map(|until| until.0);
         let one = Exemption { pattern, reason: self.reason, until, digest: self.digest };
         if before.iter().any(|other| (&other.pattern, other.digest) == (&one.pattern, one.digest)) {
-            return Err(rule(&place, "the repository is exempt twice"));
+            return Err(table_error(&place, "the repository is exempt twice"));
         }
-        if policy.images().iter().any(|rule| *rule.pattern() == one.pattern) && !one.is_break_glass() {
-            return Err(rule(
+        if policy.image_rules().iter().any(|rule| *rule.pattern() == one.pattern) && !one.is_break_glass() {
+            return Err(table_error(
                 &place,
                 "the policy has a rule with the same pattern, so the exemption needs `digest` and `until`",
             ));

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 
 use crate::attestation::{MaySign, PublicKey, Signer};
+pub use crate::compat::renamed::policy::builder::*;
 use crate::oci::{Slot, System};
 
 /// A builder that may vote.
@@ -16,7 +17,7 @@ pub struct Builder {
     /// The organisation behind the builder. The quorum counts operators.
     pub operator: String,
     /// The keys and certificate identities that may sign for the builder. There is at least one.
-    pub credentials: Vec<Credential>,
+    pub credentials: Vec<BuilderCredential>,
     /// The name of the `[trust]` table that all credentials are verified with.
     pub trust: String,
     /// The tag suffixes of its votes on registries without the referrers API.
@@ -25,13 +26,13 @@ pub struct Builder {
     /// The systems that it may vote for. `None`: all.
     pub(super) systems: Option<BTreeSet<System>>,
     /// Its organisation, jurisdiction, infrastructure and issuer, as far as the policy names them.
-    pub(super) domains: BTreeMap<Domain, String>,
+    pub(super) domains: BTreeMap<IndependenceDomain, String>,
 }
 
 /// A property in which builders must differ for their votes to count separately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Domain {
+pub enum IndependenceDomain {
     /// The organisation behind a builder. Votes of one operator never count twice.
     Operator,
     /// The organisation that owns or controls the operator.
@@ -47,35 +48,35 @@ pub enum Domain {
 
 /// The properties in which votes must differ: always the operator, and those in `distinct_by`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(try_from = "OneOrMore")]
-pub struct Domains(BTreeSet<Domain>);
+#[serde(try_from = "RawDomains")]
+pub struct IndependenceDomains(BTreeSet<IndependenceDomain>);
 
 #[derive(Deserialize)]
 #[serde(
     untagged,
     expecting = "a domain, or a list of them: operator, organisation, jurisdiction, infrastructure or issuer"
 )]
-enum OneOrMore {
-    One(Domain),
-    More(Vec<Domain>),
+enum RawDomains {
+    One(IndependenceDomain),
+    More(Vec<IndependenceDomain>),
 }
 
 /// A key or certificate identity of a builder, and when it is valid.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Credential {
+pub struct BuilderCredential {
     /// The key, or the certificates that match.
     pub may_sign: MaySign,
     /// Which signed data proves the commit.
-    pub claims: Claims,
+    pub claims: CommitClaimSource,
     /// The verified times at which signatures count.
-    pub window: Window,
+    pub window: ValidityPeriod,
     /// Whether and when the credential was revoked.
     pub revoked: Revocation,
 }
 
 /// A time span. It includes `from` and excludes `until`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Window {
+pub struct ValidityPeriod {
     /// The start, which is part of the window.
     pub from: Option<Timestamp>,
     /// The end, which is no longer part of the window.
@@ -85,7 +86,7 @@ pub struct Window {
 /// Which signed data proves the commit that was built.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Claims {
+pub enum CommitClaimSource {
     /// The certificate. Its repository, commit and ref must equal those of the statement.
     #[default]
     Source,
@@ -106,17 +107,17 @@ pub enum Revocation {
 
 impl Builder {
     /// Whether the `builder.id` of a statement names this builder.
-    pub fn goes_by(&self, id: &str) -> bool {
+    pub fn has_name_or_id(&self, id: &str) -> bool {
         self.name == id || self.ids.contains(id)
     }
 
     /// The credential that made a signature, if it is one of this builder.
-    pub fn credential(&self, signer: &Signer) -> Option<&Credential> {
+    pub fn find_credential(&self, signer: &Signer) -> Option<&BuilderCredential> {
         self.credentials.iter().find(|credential| credential.may_sign.is(signer))
     }
 
     /// Its keys that were not revoked.
-    pub fn keys(&self) -> impl Iterator<Item = &PublicKey> {
+    pub fn unrevoked_keys(&self) -> impl Iterator<Item = &PublicKey> {
         let valid = self.credentials.iter().filter(|credential| credential.revoked == Revocation::Never);
         valid.filter_map(|credential| match &credential.may_sign {
             MaySign::Key(key) => Some(key),
@@ -125,28 +126,28 @@ impl Builder {
     }
 
     /// Whether it may vote for `system`.
-    pub fn builds(&self, system: System) -> bool {
+    pub fn can_vote_for(&self, system: System) -> bool {
         self.systems.as_ref().is_none_or(|systems| systems.contains(&system))
     }
 
     /// Its value for a domain, or `None` if the policy does not state one.
-    pub fn domain(&self, domain: Domain) -> Option<&str> {
+    pub fn domain_value(&self, domain: IndependenceDomain) -> Option<&str> {
         match domain {
-            Domain::Operator => Some(&self.operator),
+            IndependenceDomain::Operator => Some(&self.operator),
             other => self.domains.get(&other).map(String::as_str),
         }
     }
 
     /// Whether it has a credential that is not compromised.
-    pub fn has_voice(&self) -> bool {
+    pub fn has_uncompromised_credential(&self) -> bool {
         self.credentials.iter().any(|credential| credential.revoked != Revocation::Compromised)
     }
 }
 
-impl Credential {
+impl BuilderCredential {
     /// Whether it is limited to a time span, so that a statement needs a verified time.
-    pub fn is_timed(&self) -> bool {
-        self.window != Window::default() || matches!(self.revoked, Revocation::From(_))
+    pub fn needs_verified_time(&self) -> bool {
+        self.window != ValidityPeriod::default() || matches!(self.revoked, Revocation::From(_))
     }
 
     /// The issuer of the certificates. `None` for a key.
@@ -158,7 +159,7 @@ impl Credential {
     }
 }
 
-impl Domain {
+impl IndependenceDomain {
     /// The name in a policy and in output.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -171,14 +172,14 @@ impl Domain {
     }
 }
 
-impl TryFrom<OneOrMore> for Domains {
+impl TryFrom<RawDomains> for IndependenceDomains {
     type Error = &'static str;
 
-    fn try_from(named: OneOrMore) -> Result<Self, Self::Error> {
+    fn try_from(raw: RawDomains) -> Result<Self, Self::Error> {
         let mut domains = Self::default();
-        match named {
-            OneOrMore::One(domain) => domains.0.extend([domain]),
-            OneOrMore::More(list) => {
+        match raw {
+            RawDomains::One(domain) => domains.0.extend([domain]),
+            RawDomains::More(list) => {
                 if list.is_empty() || list.iter().collect::<BTreeSet<_>>().len() < list.len() {
                     return Err("distinct_by: the list is empty, or has a value twice");
                 }
@@ -189,28 +190,28 @@ impl TryFrom<OneOrMore> for Domains {
     }
 }
 
-impl Default for Domains {
+impl Default for IndependenceDomains {
     fn default() -> Self {
-        Self(BTreeSet::from([Domain::Operator]))
+        Self(BTreeSet::from([IndependenceDomain::Operator]))
     }
 }
 
-impl Domains {
+impl IndependenceDomains {
     /// All domains. The operator is the first.
-    pub fn iter(&self) -> impl Iterator<Item = Domain> {
+    pub fn iter(&self) -> impl Iterator<Item = IndependenceDomain> {
         self.0.iter().copied()
     }
 
     /// The domains other than the operator, as text: `jurisdiction and infrastructure`.
-    pub fn besides(&self) -> Option<String> {
-        let named: Vec<_> = self.iter().skip(1).map(Domain::as_str).collect();
+    pub fn describe_extra_domains(&self) -> Option<String> {
+        let named: Vec<_> = self.iter().skip(1).map(IndependenceDomain::as_str).collect();
         (!named.is_empty()).then(|| named.join(" and "))
     }
 }
 
-impl Window {
+impl ValidityPeriod {
     /// Whether both moments are in the window.
-    pub fn holds(&self, earliest: Timestamp, latest: Timestamp) -> bool {
+    pub fn contains_range(&self, earliest: Timestamp, latest: Timestamp) -> bool {
         self.from.is_none_or(|from| from <= earliest) && self.until.is_none_or(|until| latest < until)
     }
 
@@ -222,7 +223,7 @@ impl Window {
 
 impl Revocation {
     /// Whether a statement with this verified time comes too late to count.
-    pub fn covers(self, time: Timestamp) -> bool {
+    pub fn is_revoked_at(self, time: Timestamp) -> bool {
         match self {
             Self::Compromised => true,
             Self::From(from) => time >= from,

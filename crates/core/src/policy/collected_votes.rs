@@ -7,11 +7,11 @@ use jiff::Timestamp;
 use super::builder::Builder;
 use super::candidate::{Candidate, PlatformImage};
 use super::model::{ImageRule, Policy};
-use super::question::{Expected, Purpose};
-use super::tally::{JudgedGroup, Tally};
-use super::verdict::{Cell, Ignored, Status, Waived};
-use super::version::Version;
-use super::vote::{Group, NoVote, ProvenanceVote, Vote};
+use super::question::{ReleaseExpectations, VerdictPurpose};
+use super::tally::{JudgedGroup, PlatformTally};
+use super::verdict::{BuilderCell, IgnoredStatement, VoteStatus, WaivedStatement};
+use super::version::ReleaseVersion;
+use super::vote::{NotAVote, ProvenanceVote, Vote, VoteGroup};
 use crate::attestation::{Attestation, Claim, Commit, Provenance, Rejection};
 use crate::oci::{Digest, Platform, Repository, System};
 use crate::reason::Reason;
@@ -29,14 +29,14 @@ pub(super) struct CollectedVotes<'a> {
     candidate: &'a Candidate,
     images: &'a BTreeMap<Platform, PlatformImage>,
     /// The version that a vote must name to count, if there is one.
-    version: Option<&'a Version>,
+    required_version: Option<&'a ReleaseVersion>,
     pub(super) votes: Vec<Vote<'a>>,
     pub(super) provenances: Vec<ProvenanceVote<'a>>,
     /// Why statements of a builder about a manifest do not count.
-    rejected: BTreeMap<(&'a str, Digest), (Reason, String)>,
+    rejection_reasons: BTreeMap<(&'a str, Digest), (Reason, String)>,
     /// Waived statements. Those of quorate's own type also have their group and system.
-    waived: Vec<(Option<(Group, System)>, Waived)>,
-    ignored: Vec<Ignored>,
+    waived: Vec<(Option<(VoteGroup, System)>, WaivedStatement)>,
+    ignored: Vec<IgnoredStatement>,
 }
 
 /// The facts about one platform from which its row of the verdict is made.
@@ -46,9 +46,9 @@ pub(super) struct RowInput<'a> {
     pub image: Option<&'a PlatformImage>,
     pub system: Option<System>,
     /// The build whose votes the verdict shows.
-    pub reported_group: Option<&'a Group>,
+    pub reported_group: Option<&'a VoteGroup>,
     /// The votes of that build for the platform.
-    pub tally: Option<&'a Tally<'a>>,
+    pub tally: Option<&'a PlatformTally<'a>>,
 }
 
 impl<'a> CollectedVotes<'a> {
@@ -57,45 +57,70 @@ impl<'a> CollectedVotes<'a> {
         rule: &'a ImageRule,
         candidate: &'a Candidate,
         images: &'a BTreeMap<Platform, PlatformImage>,
-        version: Option<&'a Version>,
+        required_version: Option<&'a ReleaseVersion>,
     ) -> Self {
         let (votes, provenances, rejected, waived, ignored) = Default::default();
-        Self { policy, rule, candidate, images, version, votes, provenances, rejected, waived, ignored }
+        Self {
+            policy,
+            rule,
+            candidate,
+            images,
+            required_version,
+            votes,
+            provenances,
+            rejection_reasons: rejected,
+            waived,
+            ignored,
+        }
     }
 
     /// Why a vote with this git ref does not count, if votes must name a version.
-    fn lacks_version(&self, git_ref: Option<&str>) -> Option<(Reason, String)> {
-        let version = self.version?;
-        let named = git_ref.and_then(|git_ref| self.rule.git_tags.version(git_ref));
+    fn find_version_mismatch(&self, git_ref: Option<&str>) -> Option<(Reason, String)> {
+        let version = self.required_version?;
+        let stated_version = git_ref.and_then(|git_ref| self.rule.git_tags.parse_version(git_ref));
         let detail = || format!("it names {}, but the release is {version}", git_ref.unwrap_or("no git ref"));
-        (named.as_ref() != Some(version)).then(|| (Reason::VersionMissing, shortened(detail())))
+        (stated_version.as_ref() != Some(version)).then(|| (Reason::VersionMissing, shortened(detail())))
     }
 
-    fn in_index(&self, manifest: Digest) -> bool {
+    fn is_in_index(&self, manifest: Digest) -> bool {
         self.images.values().any(|image| image.digest == manifest)
     }
 
-    pub(super) fn add(&mut self, attestation: &'a Attestation, now: Timestamp, purpose: &Purpose) {
+    pub(super) fn add_attestation(
+        &mut self,
+        attestation: &'a Attestation,
+        now: Timestamp,
+        purpose: &VerdictPurpose,
+    ) {
         let repository = self.candidate.repository();
         let vote = Vote::new(attestation, self.policy, self.rule, repository, now, Some(purpose));
         match vote {
             Ok(mut vote) => {
                 // It does not count, but it can still be a dissent.
                 let manifest = vote.statement.manifest();
-                if let Some(detail) = self.wrong_system(manifest, Some(vote.statement.build.system)) {
+                if let Some(detail) =
+                    self.describe_system_mismatch(manifest, Some(vote.statement.build.system))
+                {
                     let manifest = Some(manifest);
                     let reason = Reason::SystemMismatch;
-                    self.reject(Some(vote.builder), vote.bundle, manifest, reason, detail.clone());
-                    vote.rejected.get_or_insert((reason, detail));
+                    self.record_rejection(
+                        Some(vote.builder),
+                        vote.bundle_digest,
+                        manifest,
+                        reason,
+                        detail.clone(),
+                    );
+                    vote.rejection.get_or_insert((reason, detail));
                 }
-                vote.rejected =
-                    vote.rejected.or_else(|| self.lacks_version(vote.statement.build.git_ref.as_deref()));
+                vote.rejection = vote
+                    .rejection
+                    .or_else(|| self.find_version_mismatch(vote.statement.build.git_ref.as_deref()));
                 self.votes.push(vote);
             }
-            Err(no) => {
+            Err(not_a_vote) => {
                 let statement = attestation.statement();
-                let of = (Group::of(statement), statement.build.system);
-                self.add_no_vote(no, attestation, statement.manifest(), Some(of));
+                let group_and_system = (VoteGroup::from_statement(statement), statement.build.system);
+                self.add_non_vote(not_a_vote, attestation, statement.manifest(), Some(group_and_system));
             }
         }
     }
@@ -105,29 +130,29 @@ impl<'a> CollectedVotes<'a> {
         &mut self,
         attestation: &'a Attestation<Provenance>,
         now: Timestamp,
-        purpose: &Purpose,
+        purpose: &VerdictPurpose,
     ) {
         let repository = self.candidate.repository();
         let Provenance { manifest, system, .. } = attestation.statement();
         match ProvenanceVote::new(attestation, self.policy, self.rule, repository, now, Some(purpose)) {
             Ok(mut provenance) => {
-                if let Some(detail) = self.wrong_system(*manifest, *system) {
+                if let Some(detail) = self.describe_system_mismatch(*manifest, *system) {
                     let reason = Reason::SystemMismatch;
-                    self.reject(
+                    self.record_rejection(
                         Some(provenance.builder),
-                        provenance.bundle,
+                        provenance.bundle_digest,
                         Some(*manifest),
                         reason,
                         detail.clone(),
                     );
-                    provenance.rejected.get_or_insert((reason, detail));
+                    provenance.rejection.get_or_insert((reason, detail));
                 }
-                provenance.rejected = provenance
-                    .rejected
-                    .or_else(|| self.lacks_version(provenance.statement.git_ref.as_deref()));
+                provenance.rejection = provenance
+                    .rejection
+                    .or_else(|| self.find_version_mismatch(provenance.statement.git_ref.as_deref()));
                 self.provenances.push(provenance);
             }
-            Err(no) => self.add_no_vote(no, attestation, *manifest, None),
+            Err(not_a_vote) => self.add_non_vote(not_a_vote, attestation, *manifest, None),
         }
     }
 
@@ -137,8 +162,8 @@ impl<'a> CollectedVotes<'a> {
     /// Otherwise one builder could choose, with its own statement, which build the provenance of another
     /// builder supports.
     pub(super) fn reject_ambiguous_provenances(&mut self) {
-        let mut builds: BTreeMap<(&Repository, &Commit), BTreeSet<&Group>> = BTreeMap::new();
-        let groups: Vec<Group> = self.votes.iter().map(Vote::group).collect();
+        let mut builds: BTreeMap<(&Repository, &Commit), BTreeSet<&VoteGroup>> = BTreeMap::new();
+        let groups: Vec<VoteGroup> = self.votes.iter().map(Vote::group).collect();
         for group in &groups {
             builds.entry((&group.name, &group.commit)).or_default().insert(group);
         }
@@ -147,46 +172,54 @@ impl<'a> CollectedVotes<'a> {
             let builds = builds.get(&(name, commit));
             let first_and_last =
                 builds.filter(|all| all.len() > 1).and_then(|all| all.first().zip(all.last()));
-            let places = self.images.values().filter(|image| image.digest == *manifest).count();
+            let platform_count = self.images.values().filter(|image| image.digest == *manifest).count();
             let detail = match first_and_last {
                 Some((one, other)) => format!("it could belong to {one}, or to {other}"),
-                None if system.is_none() && places > 1 => {
-                    format!("it names no system, and the index has the manifest for {places} platforms")
+                None if system.is_none() && platform_count > 1 => {
+                    format!(
+                        "it names no system, and the index has the manifest for {platform_count} platforms"
+                    )
                 }
                 None => continue,
             };
-            provenance.rejected.get_or_insert((Reason::UnboundAmbiguous, detail));
+            provenance.rejection.get_or_insert((Reason::UnboundAmbiguous, detail));
         }
     }
 
     /// Records why a statement is not a vote.
-    fn add_no_vote<S>(
+    fn add_non_vote<S>(
         &mut self,
-        no: NoVote<'a>,
+        not_a_vote: NotAVote<'a>,
         attestation: &Attestation<S>,
         manifest: Digest,
-        of: Option<(Group, System)>,
+        group_and_system: Option<(VoteGroup, System)>,
     ) {
-        if let (Reason::Waived, Some(builder)) = (no.reason, no.builder) {
-            let waived = Waived {
+        if let (Reason::Waived, Some(builder)) = (not_a_vote.reason, not_a_vote.builder) {
+            let waived = WaivedStatement {
                 statement: attestation.payload(),
                 builder: builder.name.clone(),
                 manifest,
-                detail: no.detail.clone(),
+                detail: not_a_vote.detail.clone(),
             };
-            self.waived.push((of, waived));
+            self.waived.push((group_and_system, waived));
         }
-        self.reject(no.builder, attestation.bundle(), Some(manifest), no.reason, no.detail);
+        self.record_rejection(
+            not_a_vote.builder,
+            attestation.bundle(),
+            Some(manifest),
+            not_a_vote.reason,
+            not_a_vote.detail,
+        );
     }
 
     /// Whether all votes that `hear_all` requires exist, for every platform of the index.
-    pub(super) fn all_builders_voted(
+    pub(super) fn have_all_builders_voted(
         &self,
-        group: &Group,
+        group: &VoteGroup,
         judged: &JudgedGroup<'_>,
-        expected: &Expected,
+        expected: &ReleaseExpectations,
     ) -> bool {
-        self.images.keys().filter(|platform| expected.includes(platform)).all(|platform| {
+        self.images.keys().filter(|platform| expected.includes_platform(platform)).all(|platform| {
             let system = System::for_platform(platform);
             let must_still_vote =
                 |builder| system.is_none_or(|system| self.must_still_vote(builder, system, group, judged));
@@ -202,24 +235,28 @@ impl<'a> CollectedVotes<'a> {
         &self,
         builder: &Builder,
         system: System,
-        group: &Group,
+        group: &VoteGroup,
         judged: &JudgedGroup<'_>,
     ) -> bool {
-        let spoke = judged
+        let has_voted = judged
             .tallies
             .get(&system.platform())
             .is_some_and(|tally| tally.results.contains_key(builder.name.as_str()));
-        let waived = || {
+        let is_waived = || {
             self.waived.iter().any(|(of, waived)| {
                 of.as_ref().is_some_and(|(of, on)| of == group && *on == system)
                     && waived.builder == builder.name
             })
         };
-        self.rule.hear_all && builder.has_voice() && builder.builds(system) && !spoke && !waived()
+        self.rule.hear_all
+            && builder.has_uncompromised_credential()
+            && builder.can_vote_for(system)
+            && !has_voted
+            && !is_waived()
     }
 
     /// The detail if a statement is about a manifest of the index, but names the system of another one.
-    fn wrong_system(&self, manifest: Digest, system: Option<System>) -> Option<String> {
+    fn describe_system_mismatch(&self, manifest: Digest, system: Option<System>) -> Option<String> {
         let system = system?;
         // The index may have one manifest for two variants, if its configuration leaves the variant open.
         let platforms: Vec<&Platform> = self
@@ -229,29 +266,29 @@ impl<'a> CollectedVotes<'a> {
             .map(|image| &image.platform)
             .collect();
         let first = platforms.first()?;
-        let fits = platforms.iter().any(|platform| **platform == system.platform());
-        (!fits).then(|| format!("the statement is for {system}, the manifest for {first}"))
+        let is_matching = platforms.iter().any(|platform| **platform == system.platform());
+        (!is_matching).then(|| format!("the statement is for {system}, the manifest for {first}"))
     }
 
     /// Adds votes for images that the index does not have to the ignored statements, except for those of the
     /// reported group.
-    pub(super) fn ignore_other_builds(&mut self, shown: Option<&Group>) {
-        let others = self.votes.iter().filter(|vote| shown != Some(&vote.group()));
-        let others = others.filter(|vote| !self.in_index(vote.statement.manifest()));
+    pub(super) fn ignore_other_builds(&mut self, reported_group: Option<&VoteGroup>) {
+        let others = self.votes.iter().filter(|vote| reported_group != Some(&vote.group()));
+        let others = others.filter(|vote| !self.is_in_index(vote.statement.manifest()));
         let ignored: Vec<_> = others
-            .map(|vote| Ignored {
-                bundle: vote.bundle,
+            .map(|vote| IgnoredStatement {
+                bundle: vote.bundle_digest,
                 manifest: Some(vote.statement.manifest()),
                 reason: Reason::OtherManifest,
                 detail: self.describe_other_image(vote),
             })
             .collect();
         self.ignored.extend(ignored);
-        let elsewhere =
-            self.provenances.iter().filter(|provenance| !self.in_index(provenance.statement.manifest));
-        let ignored: Vec<_> = elsewhere
-            .map(|provenance| Ignored {
-                bundle: provenance.bundle,
+        let other_provenances =
+            self.provenances.iter().filter(|provenance| !self.is_in_index(provenance.statement.manifest));
+        let ignored: Vec<_> = other_provenances
+            .map(|provenance| IgnoredStatement {
+                bundle: provenance.bundle_digest,
                 manifest: Some(provenance.statement.manifest),
                 reason: Reason::OtherManifest,
                 detail: provenance.to_string(),
@@ -269,8 +306,8 @@ impl<'a> CollectedVotes<'a> {
     }
 
     /// The waived and the ignored statements, sorted and without duplicates.
-    pub(super) fn into_waived_and_ignored(self) -> (Vec<Waived>, Vec<Ignored>) {
-        let mut waived: Vec<Waived> = self.waived.into_iter().map(|(_, waived)| waived).collect();
+    pub(super) fn into_waived_and_ignored(self) -> (Vec<WaivedStatement>, Vec<IgnoredStatement>) {
+        let mut waived: Vec<WaivedStatement> = self.waived.into_iter().map(|(_, waived)| waived).collect();
         waived.sort();
         waived.dedup();
         let mut ignored = self.ignored;
@@ -282,14 +319,14 @@ impl<'a> CollectedVotes<'a> {
     /// Adds a statement that could not be verified. It is shown for the builder that its signature names, and
     /// never counts.
     pub(super) fn add_rejection(&mut self, rejection: &Rejection) {
-        let builder = rejection.signer.as_ref().and_then(|signer| self.policy.builder(signer));
+        let builder = rejection.signer.as_ref().and_then(|signer| self.policy.find_builder(signer));
         let Rejection { bundle, manifest, reason, detail, .. } = rejection.clone();
-        self.reject(builder, bundle, manifest, reason, detail);
+        self.record_rejection(builder, bundle, manifest, reason, detail);
     }
 
     /// Keeps one reason for each builder and manifest, which does not depend on the order of the statements.
     /// Statements of unknown builders, or about other images, are ignored.
-    fn reject(
+    fn record_rejection(
         &mut self,
         builder: Option<&'a Builder>,
         bundle: Digest,
@@ -299,27 +336,27 @@ impl<'a> CollectedVotes<'a> {
     ) {
         let detail = shortened(detail);
         match (builder, manifest) {
-            (Some(builder), Some(manifest)) if self.in_index(manifest) => {
+            (Some(builder), Some(manifest)) if self.is_in_index(manifest) => {
                 let new = (reason, detail);
                 let key = (builder.name.as_str(), manifest);
-                let kept = self.rejected.entry(key).or_insert_with(|| new.clone());
+                let kept = self.rejection_reasons.entry(key).or_insert_with(|| new.clone());
                 if new < *kept {
                     *kept = new;
                 }
             }
-            _ => self.ignored.push(Ignored { bundle, manifest, reason, detail }),
+            _ => self.ignored.push(IgnoredStatement { bundle, manifest, reason, detail }),
         }
     }
 
     /// How a builder counts for one platform.
-    pub(super) fn cell(
+    pub(super) fn build_verdict_cell(
         &self,
         builder: &Builder,
         RowInput { image, system, reported_group, tally }: RowInput<'_>,
         must_still_vote: bool,
         is_expected: &dyn Fn(&Commit) -> bool,
-    ) -> Cell {
-        let cell = |status, reason: Option<Reason>, detail: Option<String>| Cell {
+    ) -> BuilderCell {
+        let new_cell = |status, reason: Option<Reason>, detail: Option<String>| BuilderCell {
             builder: builder.name.clone(),
             operator: builder.operator.clone(),
             status,
@@ -327,30 +364,31 @@ impl<'a> CollectedVotes<'a> {
             reason,
             content: None,
             statements: BTreeMap::new(),
-            able: builder.has_voice() && system.is_none_or(|system| builder.builds(system)),
+            able: builder.has_uncompromised_credential()
+                && system.is_none_or(|system| builder.can_vote_for(system)),
         };
         let result = tally.and_then(|tally| tally.results.get(builder.name.as_str()));
         // For a platform that the index does not have, only a dissent or conflicting votes are shown.
-        if let Some(result) = result.filter(|result| image.is_some() || result.contradicts()) {
+        if let Some(result) = result.filter(|result| image.is_some() || result.is_dissent_or_conflict()) {
             let detail = result.detail.clone();
             let statements = tally.and_then(|tally| tally.statements.get(builder.name.as_str()));
-            return Cell {
+            return BuilderCell {
                 content: result.content,
                 statements: statements.cloned().unwrap_or_default(),
-                ..cell(result.status, result.reason, detail)
+                ..new_cell(result.status, result.reason, detail)
             };
         }
         let Some(image) = image else {
-            return cell(Status::Missing, None, None);
+            return new_cell(VoteStatus::Missing, None, None);
         };
-        let elsewhere = self.votes.iter().filter(|vote| {
+        let other_group_votes = self.votes.iter().filter(|vote| {
             vote.builder.name == builder.name
                 && vote.statement.manifest() == image.digest
                 && Some(vote.statement.build.system) == system
         });
         // The newest group is shown, so that the order of the statements does not matter.
         if let Some((group, disputes)) =
-            elsewhere.map(|v| (v.group(), v.statement.claim != Claim::Build)).max()
+            other_group_votes.map(|v| (v.group(), v.statement.claim != Claim::Build)).max()
         {
             let reason =
                 if is_expected(&group.commit) { Reason::OtherGroup } else { Reason::CommitUnexpected };
@@ -362,46 +400,50 @@ impl<'a> CollectedVotes<'a> {
             };
             let other = reported_group
                 .filter(|_| reason == Reason::OtherGroup)
-                .map(|reported| group.differs_from(reported));
+                .map(|reported| group.describe_differences(reported));
             let other = other.unwrap_or_default();
-            return cell(Status::Rejected, Some(reason), Some(format!("{other}{claim}{group}{must_vote}")));
+            return new_cell(
+                VoteStatus::Rejected,
+                Some(reason),
+                Some(format!("{other}{claim}{group}{must_vote}")),
+            );
         }
         // A provenance without a judged tally lacks full votes to support.
-        let elsewhere = self.provenances.iter().filter(|provenance| {
+        let uncounted_provenances = self.provenances.iter().filter(|provenance| {
             provenance.builder.name == builder.name
                 && provenance.statement.manifest == image.digest
                 && provenance.statement.system.is_none_or(|own| Some(own) == system)
         });
         if let Some((description, commit)) =
-            elsewhere.map(|one| (one.to_string(), &one.statement.commit)).max()
+            uncounted_provenances.map(|one| (one.to_string(), &one.statement.commit)).max()
         {
             let reason = match tally {
                 _ if !is_expected(commit) => Reason::CommitUnexpected,
                 Some(_) => Reason::OtherGroup,
                 None => Reason::UnboundAlone,
             };
-            return cell(Status::Rejected, Some(reason), Some(description));
+            return new_cell(VoteStatus::Rejected, Some(reason), Some(description));
         }
-        match self.rejected.get(&(builder.name.as_str(), image.digest)) {
+        match self.rejection_reasons.get(&(builder.name.as_str(), image.digest)) {
             Some((Reason::Waived, detail)) => {
-                cell(Status::Waived, Some(Reason::Waived), Some(detail.clone()))
+                new_cell(VoteStatus::Waived, Some(Reason::Waived), Some(detail.clone()))
             }
-            Some((reason, detail)) => cell(Status::Rejected, Some(*reason), Some(detail.clone())),
-            None => match self.named_by_another(builder, image.digest) {
+            Some((reason, detail)) => new_cell(VoteStatus::Rejected, Some(*reason), Some(detail.clone())),
+            None => match self.find_signer_using_name(builder, image.digest) {
                 Some(signer) => {
                     let detail = format!("a vote that names this builder was signed by {:?}", signer.name);
-                    cell(Status::Rejected, Some(Reason::BuilderClaim), Some(detail))
+                    new_cell(VoteStatus::Rejected, Some(Reason::BuilderClaim), Some(detail))
                 }
-                None if must_still_vote => cell(Status::Missing, Some(Reason::BuilderSilent), None),
-                None => cell(Status::Missing, None, None),
+                None if must_still_vote => new_cell(VoteStatus::Missing, Some(Reason::BuilderSilent), None),
+                None => new_cell(VoteStatus::Missing, None, None),
             },
         }
     }
 
     /// Another builder that signed with this builder's name. This happens if a CI job uses the wrong key.
-    fn named_by_another(&self, builder: &Builder, manifest: Digest) -> Option<&'a Builder> {
-        let about = self.votes.iter().filter(|vote| vote.statement.manifest() == manifest);
-        let named = about.filter(|vote| builder.goes_by(&vote.statement.build.builder));
+    fn find_signer_using_name(&self, builder: &Builder, manifest: Digest) -> Option<&'a Builder> {
+        let manifest_votes = self.votes.iter().filter(|vote| vote.statement.manifest() == manifest);
+        let named = manifest_votes.filter(|vote| builder.has_name_or_id(&vote.statement.build.builder));
         named
             .map(|vote| vote.builder)
             .filter(|other| other.name != builder.name)

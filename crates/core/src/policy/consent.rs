@@ -4,14 +4,15 @@ use jiff::Timestamp;
 
 use super::builder::Builder;
 use super::model::{ImageRule, Policy};
-use super::question::Evidence;
-use super::vote::{Group, ProvenanceVote, Vote};
+use super::question::ImageEvidence;
+use super::vote::{ProvenanceVote, Vote, VoteGroup};
 use crate::attestation::{Claim, Provenance, Statement};
+pub use crate::compat::renamed::policy::consent::*;
 use crate::oci::Repository;
 
 /// A statement about an image.
 #[derive(Debug, Clone)]
-pub enum Said {
+pub enum AnyStatement {
     /// A statement of quorate's own type.
     Build(Statement),
     /// A statement of another type, such as SLSA provenance.
@@ -21,18 +22,19 @@ pub enum Said {
 /// Whether the policy would count `statement` together with a vote of another operator than that of `builder`.
 ///
 /// `evidence` has the verified statements about the same image of `repository`. Their age does not matter.
-pub fn is_shared(
+pub fn is_confirmed_by_other_operator(
     policy: &Policy,
     repository: &Repository,
-    (builder, said): (&str, &Said),
-    evidence: &Evidence,
+    (builder, statement): (&str, &AnyStatement),
+    evidence: &ImageEvidence,
     now: Timestamp,
 ) -> bool {
-    let known = policy.builders().iter().find(|known| known.name == builder);
-    let is_other_operator = |by: &Builder| known.is_none_or(|known| known.operator != by.operator);
-    let mut rules = policy.rules(repository).into_iter();
+    let signing_builder = policy.builders().iter().find(|signing_builder| signing_builder.name == builder);
+    let is_other_operator =
+        |other: &Builder| signing_builder.is_none_or(|known| known.operator != other.operator);
+    let mut rules = policy.rules_for_repository(repository).into_iter();
     let context = ConfirmationInput { policy, repository, evidence, now };
-    rules.any(|rule| is_shared_under(rule, context, said, &is_other_operator))
+    rules.any(|rule| is_confirmed_under_rule(rule, context, statement, &is_other_operator))
 }
 
 /// The verified statements about an image of a repository, with the policy and the time by which they are judged.
@@ -40,41 +42,41 @@ pub fn is_shared(
 struct ConfirmationInput<'a> {
     policy: &'a Policy,
     repository: &'a Repository,
-    evidence: &'a Evidence,
+    evidence: &'a ImageEvidence,
     now: Timestamp,
 }
 
-fn is_shared_under(
+fn is_confirmed_under_rule(
     rule: &ImageRule,
     ConfirmationInput { policy, repository, evidence, now }: ConfirmationInput<'_>,
-    said: &Said,
+    statement: &AnyStatement,
     is_other_operator: &dyn Fn(&Builder) -> bool,
 ) -> bool {
     let attestations = evidence.attestations.iter();
     let all_votes: Vec<Vote<'_>> =
         attestations.filter_map(|one| Vote::new(one, policy, rule, repository, now, None).ok()).collect();
     let mut votes =
-        all_votes.iter().filter(|vote| vote.rejected.is_none() && is_other_operator(vote.builder));
-    let own = match said {
-        Said::Build(own) => own,
+        all_votes.iter().filter(|vote| vote.rejection.is_none() && is_other_operator(vote.builder));
+    let own = match statement {
+        AnyStatement::Build(own) => own,
         // It only adds to votes that state a content.
-        Said::Other(own) => {
+        AnyStatement::Other(own) => {
             return votes.any(|vote| {
                 vote.statement.claim == Claim::Build
                     && vote.statement.manifest() == own.manifest
-                    && own.joins(&vote.group())
+                    && own.matches_group(&vote.group())
             });
         }
     };
-    let (group, content) = (Group::of(own), rule.agree.part(own.build.content));
+    let (group, content) = (VoteGroup::from_statement(own), rule.agree.compared_part(own.build.content));
     let is_dissent = |statement: &Statement| statement.claim != Claim::Build;
-    let agrees = |vote: &Vote<'_>| {
+    let is_agreeing = |vote: &Vote<'_>| {
         let theirs = vote.statement;
         (theirs.manifest(), is_dissent(theirs)) == (own.manifest(), is_dissent(own))
             && vote.group() == group
-            && rule.agree.part(theirs.build.content) == content
+            && rule.agree.compared_part(theirs.build.content) == content
     };
-    if votes.any(agrees) {
+    if votes.any(is_agreeing) {
         return true;
     }
     // A provenance does not name its build, so it only confirms a build that is the only one of its commit.
@@ -88,9 +90,9 @@ fn is_shared_under(
     is_only_build
         && !is_dissent(own)
         && others.any(|other| {
-            other.rejected.is_none()
+            other.rejection.is_none()
                 && is_other_operator(other.builder)
                 && other.statement.manifest == own.manifest()
-                && other.statement.joins(&group)
+                && other.statement.matches_group(&group)
         })
 }

@@ -6,19 +6,19 @@ use std::num::NonZeroU32;
 use jiff::Timestamp;
 
 use super::approval::{Approval, ReportedCommit};
-use super::builder::Domains;
+use super::builder::IndependenceDomains;
 use super::candidate::{Candidate, PlatformImage, Refusal};
 use super::collected_votes::{CollectedVotes, RowInput};
-use super::commits::{CommitSet, explain_mismatch};
+use super::commits::{CommitSet, refusal_for_tag_mismatch};
 use super::model::{ImageDigests, ImageRule, Policy, ReleaseIdentity};
 use super::platforms::PlatformRules;
-use super::question::{Evidence, Expected, Purpose};
-use super::stated_facts::{JudgedCommit, StatedFacts, main_git_ref, unparsed_git_tag};
-use super::tag::Bar;
-use super::tally::{JudgedGroup, Rank, judge};
-use super::verdict::{Outcome, PlatformRow, Verdict};
-use super::version::Version;
-use super::vote::{Group, ProvenanceVote, Vote};
+use super::question::{ImageEvidence, ReleaseExpectations, VerdictPurpose};
+use super::stated_facts::{CommitFactFinder, JudgedCommit, find_unparsed_git_tag, main_git_ref};
+use super::tag::RequiredQuorum;
+use super::tally::{GroupOutcome, JudgedGroup, judge_group};
+use super::verdict::{PlatformRow, Verdict, VerdictOutcome};
+use super::version::ReleaseVersion;
+use super::vote::{ProvenanceVote, Vote, VoteGroup};
 use crate::attestation::Commit;
 use crate::oci::{Digest, Platform, Tag};
 use crate::reason::Reason;
@@ -30,102 +30,111 @@ use crate::reason::Reason;
 pub fn decide(
     policy: &Policy,
     candidate: &Candidate,
-    evidence: &Evidence,
+    evidence: &ImageEvidence,
     now: Timestamp,
-    expected: &Expected,
+    expected: &ReleaseExpectations,
 ) -> Verdict {
-    Question { policy, candidate, evidence, now, expected }.decide(ExtraRequirements::default())
+    DecisionInput { policy, candidate, evidence, now, expected }.decide(ExtraRequirements::default())
 }
 
 /// The arguments of [`decide`].
 #[doc(hidden)]
 #[derive(Clone, Copy)]
-pub struct Question<'a> {
+pub struct DecisionInput<'a> {
     pub policy: &'a Policy,
     pub candidate: &'a Candidate,
-    pub evidence: &'a Evidence,
+    pub evidence: &'a ImageEvidence,
     pub now: Timestamp,
-    pub expected: &'a Expected,
+    pub expected: &'a ReleaseExpectations,
 }
 
 /// Requirements in addition to those of the policy and the caller.
 #[derive(Clone, Copy, Default)]
 pub(super) struct ExtraRequirements<'a> {
     /// A higher quorum than the tags require.
-    pub bar: Option<&'a Bar>,
+    pub quorum: Option<&'a RequiredQuorum>,
     /// The version that a vote must name to count.
-    pub version: Option<&'a Version>,
+    pub version: Option<&'a ReleaseVersion>,
     /// The commit that must have the quorum, or its first digits.
     pub commit: Option<&'a str>,
     /// The commit to report if it has the quorum, or its first digits.
     pub preferred_commit: Option<&'a str>,
 }
 
-impl Question<'_> {
+impl DecisionInput<'_> {
     pub(super) fn decide(&self, extra: ExtraRequirements<'_>) -> Verdict {
         let Self { policy, candidate, expected, .. } = *self;
-        let rules = policy.rules_for(candidate.repository(), expected.tags());
+        let rules = policy.rules_for_tags(candidate.repository(), expected.named_tags());
         let verdicts = rules.into_iter().map(|rule| self.decide_by_rule(rule, extra));
         // `max_by_key` returns the last of several equal verdicts. Reversed, that is the first rule.
-        verdicts.rev().max_by_key(Verdict::nearness).unwrap_or_else(|| {
-            let (_, mut refusals) = candidate.images(None);
+        verdicts.rev().max_by_key(Verdict::rule_match_score).unwrap_or_else(|| {
+            let (_, mut refusals) = candidate.check_platform_images(None);
             let detail = format!("the policy has no rule for `{}`", candidate.repository());
             refusals.insert(0, Refusal { reason: Reason::NoRule, detail });
-            new_verdict(policy, candidate, Outcome::Refused, refusals)
+            new_verdict(policy, candidate, VerdictOutcome::Refused, refusals)
         })
     }
 
     fn decide_by_rule(&self, rule: &ImageRule, extra: ExtraRequirements<'_>) -> Verdict {
         let Self { policy, candidate, expected, .. } = *self;
-        let (images, mut refusals) = candidate.images(Some(rule));
+        let (images, mut refusals) = candidate.check_platform_images(Some(rule));
         let platforms = PlatformRules::new(rule, candidate, &images, expected);
-        refusals.extend(platforms.refusals(&images));
+        refusals.extend(platforms.find_refusals(&images));
 
-        let bar = required_quorum(rule, expected, extra.bar);
-        let need = bar.quorum.get() as usize;
+        let required = highest_required_quorum(rule, expected, extra.quorum);
+        let required_operators = required.quorum.get() as usize;
         let mut collected = self.collect_votes(rule, &images, extra.version);
         let is_expected = |commit: &Commit| {
             expected.commit.as_ref().is_none_or(|expected| expected == commit)
                 && extra.commit.is_none_or(|digits| commit.as_str().starts_with(digits))
         };
-        let commits = judge_commits(&collected, &images, &platforms, need, expected, &is_expected);
+        let commits =
+            judge_commits(&collected, &images, &platforms, required_operators, expected, &is_expected);
 
         // `--environment` may name the environment that the policy requires anyway.
         let is_raised =
-            |raised: &NonZeroU32| expected.purpose != Purpose::Verify || *raised > rule.run.quorum;
-        let raised = expected.quorum.filter(is_raised);
-        let facts = StatedFacts { rule, images: &images, need, raised, raised_for_refs: raised };
+            |raised: &NonZeroU32| expected.purpose != VerdictPurpose::Verify || *raised > rule.run.quorum;
+        let raised_quorum = expected.quorum.filter(is_raised);
+        let facts = CommitFactFinder {
+            rule,
+            images: &images,
+            release_quorum: required_operators,
+            raised_quorum,
+            raised_quorum_for_refs: raised_quorum,
+        };
         let mut approved = facts.approved_commits(&commits);
-        let tag_check = expected.tag.as_ref().map(|tag| TagCheck::new(tag, facts, &commits, expected));
-        let reported = select_commit(&commits, &facts, &approved, tag_check.as_ref(), expected, extra);
+        let tag_check =
+            expected.tag.as_ref().map(|tag| VerifiedTagCheck::new(tag, facts, &commits, expected));
+        let reported =
+            select_reported_commit(&commits, &facts, &approved, tag_check.as_ref(), expected, extra);
 
-        let has_quorum = reported.is_some_and(|commit| commit.votes.rank == Rank::Met);
+        let has_quorum = reported.is_some_and(|commit| commit.votes.outcome == GroupOutcome::Met);
         let release = identify_release(candidate.digest(), &images, if has_quorum { &commits } else { &[] });
         let withdrawals = policy.explain_withdrawal(&[rule], &release);
         refusals.extend(withdrawals.into_iter().map(|detail| Refusal { reason: Reason::Withdrawn, detail }));
 
-        let outcome = match reported.map(|commit| (commit, commit.votes.rank)) {
-            None | Some((_, Rank::Short)) => Outcome::Short,
-            Some((_, Rank::Dissent)) => Outcome::Dissent,
-            Some((_, Rank::Equivocation)) => Outcome::Equivocation,
-            Some((commit, Rank::PlatformMissing)) => {
-                refusals.extend(platforms.refusals_since(commit.group.sequence));
-                Outcome::Refused
+        let outcome = match reported.map(|commit| (commit, commit.votes.outcome)) {
+            None | Some((_, GroupOutcome::Short)) => VerdictOutcome::Short,
+            Some((_, GroupOutcome::Dissent)) => VerdictOutcome::Dissent,
+            Some((_, GroupOutcome::Equivocation)) => VerdictOutcome::Equivocation,
+            Some((commit, GroupOutcome::PlatformMissing)) => {
+                refusals.extend(platforms.refusals_for_sequence(commit.group.sequence));
+                VerdictOutcome::Refused
             }
-            Some((commit, Rank::Met)) => {
-                refusals.extend(tag_check.and_then(|check| check.refusal(&commit.group)));
-                if !platforms.is_whole() {
+            Some((commit, GroupOutcome::Met)) => {
+                refusals.extend(tag_check.and_then(|check| check.find_refusal(&commit.group)));
+                if !platforms.covers_all_platforms() {
                     approved.rules.clear();
                 }
-                let is_promotion = matches!(expected.purpose, Purpose::Promote(_));
-                Outcome::Met(Approval {
+                let is_promotion = matches!(expected.purpose, VerdictPurpose::Promote(_));
+                VerdictOutcome::Met(Approval {
                     repository: candidate.repository().clone(),
                     digest: candidate.digest(),
-                    policy: policy.digest(),
-                    bar: bar.clone(),
-                    reported: describe_commit(commit, &facts),
-                    approved,
-                    pending: if is_promotion {
+                    policy_digest: policy.digest(),
+                    required_quorum: required.clone(),
+                    reported_commit: to_reported_commit(commit, &facts),
+                    approved_commits: approved,
+                    pending_commits: if is_promotion {
                         facts.pending_commits(&commits)
                     } else {
                         CommitSet::default()
@@ -133,15 +142,15 @@ impl Question<'_> {
                 })
             }
         };
-        let outcome = if refusals.is_empty() { outcome } else { Outcome::Refused };
+        let outcome = if refusals.is_empty() { outcome } else { VerdictOutcome::Refused };
 
         let mut verdict = new_verdict(policy, candidate, outcome, refusals);
-        verdict.environment = bar.environment;
+        verdict.environment = required.environment;
         verdict.distinct_by = rule.distinct_by.clone();
         verdict.group = reported.map(|commit| commit.group.clone());
         verdict.git_ref = reported.and_then(|commit| main_git_ref(&facts.stated_refs(&commit.votes)));
         let judged = reported.map(|commit| (&commit.group, &commit.votes));
-        verdict.platforms = platform_rows(policy, &collected, &facts, &platforms, judged, &is_expected);
+        verdict.platforms = build_platform_rows(policy, &collected, &facts, &platforms, judged, &is_expected);
         collected.ignore_other_builds(verdict.group.as_ref());
         (verdict.waived, verdict.ignored) = collected.into_waived_and_ignored();
         verdict
@@ -152,12 +161,12 @@ impl Question<'_> {
         &'a self,
         rule: &'a ImageRule,
         images: &'a BTreeMap<Platform, PlatformImage>,
-        version: Option<&'a Version>,
+        version: Option<&'a ReleaseVersion>,
     ) -> CollectedVotes<'a> {
         let Self { policy, candidate, evidence, now, expected } = *self;
         let mut collected = CollectedVotes::new(policy, rule, candidate, images, version);
         for attestation in &evidence.attestations {
-            collected.add(attestation, now, &expected.purpose);
+            collected.add_attestation(attestation, now, &expected.purpose);
         }
         for attestation in &evidence.provenances {
             collected.add_provenance(attestation, now, &expected.purpose);
@@ -171,31 +180,36 @@ impl Question<'_> {
 }
 
 /// The highest of the quorums that the rule, the caller and `stricter` require.
-fn required_quorum(rule: &ImageRule, expected: &Expected, stricter: Option<&Bar>) -> Bar {
-    let least = rule.bar(&expected.purpose);
-    let bar = stricter.filter(|bar| bar.quorum > least.quorum).unwrap_or(least);
-    let quorum = expected.quorum.map_or(bar.quorum, |raised| raised.max(bar.quorum));
+fn highest_required_quorum(
+    rule: &ImageRule,
+    expected: &ReleaseExpectations,
+    stricter: Option<&RequiredQuorum>,
+) -> RequiredQuorum {
+    let rule_quorum = rule.required_quorum(&expected.purpose);
+    let required = stricter.filter(|required| required.quorum > rule_quorum.quorum).unwrap_or(rule_quorum);
+    let quorum = expected.quorum.map_or(required.quorum, |raised| raised.max(required.quorum));
     // The environment of the caller is only reported if it determines the quorum.
-    let named = expected.environment.as_ref();
-    let named = named.filter(|_| quorum > bar.quorum || expected.purpose == Purpose::Verify);
-    Bar { quorum, environment: named.or(bar.environment.as_ref()).cloned() }
+    let caller_environment = expected.environment.as_ref();
+    let caller_environment =
+        caller_environment.filter(|_| quorum > required.quorum || expected.purpose == VerdictPurpose::Verify);
+    RequiredQuorum { quorum, environment: caller_environment.or(required.environment.as_ref()).cloned() }
 }
 
 /// How each builder counts for each platform.
-fn platform_rows(
+fn build_platform_rows(
     policy: &Policy,
     collected: &CollectedVotes<'_>,
-    facts: &StatedFacts<'_>,
+    facts: &CommitFactFinder<'_>,
     platforms: &PlatformRules<'_>,
-    judged: Option<(&Group, &JudgedGroup<'_>)>,
+    judged: Option<(&VoteGroup, &JudgedGroup<'_>)>,
     is_expected: &dyn Fn(&Commit) -> bool,
 ) -> Vec<PlatformRow> {
-    let StatedFacts { images, need, .. } = *facts;
+    let CommitFactFinder { images, release_quorum: need, .. } = *facts;
     let no_tallies = BTreeMap::new();
     let tallies = judged.map_or(&no_tallies, |(_, judged)| &judged.tallies);
     let sequence = judged.map(|(group, _)| group.sequence);
     let mut rows = Vec::new();
-    for (platform, system) in platforms.rows(images, tallies, sequence) {
+    for (platform, system) in platforms.platforms_to_report(images, tallies, sequence) {
         let image = images.get(&platform);
         let tally = tallies.get(&platform);
         let row = RowInput { image, system, reported_group: judged.map(|(group, _)| group), tally };
@@ -206,14 +220,14 @@ fn platform_rows(
                 let must_still_vote = judged.zip(system).is_some_and(|((group, judged), system)| {
                     collected.must_still_vote(builder, system, group, judged)
                 });
-                collected.cell(builder, row, must_still_vote, is_expected)
+                collected.build_verdict_cell(builder, row, must_still_vote, is_expected)
             })
             .collect();
         rows.push(PlatformRow {
             platform,
             system,
             digest: image.map(|image| image.digest),
-            have: tally.map_or(0, |tally| tally.have),
+            have: tally.map_or(0, |tally| tally.agreeing_operators),
             need,
             cells,
         });
@@ -226,11 +240,11 @@ fn judge_commits<'a>(
     collected: &'a CollectedVotes<'_>,
     images: &BTreeMap<Platform, PlatformImage>,
     platforms: &PlatformRules<'_>,
-    need: usize,
-    expected: &Expected,
+    required_operators: usize,
+    expected: &ReleaseExpectations,
     is_expected: &dyn Fn(&Commit) -> bool,
 ) -> Vec<JudgedCommit<'a>> {
-    let mut groups: BTreeMap<Group, Vec<&Vote<'_>>> = BTreeMap::new();
+    let mut groups: BTreeMap<VoteGroup, Vec<&Vote<'_>>> = BTreeMap::new();
     for vote in &collected.votes {
         groups.entry(vote.group()).or_default().push(vote);
     }
@@ -242,17 +256,19 @@ fn judge_commits<'a>(
     for (group, votes) in groups {
         let provenances = provenances.get(&group.commit).into_iter().flatten().copied();
         let provenances: Vec<&ProvenanceVote<'_>> =
-            provenances.filter(|provenance| provenance.statement.joins(&group)).collect();
-        let is_requested = |platform: &Platform| expected.includes(platform);
-        let mut votes = judge(&votes, &provenances, images, need, collected.rule, &is_requested);
-        let has_all_builders = collected.all_builders_voted(&group, &votes, expected);
-        let has_all_platforms = platforms.missing_since(group.sequence).next().is_none();
-        let is_undisputed =
-            matches!(votes.rank, Rank::Met | Rank::Short) && has_all_builders && has_all_platforms;
-        votes.rank = match votes.rank {
-            Rank::Met if !has_all_builders => Rank::Short,
+            provenances.filter(|provenance| provenance.statement.matches_group(&group)).collect();
+        let is_requested = |platform: &Platform| expected.includes_platform(platform);
+        let mut votes =
+            judge_group(&votes, &provenances, images, required_operators, collected.rule, &is_requested);
+        let has_all_builders = collected.have_all_builders_voted(&group, &votes, expected);
+        let has_all_platforms = platforms.missing_for_sequence(group.sequence).next().is_none();
+        let is_undisputed = matches!(votes.outcome, GroupOutcome::Met | GroupOutcome::Short)
+            && has_all_builders
+            && has_all_platforms;
+        votes.outcome = match votes.outcome {
+            GroupOutcome::Met if !has_all_builders => GroupOutcome::Short,
             // Only a quorum proves the sequence. A single builder could state any.
-            Rank::Met if !has_all_platforms => Rank::PlatformMissing,
+            GroupOutcome::Met if !has_all_platforms => GroupOutcome::PlatformMissing,
             rank => rank,
         };
         commits.push(JudgedCommit { is_expected: is_expected(&group.commit), group, votes, is_undisputed });
@@ -275,73 +291,89 @@ struct CommitPriority {
 /// If several commits have the quorum, it is the preferred commit, or else the commit that decides most of the tags, or
 /// else the newest. Commits that only need full votes come before commits that also need provenances. Without a quorum,
 /// the commit that comes closest is reported.
-fn select_commit<'c, 'v>(
+fn select_reported_commit<'c, 'v>(
     commits: &'c [JudgedCommit<'v>],
-    facts: &StatedFacts<'_>,
+    facts: &CommitFactFinder<'_>,
     approved: &CommitSet,
-    tag_check: Option<&TagCheck<'_>>,
-    expected: &Expected,
+    tag_check: Option<&VerifiedTagCheck<'_>>,
+    expected: &ReleaseExpectations,
     extra: ExtraRequirements<'_>,
 ) -> Option<&'c JudgedCommit<'v>> {
     let tags: Vec<Tag> = match &expected.purpose {
-        Purpose::Verify => Vec::new(),
-        Purpose::Promote(tags) if tags.is_empty() => {
+        VerdictPurpose::Verify => Vec::new(),
+        VerdictPurpose::Promote(tags) if tags.is_empty() => {
             let is_within_quorum = |tag: &Tag| {
-                approved.rule(tag).is_some_and(|rule| rule.bar.quorum.get() as usize <= facts.need)
+                approved
+                    .rule_for_tag(tag)
+                    .is_some_and(|rule| rule.bar.quorum.get() as usize <= facts.release_quorum)
             };
             approved.derived_tags().into_iter().filter(is_within_quorum).collect()
         }
-        Purpose::Promote(_) | Purpose::Leave(_) => expected.tags().to_vec(),
+        VerdictPurpose::Promote(_) | VerdictPurpose::Leave(_) => expected.named_tags().to_vec(),
     };
-    let deciding: Vec<&Group> =
-        tags.iter().filter_map(|tag| Some(approved.best_expected(tag).ok()?.group)).collect();
-    let merit = |JudgedCommit { group, votes, .. }: &JudgedCommit<'_>| CommitPriority {
-        fits_verified_tag: tag_check.is_none_or(|check| check.refusal(group).is_none()),
+    let deciding_groups: Vec<&VoteGroup> =
+        tags.iter().filter_map(|tag| Some(approved.best_expected_position(tag).ok()?.group)).collect();
+    let priority = |JudgedCommit { group, votes, .. }: &JudgedCommit<'_>| CommitPriority {
+        fits_verified_tag: tag_check.is_none_or(|check| check.find_refusal(group).is_none()),
         is_preferred: extra.preferred_commit.is_some_and(|digits| group.commit.as_str().starts_with(digits)),
-        decided_tags: deciding.iter().filter(|deciding| **deciding == group).count(),
-        is_sequence_confirmed: facts.have_quorum(votes, facts.need, |vote| vote.ordered),
+        decided_tags: deciding_groups.iter().filter(|deciding| **deciding == group).count(),
+        is_sequence_confirmed: facts
+            .is_stated_by_quorum(votes, facts.release_quorum, |vote| vote.states_sequence),
     };
     // `max_by_key` returns the last of several equal commits, which is the newest.
     commits.iter().filter(|commit| commit.is_expected).max_by_key(|commit| {
-        let rank = commit.votes.rank;
-        (rank, (rank == Rank::Met).then(|| merit(commit)), commit.votes.agreeing())
+        let rank = commit.votes.outcome;
+        (
+            rank,
+            (rank == GroupOutcome::Met).then(|| priority(commit)),
+            commit.votes.agreeing_operators_if_short(),
+        )
     })
 }
 
-fn describe_commit(commit: &JudgedCommit<'_>, facts: &StatedFacts<'_>) -> ReportedCommit {
+fn to_reported_commit(commit: &JudgedCommit<'_>, facts: &CommitFactFinder<'_>) -> ReportedCommit {
     let JudgedCommit { group, votes, .. } = commit;
     let refs = facts.confirmed_refs(votes);
     ReportedCommit {
         group: group.clone(),
-        ordered: facts.have_quorum(votes, facts.need, |vote| vote.ordered),
-        version: facts.confirmed_versions(votes, facts.need).pop(),
+        is_sequence_confirmed: facts
+            .is_stated_by_quorum(votes, facts.release_quorum, |vote| vote.states_sequence),
+        version: facts.confirmed_versions(votes, facts.release_quorum).pop(),
         git_ref: main_git_ref(&refs),
-        unparsed_git_tag: unparsed_git_tag(&refs),
-        counted: votes.counted_votes(facts.images).map(|vote| vote.input.clone()).collect(),
+        unparsed_git_tag: find_unparsed_git_tag(&refs),
+        counted_statements: votes
+            .counted_votes(facts.images)
+            .map(|vote| vote.summary_input.clone())
+            .collect(),
     }
 }
 
 /// Checks whether the policy allows the tag in a verified reference to name the image.
-struct TagCheck<'a> {
+struct VerifiedTagCheck<'a> {
     tag: &'a Tag,
     commits: CommitSet,
 }
 
-impl<'a> TagCheck<'a> {
-    fn new(tag: &'a Tag, facts: StatedFacts<'_>, commits: &[JudgedCommit<'_>], expected: &Expected) -> Self {
+impl<'a> VerifiedTagCheck<'a> {
+    fn new(
+        tag: &'a Tag,
+        facts: CommitFactFinder<'_>,
+        commits: &[JudgedCommit<'_>],
+        expected: &ReleaseExpectations,
+    ) -> Self {
         let mut images = facts.images.clone();
-        images.retain(|platform, _| expected.includes(platform));
+        images.retain(|platform, _| expected.includes_platform(platform));
         // For git refs, the quorum that applied when the tag was moved is enough.
-        let facts = StatedFacts { images: &images, raised_for_refs: None, ..facts };
+        let facts = CommitFactFinder { images: &images, raised_quorum_for_refs: None, ..facts };
         Self { tag, commits: facts.approved_commits(commits) }
     }
 
     /// Why the tag cannot name this commit. A pre-release is not refused: `latest` may have been moved to it by hand.
-    fn refusal(&self, group: &Group) -> Option<Refusal> {
+    fn find_refusal(&self, group: &VoteGroup) -> Option<Refusal> {
         self.commits
-            .position_of(group, self.tag)
+            .position_of_group(group, self.tag)
             .err()
-            .and_then(|why| explain_mismatch(why, self.tag, &self.commits))
+            .and_then(|why| refusal_for_tag_mismatch(why, self.tag, &self.commits))
     }
 }
 
@@ -356,7 +388,7 @@ fn identify_release<'a>(
         manifest: image.digest,
         config: image.config_digest,
     });
-    let approved = commits.iter().filter(|commit| commit.votes.rank == Rank::Met);
+    let approved = commits.iter().filter(|commit| commit.votes.outcome == GroupOutcome::Met);
     ReleaseIdentity {
         index,
         images: images.collect(),
@@ -364,17 +396,22 @@ fn identify_release<'a>(
     }
 }
 
-fn new_verdict(policy: &Policy, candidate: &Candidate, outcome: Outcome, refusals: Vec<Refusal>) -> Verdict {
+fn new_verdict(
+    policy: &Policy,
+    candidate: &Candidate,
+    outcome: VerdictOutcome,
+    refusals: Vec<Refusal>,
+) -> Verdict {
     Verdict {
         repository: candidate.repository().clone(),
         digest: candidate.digest(),
         policy: policy.digest(),
         outcome,
-        refusals: refusals.into_iter().map(Refusal::shortened).collect(),
+        refusals: refusals.into_iter().map(Refusal::with_truncated_detail).collect(),
         group: None,
         git_ref: None,
         environment: None,
-        distinct_by: Domains::default(),
+        distinct_by: IndependenceDomains::default(),
         waived: Vec::new(),
         platforms: Vec::new(),
         ignored: Vec::new(),

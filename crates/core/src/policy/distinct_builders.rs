@@ -2,16 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::builder::{Builder, Domains};
+use super::builder::{Builder, IndependenceDomains};
 
 /// The maximum number of builders if they must differ in more than two domains. All combinations are tried.
 pub(super) const MAX_BUILDERS_COMPARED: usize = 16;
 
 /// The size of the largest set of builders in which no two have the same value for any domain. Builders
 /// without a value for one of the domains do not count.
-pub(super) fn max_distinct<'a>(builders: impl Iterator<Item = &'a Builder>, distinct_by: &Domains) -> usize {
-    let voice = |builder: &'a Builder| distinct_by.iter().map(|domain| builder.domain(domain)).collect();
-    max_without_shared_value(&builders.filter_map(voice).collect())
+pub(super) fn count_distinct_builders<'a>(
+    builders: impl Iterator<Item = &'a Builder>,
+    distinct_by: &IndependenceDomains,
+) -> usize {
+    let domain_values =
+        |builder: &'a Builder| distinct_by.iter().map(|domain| builder.domain_value(domain)).collect();
+    max_without_shared_value(&builders.filter_map(domain_values).collect())
 }
 
 /// The size of the largest set of rows in which no two have the same value in any column. All rows have the
@@ -19,35 +23,39 @@ pub(super) fn max_distinct<'a>(builders: impl Iterator<Item = &'a Builder>, dist
 fn max_without_shared_value(rows: &BTreeSet<Vec<&str>>) -> usize {
     match rows.first().map_or(0, Vec::len) {
         0 | 1 => rows.len(),
-        2 => max_matching(rows.iter().filter_map(|row| Some((*row.first()?, *row.get(1)?)))),
+        2 => max_matching_size(rows.iter().filter_map(|row| Some((*row.first()?, *row.get(1)?)))),
         // The policy is refused if a platform that it names has more builders. Votes for other platforms do
         // not count.
         _ if rows.len() > MAX_BUILDERS_COMPARED => 0,
-        _ => search(&rows.iter().collect::<Vec<_>>(), &mut Vec::new(), 0),
+        _ => search_distinct_rows(&rows.iter().collect::<Vec<_>>(), &mut Vec::new(), 0),
     }
 }
 
 /// Tries all combinations, and skips those that cannot exceed `best`.
-fn search<'a>(rows: &[&'a Vec<&'a str>], chosen: &mut Vec<&'a Vec<&'a str>>, best: usize) -> usize {
+fn search_distinct_rows<'a>(
+    rows: &[&'a Vec<&'a str>],
+    chosen: &mut Vec<&'a Vec<&'a str>>,
+    best: usize,
+) -> usize {
     let best = best.max(chosen.len());
     let Some((row, rest)) = rows.split_first() else { return best };
     if chosen.len() + rows.len() <= best {
         return best;
     }
-    let shares = |other: &&Vec<&str>| row.iter().zip(other.iter()).any(|(one, other)| one == other);
-    let with = if chosen.iter().any(shares) {
+    let shares_value = |other: &&Vec<&str>| row.iter().zip(other.iter()).any(|(one, other)| one == other);
+    let best_with_row = if chosen.iter().any(shares_value) {
         best
     } else {
         chosen.push(row);
-        let with = search(rest, chosen, best);
+        let best_with_row = search_distinct_rows(rest, chosen, best);
         chosen.pop();
-        with
+        best_with_row
     };
-    search(rest, chosen, with)
+    search_distinct_rows(rest, chosen, best_with_row)
 }
 
 /// The size of a maximum matching between the values of two columns, found with augmenting paths.
-fn max_matching<'a>(rows: impl Iterator<Item = (&'a str, &'a str)>) -> usize {
+fn max_matching_size<'a>(rows: impl Iterator<Item = (&'a str, &'a str)>) -> usize {
     let mut domains: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (operator, domain) in rows {
         domains.entry(operator).or_default().push(domain);
@@ -70,11 +78,11 @@ fn assign_domain<'a>(
         if !visited.insert(domain) {
             continue;
         }
-        let free = match assigned.get(domain).copied() {
+        let is_free = match assigned.get(domain).copied() {
             None => true,
             Some(holder) => assign_domain(holder, domains, assigned, visited),
         };
-        if free {
+        if is_free {
             assigned.insert(domain, operator);
             return true;
         }

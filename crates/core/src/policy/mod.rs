@@ -31,7 +31,6 @@ pub mod consent;
 pub(crate) mod decision;
 mod distinct_builders;
 pub(crate) mod model;
-pub(crate) mod moment;
 pub mod moves;
 pub(crate) mod parser;
 #[doc(hidden)]
@@ -49,6 +48,7 @@ pub mod requested_quorum;
 mod stated_facts;
 pub mod tag;
 mod tally;
+pub(crate) mod time_values;
 pub mod verdict;
 pub mod version;
 pub mod vote;
@@ -63,16 +63,19 @@ mod second_model;
 #[cfg(test)]
 mod vectors;
 
-pub use builder::{Builder, Domain, Domains};
+pub use builder::{Builder, IndependenceDomain, IndependenceDomains};
 pub use candidate::{Candidate, Refusal};
 pub use decision::decide;
-pub use model::{Agreement, Anchor, Contract, ImageRule, Policy, TrustRule, TrustSource, Waiver};
+pub use model::{
+    AgreementLevel, ContractRule, ImageRule, Policy, ReleaseLogRule, TrustRule, TrustedRootSource, Waiver,
+};
 pub use parser::error::PolicyError;
-pub use question::{Evidence, Expected, Purpose};
-pub use tag::{Bar, Feed, Glob, TagKind, TagRule};
-pub use verdict::{Approval, Cell, Outcome, PlatformRow, Status, Verdict};
-pub use weak::{WeakSpot, weak_spots};
+pub use question::{ImageEvidence, ReleaseExpectations, VerdictPurpose};
+pub use tag::{BuildFilter, Glob, RequiredQuorum, TagKind, TagRule};
+pub use verdict::{Approval, BuilderCell, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
+pub use weak::{WeakSpot, find_weak_spots};
 #[doc(hidden)]
-pub use {approval::SearchScope, decision::Question};
+pub use {approval::TagSearchScope, decision::DecisionInput};
 
 pub use crate::compat::policy::*;
+pub use crate::compat::renamed::policy::root::*;

@@ -3,20 +3,21 @@
 use jiff::Timestamp;
 
 use super::candidate::Candidate;
-use super::commits::{Position, explain_mismatch};
+use super::commits::{ReleasePosition, refusal_for_tag_mismatch};
 use super::decision::decide;
 use super::model::Policy;
-use super::question::{Evidence, Expected};
+use super::question::{ImageEvidence, ReleaseExpectations};
 use super::tag::{TagKind, TagMismatch};
 use super::verdict::{Approval, Verdict};
-use super::version::Version;
+use super::version::ReleaseVersion;
 use crate::attestation::Commit;
+pub use crate::compat::renamed::policy::moves::*;
 use crate::oci::{Digest, Tag};
 use crate::reason::Reason;
 
 /// What a tag names before it moves.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Before {
+pub enum CurrentTagTarget {
     /// The tag does not exist.
     Absent,
     /// The tag already names the approved digest.
@@ -30,7 +31,7 @@ pub enum Before {
         /// The commit of the release.
         commit: Commit,
         /// The version that counts for the tag, if the quorum states one.
-        version: Option<Version>,
+        version: Option<ReleaseVersion>,
     },
     /// The tag names a release that the policy has withdrawn. It may move to any other release.
     Withdrawn {
@@ -57,7 +58,7 @@ pub enum Before {
 
 /// Moves that the caller permits in addition to the rules.
 #[derive(Debug, Clone, Default)]
-pub struct Allowances {
+pub struct MoveAllowances {
     /// Permits a forward-only tag to move back.
     pub rollback: bool,
     /// Permits a forward-only tag to move away from this digest, although it is not approved.
@@ -66,7 +67,7 @@ pub struct Allowances {
 
 /// What the caller expects a tag to name before it moves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Old {
+pub enum ExpectedTagTarget {
     /// No expectation. Only the rules decide.
     #[default]
     Any,
@@ -78,7 +79,7 @@ pub enum Old {
 
 /// The move of a tag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Move {
+pub enum TagMove {
     /// The tag does not exist yet, and will be created.
     Create,
     /// The tag names another digest, and will be replaced.
@@ -91,9 +92,9 @@ pub enum Move {
     Keep,
 }
 
-impl Move {
+impl TagMove {
     /// The permission that the caller had to give for this move, as in output and JSON.
-    pub fn allowed(self) -> Option<&'static str> {
+    pub fn required_allowance(self) -> Option<&'static str> {
         match self {
             Self::Rollback => Some("rollback"),
             Self::Adopt => Some("adopt"),
@@ -102,43 +103,47 @@ impl Move {
     }
 }
 
-impl Before {
+impl CurrentTagTarget {
     /// What `tag` names, and the verdict on it. If the registry has deleted some images of a release, the others
     /// show which release it is.
     #[doc(hidden)]
-    pub fn find(
+    pub fn judge_tagged_image(
         policy: &Policy,
         candidate: &Candidate,
-        evidence: &Evidence,
+        evidence: &ImageEvidence,
         now: Timestamp,
         tag: &Tag,
     ) -> (Self, Verdict) {
-        let leaving = Expected::leaving(tag);
-        let verdict = decide(policy, candidate, evidence, now, &leaving);
-        let deleted = verdict.refusals.iter().filter(|refusal| refusal.reason == Reason::ChildAbsent).count();
-        let found = if deleted == 0 || deleted < verdict.refusals.len() {
-            Self::of(&verdict, tag)
-        } else if deleted == candidate.manifests().len() {
+        let expected = ReleaseExpectations::for_tagged_release(tag);
+        let verdict = decide(policy, candidate, evidence, now, &expected);
+        let deleted_count =
+            verdict.refusals.iter().filter(|refusal| refusal.reason == Reason::ChildAbsent).count();
+        let found = if deleted_count == 0 || deleted_count < verdict.refusals.len() {
+            Self::from_verdict(&verdict, tag)
+        } else if deleted_count == candidate.manifest_descriptors().len() {
             Self::Deleted { digest: verdict.digest }
         } else {
-            Self::of(&decide(policy, &candidate.without_deleted(), evidence, now, &leaving), tag)
+            Self::from_verdict(
+                &decide(policy, &candidate.ignoring_deleted_children(), evidence, now, &expected),
+                tag,
+            )
         };
         (found, verdict)
     }
 
     /// What `tag` names, given the verdict on the image that it names now.
-    pub fn of(verdict: &Verdict, tag: &Tag) -> Self {
+    pub fn from_verdict(verdict: &Verdict, tag: &Tag) -> Self {
         let digest = verdict.digest;
         if verdict.refusals.iter().any(|refusal| refusal.reason == Reason::Withdrawn) {
             return Self::Withdrawn { digest };
         }
         let Some(approval) = verdict.approval() else { return Self::Other { digest } };
-        let (group, version) = match approval.position(tag) {
+        let (group, version) = match approval.position_for_tag(tag) {
             Ok(position) if position.is_comparable() => (position.group, position.version.cloned()),
-            Err(TagMismatch::Feed | TagMismatch::Version) => return Self::Misplaced { digest },
+            Err(TagMismatch::BuildFilter | TagMismatch::Version) => return Self::Misplaced { digest },
             // `verify` accepts a pre-release that was tagged by hand. It counts as a build without a version.
-            Err(TagMismatch::Prerelease | TagMismatch::NoRule) if approval.is_ordered() => {
-                (&approval.reported.group, None)
+            Err(TagMismatch::Prerelease | TagMismatch::NoRule) if approval.is_sequence_confirmed() => {
+                (&approval.reported_commit.group, None)
             }
             _ => return Self::Other { digest },
         };
@@ -147,7 +152,7 @@ impl Before {
 
     /// The digest that the tag names, if it is not the approved one.
     #[doc(hidden)]
-    pub fn digest(&self) -> Option<Digest> {
+    pub fn other_digest(&self) -> Option<Digest> {
         match self {
             Self::Absent | Self::Same => None,
             Self::Release { digest, .. }
@@ -166,36 +171,38 @@ impl Before {
 ///
 /// # Errors
 /// The reason and its detail, if the tag must not move.
-pub fn plan(
+pub fn plan_tag_move(
     approval: &Approval,
     tag: &Tag,
     kind: TagKind,
-    before: &Before,
-    expected: Old,
-    allow: &Allowances,
-) -> Result<Move, (Reason, String)> {
+    current: &CurrentTagTarget,
+    expected: ExpectedTagTarget,
+    allowances: &MoveAllowances,
+) -> Result<TagMove, (Reason, String)> {
     let expected = match expected {
-        Old::Any => before.digest(),
-        Old::Absent => None,
-        Old::Is(digest) => Some(digest),
+        ExpectedTagTarget::Any => current.other_digest(),
+        ExpectedTagTarget::Absent => None,
+        ExpectedTagTarget::Is(digest) => Some(digest),
     };
-    let position = approval.position(tag);
+    let position = approval.position_for_tag(tag);
     // This also applies if the tag already names the release. `verify` would refuse that tag.
-    if let Some(refusal) = position.err().and_then(|why| explain_mismatch(why, tag, &approval.approved)) {
+    if let Some(refusal) =
+        position.err().and_then(|why| refusal_for_tag_mismatch(why, tag, &approval.approved_commits))
+    {
         return Err((refusal.reason, refusal.detail));
     }
-    if *before == Before::Same {
-        return Ok(Move::Keep);
+    if *current == CurrentTagTarget::Same {
+        return Ok(TagMove::Keep);
     }
-    if before.digest() != expected {
+    if current.other_digest() != expected {
         let describe = |digest: Option<Digest>| digest.map_or("nothing".to_owned(), |d| d.to_string());
-        let (now, expected) = (describe(before.digest()), describe(expected));
+        let (now, expected) = (describe(current.other_digest()), describe(expected));
         return Err((
             Reason::TagUnexpected,
             format!("`{tag}` names {now}, but was expected to name {expected}"),
         ));
     }
-    let ours = match position {
+    let new_release = match position {
         Ok(position) => position,
         Err(TagMismatch::NoRule) => approval.reported_position(kind),
         Err(_) => {
@@ -203,46 +210,59 @@ pub fn plan(
             return Err((Reason::TagPrerelease, format!("this release is {version}")));
         }
     };
-    let Some(digest) = before.digest() else { return Ok(Move::Create) };
-    match before {
+    let Some(digest) = current.other_digest() else { return Ok(TagMove::Create) };
+    match current {
         _ if kind == TagKind::Immutable => Err((Reason::TagImmutable, format!("`{tag}` names {digest}"))),
-        Before::Other { .. } if allow.adopt == Some(digest) => Ok(Move::Adopt),
-        Before::Other { .. } => Err((Reason::TagUnverified, format!("`{tag}` names {digest}"))),
-        Before::Release { sequence, commit, version, .. } => {
-            let theirs = TaggedRelease { digest, sequence: *sequence, commit, version: version.as_ref() };
+        CurrentTagTarget::Other { .. } if allowances.adopt == Some(digest) => Ok(TagMove::Adopt),
+        CurrentTagTarget::Other { .. } => Err((Reason::TagUnverified, format!("`{tag}` names {digest}"))),
+        CurrentTagTarget::Release { sequence, commit, version, .. } => {
+            let tagged_release =
+                CurrentlyTaggedRelease { digest, sequence: *sequence, commit, version: version.as_ref() };
             let order = match kind {
-                TagKind::Newest => check_newest(tag, &ours, &theirs),
-                _ => check_forward(tag, &ours, &theirs),
+                TagKind::Newest => check_is_newest(tag, &new_release, &tagged_release),
+                _ => check_moves_forward(tag, &new_release, &tagged_release),
             };
             order
-                .map(|()| Move::Replace)
-                .or_else(|why| if allow.rollback { Ok(Move::Rollback) } else { Err(why) })
+                .map(|()| TagMove::Replace)
+                .or_else(|why| if allowances.rollback { Ok(TagMove::Rollback) } else { Err(why) })
         }
-        _ => Ok(Move::Replace),
+        _ => Ok(TagMove::Replace),
     }
 }
 
 /// The release that a tag names before it moves.
-struct TaggedRelease<'a> {
+struct CurrentlyTaggedRelease<'a> {
     digest: Digest,
     sequence: u64,
     commit: &'a Commit,
-    version: Option<&'a Version>,
+    version: Option<&'a ReleaseVersion>,
 }
 
 /// Checks that our release is not older, by version and then by sequence.
-fn check_newest(tag: &Tag, ours: &Position<'_>, theirs: &TaggedRelease<'_>) -> Result<(), (Reason, String)> {
-    if ours.version == theirs.version && !ours.ordered && ours.group.commit != *theirs.commit {
+fn check_is_newest(
+    tag: &Tag,
+    new_release: &ReleasePosition<'_>,
+    tagged_release: &CurrentlyTaggedRelease<'_>,
+) -> Result<(), (Reason, String)> {
+    if new_release.version == tagged_release.version
+        && !new_release.is_sequence_confirmed
+        && new_release.group.commit != *tagged_release.commit
+    {
         // Neither release is known to be newer.
-        let detail =
-            format!("`{tag}` names {}; too few votes state the sequence of this release", theirs.digest);
+        let detail = format!(
+            "`{tag}` names {}; too few votes state the sequence of this release",
+            tagged_release.digest
+        );
         return Err((Reason::TagUnordered, detail));
     }
-    let (ours, theirs) = ((ours.version, ours.group.sequence), (theirs.version, theirs.sequence));
+    let (ours, theirs) = (
+        (new_release.version, new_release.group.sequence),
+        (tagged_release.version, tagged_release.sequence),
+    );
     if ours >= theirs {
         return Ok(());
     }
-    let describe = |(version, sequence): (Option<&Version>, u64)| match version {
+    let describe = |(version, sequence): (Option<&ReleaseVersion>, u64)| match version {
         Some(version) => version.to_string(),
         None => format!("a release of sequence {sequence} without a version"),
     };
@@ -250,14 +270,20 @@ fn check_newest(tag: &Tag, ours: &Position<'_>, theirs: &TaggedRelease<'_>) -> R
 }
 
 /// Checks that our release has a higher sequence, or is another build of the same commit.
-fn check_forward(tag: &Tag, ours: &Position<'_>, theirs: &TaggedRelease<'_>) -> Result<(), (Reason, String)> {
-    let TaggedRelease { digest, sequence, commit, .. } = *theirs;
-    if ours.ordered && ours.group.sequence > sequence || ours.group.commit == *commit {
+fn check_moves_forward(
+    tag: &Tag,
+    new_release: &ReleasePosition<'_>,
+    tagged_release: &CurrentlyTaggedRelease<'_>,
+) -> Result<(), (Reason, String)> {
+    let CurrentlyTaggedRelease { digest, sequence, commit, .. } = *tagged_release;
+    if new_release.is_sequence_confirmed && new_release.group.sequence > sequence
+        || new_release.group.commit == *commit
+    {
         return Ok(());
     }
     let current = format!("`{tag}` names {digest} of sequence {sequence}");
-    Err(if ours.ordered {
-        (Reason::TagBackwards, format!("{current}; this release has {}", ours.group.sequence))
+    Err(if new_release.is_sequence_confirmed {
+        (Reason::TagBackwards, format!("{current}; this release has {}", new_release.group.sequence))
     } else {
         (Reason::TagUnordered, format!("{current}; too few votes state the sequence of this release"))
     })
@@ -266,86 +292,114 @@ fn check_forward(tag: &Tag, ours: &Position<'_>, theirs: &TaggedRelease<'_>) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::Bar;
+    use crate::policy::RequiredQuorum;
     use crate::policy::approval::ReportedCommit;
-    use crate::policy::commits::{CommitFacts, CommitSet, RuleFacts};
-    use crate::policy::tag::default_rules;
-    use crate::policy::version::GitTags;
-    use crate::policy::vote::Group;
+    use crate::policy::commits::{CommitFacts, CommitSet, TagRuleFacts};
+    use crate::policy::tag::default_tag_rules;
+    use crate::policy::version::GitTagTemplate;
+    use crate::policy::vote::VoteGroup;
 
     /// An approval of one commit, under the default tag rules.
-    fn approval_of(version: &str, sequence: u64, ordered: bool) -> Approval {
+    fn approval_with_version(version: &str, sequence: u64, is_sequence_confirmed: bool) -> Approval {
         let repository: crate::oci::Repository = "ghcr.io/acme/app".parse().unwrap();
         let commit = "a".repeat(40).parse().unwrap();
-        let group = Group { sequence, commit, name: repository.clone(), source: None, target: None };
-        let bar = Bar { quorum: std::num::NonZeroU32::MIN, environment: None };
-        let versions: Vec<Version> = Version::parse(version).into_iter().collect();
-        let rules = default_rules(&bar, &GitTags::default());
-        let facts =
-            RuleFacts { feed_matches: true, ordered, versions: versions.clone(), nameable_versions: None };
+        let group = VoteGroup { sequence, commit, name: repository.clone(), source: None, target: None };
+        let bar = RequiredQuorum { quorum: std::num::NonZeroU32::MIN, environment: None };
+        let versions: Vec<ReleaseVersion> = ReleaseVersion::parse(version).into_iter().collect();
+        let rules = default_tag_rules(&bar, &GitTagTemplate::default());
+        let facts = TagRuleFacts {
+            passes_build_filter: true,
+            is_sequence_confirmed,
+            versions: versions.clone(),
+            nameable_versions: None,
+        };
         let by_rule = vec![Some(facts); rules.len()];
-        let commits = vec![CommitFacts { group: group.clone(), is_expected: true, versions, by_rule }];
+        let commits =
+            vec![CommitFacts { group: group.clone(), is_expected: true, versions, facts_by_rule: by_rule }];
         Approval {
             repository,
             digest: Digest::of(format!("{version} {sequence}").as_bytes()),
-            policy: Digest::of(b"policy"),
-            bar,
-            reported: ReportedCommit {
+            policy_digest: Digest::of(b"policy"),
+            required_quorum: bar,
+            reported_commit: ReportedCommit {
                 group,
-                ordered,
-                version: Version::parse(version),
+                is_sequence_confirmed,
+                version: ReleaseVersion::parse(version),
                 git_ref: None,
                 unparsed_git_tag: None,
-                counted: std::collections::BTreeSet::new(),
+                counted_statements: std::collections::BTreeSet::new(),
             },
-            approved: CommitSet { rules, commits },
-            pending: CommitSet::default(),
+            approved_commits: CommitSet { rules, commits },
+            pending_commits: CommitSet::default(),
         }
     }
 
-    fn approval() -> Approval {
-        approval_of("", 10, true)
+    fn sample_approval() -> Approval {
+        approval_with_version("", 10, true)
     }
 
-    fn moved(kind: TagKind, before: &Before, allow: &Allowances) -> Result<Move, Reason> {
-        expecting(Old::Any, kind, before, allow)
+    fn plan_move(
+        kind: TagKind,
+        before: &CurrentTagTarget,
+        allow: &MoveAllowances,
+    ) -> Result<TagMove, Reason> {
+        plan_move_expecting(ExpectedTagTarget::Any, kind, before, allow)
     }
 
-    fn expecting(old: Old, kind: TagKind, before: &Before, allow: &Allowances) -> Result<Move, Reason> {
-        plan(&approval(), &"x".parse().unwrap(), kind, before, old, allow).map_err(|(reason, _)| reason)
+    fn plan_move_expecting(
+        old: ExpectedTagTarget,
+        kind: TagKind,
+        before: &CurrentTagTarget,
+        allow: &MoveAllowances,
+    ) -> Result<TagMove, Reason> {
+        plan_tag_move(&sample_approval(), &"x".parse().unwrap(), kind, before, old, allow)
+            .map_err(|(reason, _)| reason)
     }
 
-    fn release(sequence: u64, commit: &str) -> Before {
+    fn tagged_release(sequence: u64, commit: &str) -> CurrentTagTarget {
         let commit = commit.repeat(40).parse().unwrap();
-        Before::Release { digest: Digest::of(b"old"), sequence, commit, version: None }
+        CurrentTagTarget::Release { digest: Digest::of(b"old"), sequence, commit, version: None }
     }
 
     #[test]
     fn a_tag_that_is_absent_or_correct_is_always_allowed() {
         for kind in [TagKind::Immutable, TagKind::Forward] {
-            assert_eq!(moved(kind, &Before::Absent, &Allowances::default()), Ok(Move::Create));
-            assert_eq!(moved(kind, &Before::Same, &Allowances::default()), Ok(Move::Keep));
+            assert_eq!(
+                plan_move(kind, &CurrentTagTarget::Absent, &MoveAllowances::default()),
+                Ok(TagMove::Create)
+            );
+            assert_eq!(
+                plan_move(kind, &CurrentTagTarget::Same, &MoveAllowances::default()),
+                Ok(TagMove::Keep)
+            );
         }
     }
 
     #[test]
     fn an_immutable_tag_never_moves() {
-        let all = Allowances { rollback: true, adopt: Some(Digest::of(b"old")) };
-        for before in [release(1, "b"), Before::Other { digest: Digest::of(b"old") }] {
-            assert_eq!(moved(TagKind::Immutable, &before, &all), Err(Reason::TagImmutable));
+        let all = MoveAllowances { rollback: true, adopt: Some(Digest::of(b"old")) };
+        for before in [tagged_release(1, "b"), CurrentTagTarget::Other { digest: Digest::of(b"old") }] {
+            assert_eq!(plan_move(TagKind::Immutable, &before, &all), Err(Reason::TagImmutable));
         }
     }
 
     /// Promotes releases one after the other, given by version and sequence. Returns the one that the tag
     /// names at the end.
-    fn ends_on(tag: &str, order: &[(&str, u64)]) -> (String, u64) {
+    fn promote_in_order(tag: &str, order: &[(&str, u64)]) -> (String, u64) {
         let tag = tag.parse().unwrap();
-        let mut before = Before::Absent;
+        let mut before = CurrentTagTarget::Absent;
         for (version, sequence) in order {
-            let approval = approval_of(version, *sequence, true);
-            match plan(&approval, &tag, TagKind::Newest, &before, Old::Any, &Allowances::default()) {
+            let approval = approval_with_version(version, *sequence, true);
+            match plan_tag_move(
+                &approval,
+                &tag,
+                TagKind::Newest,
+                &before,
+                ExpectedTagTarget::Any,
+                &MoveAllowances::default(),
+            ) {
                 Ok(_) => {
-                    before = Before::Release {
+                    before = CurrentTagTarget::Release {
                         digest: approval.digest(),
                         sequence: *sequence,
                         commit: approval.commit().clone(),
@@ -356,17 +410,18 @@ mod tests {
                 Err((reason, detail)) => panic!("{reason}: {detail}"),
             }
         }
-        let Before::Release { sequence, version, .. } = before else { panic!("{before:?}") };
+        let CurrentTagTarget::Release { sequence, version, .. } = before else { panic!("{before:?}") };
         (version.map(|version| version.to_string()).unwrap_or_default(), sequence)
     }
 
     #[test]
     fn latest_ends_on_the_newest_release_in_any_order_of_jobs() {
-        fn orders<T: Copy>(of: &[T]) -> Vec<Vec<T>> {
-            let rest = |at: usize| [&of[..at], &of[at + 1..]].concat();
-            let from =
-                |at: usize| orders(&rest(at)).into_iter().map(move |more| [&[of[at]], &more[..]].concat());
-            if of.is_empty() { vec![Vec::new()] } else { (0..of.len()).flat_map(from).collect() }
+        fn all_permutations<T: Copy>(items: &[T]) -> Vec<Vec<T>> {
+            let rest = |at: usize| [&items[..at], &items[at + 1..]].concat();
+            let from = |at: usize| {
+                all_permutations(&rest(at)).into_iter().map(move |more| [&[items[at]], &more[..]].concat())
+            };
+            if items.is_empty() { vec![Vec::new()] } else { (0..items.len()).flat_map(from).collect() }
         }
         for (releases, newest) in [
             (vec![("1.5.0", 20), ("1.4.3", 30), ("1.4.2", 10), ("2.0.0-rc.1", 40), ("", 50)], ("1.5.0", 20)),
@@ -374,68 +429,88 @@ mod tests {
             (vec![("1.9.0", 30), ("1.10.0", 20), ("1.10.0", 20)], ("1.10.0", 20)),
             (vec![("", 7), ("", 9), ("", 8), ("3.0.0-rc.2", 6)], ("", 9)),
         ] {
-            for order in orders(&releases) {
-                assert_eq!(ends_on("latest", &order), (newest.0.to_owned(), newest.1), "{order:?}");
+            for order in all_permutations(&releases) {
+                assert_eq!(promote_in_order("latest", &order), (newest.0.to_owned(), newest.1), "{order:?}");
             }
         }
     }
 
     #[test]
     fn a_forward_tag_moves_forward() {
-        let none = Allowances::default();
-        assert_eq!(moved(TagKind::Forward, &release(9, "b"), &none), Ok(Move::Replace));
-        assert_eq!(moved(TagKind::Forward, &release(10, "b"), &none), Err(Reason::TagBackwards));
-        assert_eq!(moved(TagKind::Forward, &release(11, "b"), &none), Err(Reason::TagBackwards));
-        assert_eq!(moved(TagKind::Forward, &release(11, "a"), &none), Ok(Move::Replace));
-        let back = Allowances { rollback: true, adopt: None };
-        assert_eq!(moved(TagKind::Forward, &release(11, "b"), &back), Ok(Move::Rollback));
-        assert_eq!(moved(TagKind::Forward, &release(9, "b"), &back), Ok(Move::Replace), "nothing was used");
+        let none = MoveAllowances::default();
+        assert_eq!(plan_move(TagKind::Forward, &tagged_release(9, "b"), &none), Ok(TagMove::Replace));
+        assert_eq!(plan_move(TagKind::Forward, &tagged_release(10, "b"), &none), Err(Reason::TagBackwards));
+        assert_eq!(plan_move(TagKind::Forward, &tagged_release(11, "b"), &none), Err(Reason::TagBackwards));
+        assert_eq!(plan_move(TagKind::Forward, &tagged_release(11, "a"), &none), Ok(TagMove::Replace));
+        let back = MoveAllowances { rollback: true, adopt: None };
+        assert_eq!(plan_move(TagKind::Forward, &tagged_release(11, "b"), &back), Ok(TagMove::Rollback));
+        assert_eq!(
+            plan_move(TagKind::Forward, &tagged_release(9, "b"), &back),
+            Ok(TagMove::Replace),
+            "nothing was used"
+        );
     }
 
     #[test]
     fn a_release_without_a_confirmed_sequence_does_not_move_a_forward_tag() {
-        let approval = approval_of("", 10, false);
-        let moved = |kind, before: &Before, allow: &Allowances| {
+        let approval = approval_with_version("", 10, false);
+        let moved = |kind, before: &CurrentTagTarget, allow: &MoveAllowances| {
             let tag = "latest".parse().unwrap();
-            plan(&approval, &tag, kind, before, Old::Any, allow).map_err(|(reason, _)| reason)
+            plan_tag_move(&approval, &tag, kind, before, ExpectedTagTarget::Any, allow)
+                .map_err(|(reason, _)| reason)
         };
-        let none = Allowances::default();
-        assert_eq!(moved(TagKind::Forward, &release(9, "b"), &none), Err(Reason::TagUnordered));
-        assert_eq!(moved(TagKind::Forward, &release(9, "a"), &none), Ok(Move::Replace), "the same commit");
-        assert_eq!(moved(TagKind::Forward, &Before::Absent, &none), Ok(Move::Create));
-        assert_eq!(moved(TagKind::Immutable, &Before::Absent, &none), Ok(Move::Create));
-        let back = Allowances { rollback: true, adopt: None };
-        assert_eq!(moved(TagKind::Forward, &release(9, "b"), &back), Ok(Move::Rollback));
+        let none = MoveAllowances::default();
+        assert_eq!(moved(TagKind::Forward, &tagged_release(9, "b"), &none), Err(Reason::TagUnordered));
+        assert_eq!(
+            moved(TagKind::Forward, &tagged_release(9, "a"), &none),
+            Ok(TagMove::Replace),
+            "the same commit"
+        );
+        assert_eq!(moved(TagKind::Forward, &CurrentTagTarget::Absent, &none), Ok(TagMove::Create));
+        assert_eq!(moved(TagKind::Immutable, &CurrentTagTarget::Absent, &none), Ok(TagMove::Create));
+        let back = MoveAllowances { rollback: true, adopt: None };
+        assert_eq!(moved(TagKind::Forward, &tagged_release(9, "b"), &back), Ok(TagMove::Rollback));
     }
 
     #[test]
     fn a_tag_must_name_the_expected_or_the_approved_digest() {
-        let none = Allowances::default();
-        let (old, other) = (Old::Is(Digest::of(b"old")), Old::Is(Digest::of(b"other")));
-        let forward = |old, before: &Before| expecting(old, TagKind::Forward, before, &none);
-        assert_eq!(forward(old, &release(9, "b")), Ok(Move::Replace));
-        assert_eq!(forward(other, &release(9, "b")), Err(Reason::TagUnexpected));
-        assert_eq!(forward(Old::Absent, &release(9, "b")), Err(Reason::TagUnexpected));
-        assert_eq!(forward(Old::Absent, &Before::Absent), Ok(Move::Create));
-        assert_eq!(forward(old, &Before::Absent), Err(Reason::TagUnexpected));
-        for expected in [old, Old::Absent] {
-            assert_eq!(forward(expected, &Before::Same), Ok(Move::Keep));
+        let none = MoveAllowances::default();
+        let (old, other) =
+            (ExpectedTagTarget::Is(Digest::of(b"old")), ExpectedTagTarget::Is(Digest::of(b"other")));
+        let forward =
+            |old, before: &CurrentTagTarget| plan_move_expecting(old, TagKind::Forward, before, &none);
+        assert_eq!(forward(old, &tagged_release(9, "b")), Ok(TagMove::Replace));
+        assert_eq!(forward(other, &tagged_release(9, "b")), Err(Reason::TagUnexpected));
+        assert_eq!(forward(ExpectedTagTarget::Absent, &tagged_release(9, "b")), Err(Reason::TagUnexpected));
+        assert_eq!(forward(ExpectedTagTarget::Absent, &CurrentTagTarget::Absent), Ok(TagMove::Create));
+        assert_eq!(forward(old, &CurrentTagTarget::Absent), Err(Reason::TagUnexpected));
+        for expected in [old, ExpectedTagTarget::Absent] {
+            assert_eq!(forward(expected, &CurrentTagTarget::Same), Ok(TagMove::Keep));
         }
         // A correct expectation does not override the rules.
-        assert_eq!(forward(old, &release(11, "b")), Err(Reason::TagBackwards));
-        assert_eq!(forward(old, &Before::Other { digest: Digest::of(b"old") }), Err(Reason::TagUnverified));
-        assert_eq!(expecting(old, TagKind::Immutable, &release(9, "b"), &none), Err(Reason::TagImmutable));
+        assert_eq!(forward(old, &tagged_release(11, "b")), Err(Reason::TagBackwards));
+        assert_eq!(
+            forward(old, &CurrentTagTarget::Other { digest: Digest::of(b"old") }),
+            Err(Reason::TagUnverified)
+        );
+        assert_eq!(
+            plan_move_expecting(old, TagKind::Immutable, &tagged_release(9, "b"), &none),
+            Err(Reason::TagImmutable)
+        );
     }
 
     #[test]
     fn a_tag_leaves_an_unverified_image_only_if_the_caller_names_its_digest() {
-        let before = Before::Other { digest: Digest::of(b"old") };
-        let adopt = |digest| Allowances { rollback: true, adopt: digest };
-        assert_eq!(moved(TagKind::Forward, &before, &adopt(None)), Err(Reason::TagUnverified));
+        let before = CurrentTagTarget::Other { digest: Digest::of(b"old") };
+        let adopt = |digest| MoveAllowances { rollback: true, adopt: digest };
+        assert_eq!(plan_move(TagKind::Forward, &before, &adopt(None)), Err(Reason::TagUnverified));
         assert_eq!(
-            moved(TagKind::Forward, &before, &adopt(Some(Digest::of(b"x")))),
+            plan_move(TagKind::Forward, &before, &adopt(Some(Digest::of(b"x")))),
             Err(Reason::TagUnverified)
         );
-        assert_eq!(moved(TagKind::Forward, &before, &adopt(Some(Digest::of(b"old")))), Ok(Move::Adopt));
+        assert_eq!(
+            plan_move(TagKind::Forward, &before, &adopt(Some(Digest::of(b"old")))),
+            Ok(TagMove::Adopt)
+        );
     }
 }

@@ -10,8 +10,14 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 
-use super::vectors::{Foreign, Pushed, commit, descriptor, index, key, nar_hash, platform};
-use super::{Candidate, Evidence, Expected, Outcome, Policy, PolicyError, Status, Verdict, decide};
+use super::vectors::{
+    Foreign, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit, sample_key,
+    sample_nar_hash,
+};
+use super::{
+    Candidate, ImageEvidence, Policy, PolicyError, ReleaseExpectations, Verdict, VerdictOutcome, VoteStatus,
+    decide,
+};
 use crate::anchor::Release;
 use crate::attestation::{Attestation, Build, Claim, Content, Provenance, Rejection, Remarks, Statement};
 use crate::oci::{Digest, System, media_type};
@@ -23,28 +29,28 @@ const SOURCE: &str = "https://git.example/app";
 const PLATFORMS: [&str; 4] = ["linux/amd64", "linux/arm64", "linux/riscv64", "linux/s390x"];
 /// Separates old votes from new ones: five minutes after the beginning of 1970.
 const EPOCH: &str = "1970-01-01T00:05:00Z";
-const OLD: i64 = 100;
-const NEW: i64 = 400;
+const OLD_VOTE_TIME: i64 = 100;
+const NEW_VOTE_TIME: i64 = 400;
 /// The index of a signer that is not a builder of the policy.
-const STRANGER: usize = 9;
+const UNKNOWN_SIGNER: usize = 9;
 
 /// A policy, an index and votes, as plain numbers.
 #[derive(Debug, Clone)]
-struct World {
+struct DecisionScenario {
     /// The operator of each builder.
-    operators: Vec<usize>,
+    builder_operators: Vec<usize>,
     /// The number of platforms that the policy requires.
-    platforms: usize,
-    need: u32,
-    fault: Fault,
-    expected: Option<char>,
-    votes: Vec<SignedVote>,
-    unproven: Vec<Unproven>,
+    platform_count: usize,
+    quorum: u32,
+    fault: GeneratedIndexFault,
+    expected_commit: Option<char>,
+    votes: Vec<GeneratedVote>,
+    unverified: Vec<UnverifiedStatement>,
 }
 
 /// A fault of the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Fault {
+enum GeneratedIndexFault {
     None,
     PlatformMissing,
     PlatformExtra,
@@ -54,163 +60,172 @@ enum Fault {
 
 /// A signed vote or dissent.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct SignedVote {
+struct GeneratedVote {
     signer: usize,
     /// The platform in the statement. `manifest_platform` is the platform whose manifest it names.
     system: usize,
-    about: usize,
-    push: u32,
-    dissent: bool,
+    manifest_platform: usize,
+    push_number: u32,
+    is_dissent: bool,
     /// The numbers of the narHash and the configuration. 0 is the content of the manifest.
-    nar: u8,
-    config: u8,
+    nar_hash_number: u8,
+    config_number: u8,
     commit: char,
     sequence: u64,
     /// Whether the statement names its own builder. `has_own_repository` is the same for the repository.
-    own_id: bool,
-    own_name: bool,
-    /// The time of the signature: [`OLD`] or [`NEW`].
-    at: i64,
+    has_own_builder_id: bool,
+    has_own_repository: bool,
+    /// The time of the signature: [`OLD_VOTE_TIME`] or [`NEW_VOTE_TIME`].
+    signed_at: i64,
 }
 
 /// A statement that could not be verified.
 #[derive(Debug, Clone)]
-struct Unproven {
+struct UnverifiedStatement {
     signer: Option<usize>,
-    about: usize,
+    manifest_platform: usize,
     reason: Reason,
 }
 
 /// A signed provenance: a manifest, a commit, and possibly a narHash.
 #[derive(Debug, Clone)]
-struct SignedProvenance {
+struct GeneratedProvenance {
     signer: usize,
-    about: usize,
-    push: u32,
+    manifest_platform: usize,
+    push_number: u32,
     commit: char,
     /// The number of the narHash. Without one, the provenance does not name a system either.
-    nar: Option<u8>,
-    own_id: bool,
+    nar_hash_number: Option<u8>,
+    has_own_builder_id: bool,
 }
 
-fn signed_provenances() -> impl Strategy<Value = SignedProvenance> {
-    let signer = prop_oneof![4 => 0..5_usize, 1 => Just(STRANGER)];
+fn any_provenance() -> impl Strategy<Value = GeneratedProvenance> {
+    let signer = prop_oneof![4 => 0..5_usize, 1 => Just(UNKNOWN_SIGNER)];
     let push = prop_oneof![5 => Just(1), 1 => Just(2_u32)];
     let commit = prop_oneof![4 => Just('a'), 1 => Just('b')];
     let nar = prop_oneof![5 => Just(None), 2 => Just(Some(0)), 1 => Just(Some(1))];
     (signer, 0..3_usize, push, commit, nar, prop::bool::weighted(0.9)).prop_map(
-        |(signer, about, push, commit, nar, own_id)| SignedProvenance {
+        |(signer, about, push, commit, nar, own_id)| GeneratedProvenance {
             signer,
-            about,
-            push,
+            manifest_platform: about,
+            push_number: push,
             commit,
-            nar,
-            own_id,
+            nar_hash_number: nar,
+            has_own_builder_id: own_id,
         },
     )
 }
 
-impl SignedProvenance {
-    fn attestation(&self) -> Attestation<Provenance> {
-        let platform: crate::oci::Platform = PLATFORMS[self.about].parse().unwrap();
+impl GeneratedProvenance {
+    fn to_attestation(&self) -> Attestation<Provenance> {
+        let platform: crate::oci::Platform = PLATFORMS[self.manifest_platform].parse().unwrap();
         let payload = Foreign {
-            kind: Provenance::TYPES[usize::from(self.nar.is_some())],
+            kind: Provenance::TYPES[usize::from(self.nar_hash_number.is_some())],
             name: REPOSITORY,
-            manifest: image(self.about, self.push).digest().hex(),
-            commit: commit(self.commit).to_string(),
+            manifest: image_for_platform(self.manifest_platform, self.push_number).digest().hex(),
+            commit: sample_commit(self.commit).to_string(),
             source: SOURCE,
             git_ref: "refs/heads/main",
             system: System::for_platform(&platform).unwrap().as_str(),
-            nar_hash: nar_hash(&format!("{} of {}", self.nar.unwrap_or_default(), self.about)).to_string(),
-            builder: &if self.own_id { name_of(self.signer) } else { "somebody".to_owned() },
+            nar_hash: sample_nar_hash(&format!(
+                "{} of {}",
+                self.nar_hash_number.unwrap_or_default(),
+                self.manifest_platform
+            ))
+            .to_string(),
+            builder: &if self.has_own_builder_id { builder_name(self.signer) } else { "somebody".to_owned() },
         }
         .payload();
         let bundle = Digest::of(format!("{self:?}").as_bytes());
         Attestation::unproven_provenance(
             payload.as_bytes(),
-            key(&name_of(self.signer)).into(),
-            vec![time(NEW)],
+            sample_key(&builder_name(self.signer)).into(),
+            vec![timestamp_at(NEW_VOTE_TIME)],
             bundle,
         )
     }
 }
 
 /// Lines of a rule that accept other predicate types.
-const UNBOUND: &str = "types = [\"https://slsa.dev/provenance/v1\", \"nix-seed/provenance\"]\nunbound = true\nsources = [\"git+https://git.example/app\"]";
+const UNBOUND_RULE_LINES: &str = "types = [\"https://slsa.dev/provenance/v1\", \"nix-seed/provenance\"]\nunbound = true\nsources = [\"git+https://git.example/app\"]";
 
-fn honest(signer: usize, platform: usize, commit: char, sequence: u64) -> SignedVote {
-    SignedVote {
+fn honest_vote(signer: usize, platform: usize, commit: char, sequence: u64) -> GeneratedVote {
+    GeneratedVote {
         signer,
         system: platform,
-        about: platform,
-        push: 1,
-        dissent: false,
-        nar: 0,
-        config: 0,
+        manifest_platform: platform,
+        push_number: 1,
+        is_dissent: false,
+        nar_hash_number: 0,
+        config_number: 0,
         commit,
         sequence,
-        own_id: true,
-        own_name: true,
-        at: NEW,
+        has_own_builder_id: true,
+        has_own_repository: true,
+        signed_at: NEW_VOTE_TIME,
     }
 }
 
 /// Any statement by any signer.
-fn noise() -> impl Strategy<Value = SignedVote> {
-    let signer = prop_oneof![3 => 0..5_usize, 1 => Just(STRANGER)];
+fn any_vote() -> impl Strategy<Value = GeneratedVote> {
+    let signer = prop_oneof![3 => 0..5_usize, 1 => Just(UNKNOWN_SIGNER)];
     let place = prop_oneof![4 => (0..3_usize).prop_map(|p| (p, p)), 1 => (0..4_usize, 0..4_usize)];
     let content = prop_oneof![1 => Just((0, 0)), 1 => (0..3_u8, 0..2_u8)];
     let group = prop_oneof![4 => Just(('a', 1)), 2 => Just(('b', 2)), 1 => Just(('a', 2))];
     (
         (signer, place, content, group),
         (prop_oneof![4 => Just(1), 1 => Just(2_u32)], prop::bool::weighted(0.15)),
-        (prop::bool::weighted(0.9), prop::bool::weighted(0.9), prop_oneof![1 => Just(OLD), 2 => Just(NEW)]),
+        (
+            prop::bool::weighted(0.9),
+            prop::bool::weighted(0.9),
+            prop_oneof![1 => Just(OLD_VOTE_TIME), 2 => Just(NEW_VOTE_TIME)],
+        ),
     )
         .prop_map(|(what, (push, dissent), (own_id, own_name, at))| {
             let (signer, (system, about), (nar, config), (commit, sequence)) = what;
-            SignedVote {
+            GeneratedVote {
                 signer,
                 system,
-                about,
-                push,
-                dissent,
-                nar,
-                config,
+                manifest_platform: about,
+                push_number: push,
+                is_dissent: dissent,
+                nar_hash_number: nar,
+                config_number: config,
                 commit,
                 sequence,
-                own_id,
-                own_name,
-                at,
+                has_own_builder_id: own_id,
+                has_own_repository: own_name,
+                signed_at: at,
             }
         })
 }
 
-fn unproven() -> impl Strategy<Value = Unproven> {
+fn any_unverified_statement() -> impl Strategy<Value = UnverifiedStatement> {
     const REASONS: &[Reason] = &[Reason::LogProof, Reason::TimestampInvalid, Reason::BundleMalformed];
     (prop::option::of(0..6_usize), 0..4_usize, prop::sample::select(REASONS)).prop_map(
-        |(signer, about, reason)| Unproven {
-            signer: signer.map(|s| if s == 5 { STRANGER } else { s }),
-            about,
+        |(signer, about, reason)| UnverifiedStatement {
+            signer: signer.map(|s| if s == 5 { UNKNOWN_SIGNER } else { s }),
+            manifest_platform: about,
             reason,
         },
     )
 }
 
 /// Mostly honest builders that agree, with some noise.
-fn world() -> impl Strategy<Value = World> {
+fn any_scenario() -> impl Strategy<Value = DecisionScenario> {
     let fault = prop_oneof![
-        12 => Just(Fault::None),
-        1 => Just(Fault::PlatformMissing),
-        1 => Just(Fault::PlatformExtra),
-        1 => Just(Fault::ConfigAbsent),
-        1 => Just(Fault::NotAnIndex),
+        12 => Just(GeneratedIndexFault::None),
+        1 => Just(GeneratedIndexFault::PlatformMissing),
+        1 => Just(GeneratedIndexFault::PlatformExtra),
+        1 => Just(GeneratedIndexFault::ConfigAbsent),
+        1 => Just(GeneratedIndexFault::NotAnIndex),
     ];
     let votes = || vec(prop::bool::weighted(0.75), 15);
     (
         (vec(0..4_usize, 2..=5), 1..=3_usize, 1..=4_u32, fault),
         (prop_oneof![4 => Just(None), 1 => Just(Some('a')), 1 => Just(Some('b'))]),
         (votes(), prop::option::weighted(0.3, votes())),
-        (vec(noise(), 0..6), vec(unproven(), 0..3)),
+        (vec(any_vote(), 0..6), vec(any_unverified_statement(), 0..3)),
     )
         .prop_map(
             |((operators, platforms, need, fault), expected, (first, second), (noise, unproven))| {
@@ -222,21 +237,29 @@ fn world() -> impl Strategy<Value = World> {
                     for (at, _) in votes.iter().enumerate().filter(|(_, voted)| **voted) {
                         let (signer, platform) = (at / 3, at % 3);
                         if signer < operators.len() && platform < platforms {
-                            signed.push(honest(signer, platform, commit, sequence));
+                            signed.push(honest_vote(signer, platform, commit, sequence));
                         }
                     }
                 }
                 signed.extend(noise);
                 let distinct = operators.iter().collect::<BTreeSet<_>>().len();
                 let need = need.min(u32::try_from(distinct).unwrap());
-                World { operators, platforms, need, fault, expected, votes: signed, unproven }
+                DecisionScenario {
+                    builder_operators: operators,
+                    platform_count: platforms,
+                    quorum: need,
+                    fault,
+                    expected_commit: expected,
+                    votes: signed,
+                    unverified: unproven,
+                }
             },
         )
 }
 
-impl World {
-    fn knows(&self, signer: usize) -> bool {
-        signer < self.operators.len()
+impl DecisionScenario {
+    fn is_known_signer(&self, signer: usize) -> bool {
+        signer < self.builder_operators.len()
     }
 
     fn policy(&self) -> Policy {
@@ -252,10 +275,10 @@ impl World {
     ) -> Result<Policy, PolicyError> {
         let mut text = format!(
             "version = 1\n[[image]]\nrepository = {REPOSITORY:?}\nplatforms = {:?}\nquorum = {}\n{rule}\n",
-            &PLATFORMS[..self.platforms],
-            self.need
+            &PLATFORMS[..self.platform_count],
+            self.quorum
         );
-        for (builder, operator) in self.operators.iter().enumerate() {
+        for (builder, operator) in self.builder_operators.iter().enumerate() {
             let _ = write!(
                 text,
                 "[[builder]]\nname = \"b{builder}\"\noperator = \"o{operator}\"\nkey = \"b{builder}.pub\"\n"
@@ -266,79 +289,96 @@ impl World {
         }
         text.push_str(tables);
         Policy::parse(&text, |path| {
-            Ok(key(path.strip_suffix(".pub").unwrap_or_default()).to_pem().into_bytes())
+            Ok(sample_key(path.strip_suffix(".pub").unwrap_or_default()).to_pem().into_bytes())
         })
     }
 
     /// The platforms of the index.
-    fn present(&self) -> Vec<usize> {
+    fn index_platforms(&self) -> Vec<usize> {
         match self.fault {
-            Fault::PlatformMissing => (1..self.platforms).collect(),
-            Fault::PlatformExtra => (0..self.platforms).chain([PLATFORMS.len() - 1]).collect(),
-            _ => (0..self.platforms).collect(),
+            GeneratedIndexFault::PlatformMissing => (1..self.platform_count).collect(),
+            GeneratedIndexFault::PlatformExtra => {
+                (0..self.platform_count).chain([PLATFORMS.len() - 1]).collect()
+            }
+            _ => (0..self.platform_count).collect(),
         }
     }
 
     fn candidate(&self) -> Candidate {
-        let images: Vec<_> = self.present().iter().map(|p| (PLATFORMS[*p], image(*p, 1))).collect();
+        let images: Vec<_> =
+            self.index_platforms().iter().map(|p| (PLATFORMS[*p], image_for_platform(*p, 1))).collect();
         let entries: Vec<_> = images
             .iter()
             .map(|(stated, image)| {
-                let mut entry = descriptor(media_type::MANIFEST, &image.manifest);
-                entry["platform"] = platform(stated);
+                let mut entry = descriptor_json(media_type::MANIFEST, &image.manifest);
+                entry["platform"] = platform_json(stated);
                 entry
             })
             .collect();
-        let stated = if self.fault == Fault::NotAnIndex { media_type::MANIFEST } else { media_type::INDEX };
-        let mut candidate = Candidate::read(REPOSITORY.parse().unwrap(), stated, index(&entries));
-        for (at, descriptor) in candidate.manifests().to_vec().into_iter().enumerate() {
+        let stated = if self.fault == GeneratedIndexFault::NotAnIndex {
+            media_type::MANIFEST
+        } else {
+            media_type::INDEX
+        };
+        let mut candidate =
+            Candidate::from_manifest_bytes(REPOSITORY.parse().unwrap(), stated, index_bytes(&entries));
+        for (at, descriptor) in candidate.manifest_descriptors().to_vec().into_iter().enumerate() {
             let image = &images[at].1;
             candidate.add_manifest(&descriptor, Some(image.manifest.clone()));
-            let absent = at == 0 && self.fault == Fault::ConfigAbsent;
+            let absent = at == 0 && self.fault == GeneratedIndexFault::ConfigAbsent;
             candidate.add_config(&descriptor, (!absent).then_some(&image.config[..]));
         }
         candidate
     }
 
-    fn evidence(&self) -> Evidence {
-        Evidence {
-            attestations: self.votes.iter().map(|vote| vote.attestation(0)).collect(),
-            rejections: self.unproven.iter().map(Unproven::rejection).collect(),
-            ..Evidence::default()
+    fn evidence(&self) -> ImageEvidence {
+        ImageEvidence {
+            attestations: self.votes.iter().map(|vote| vote.to_attestation(0)).collect(),
+            rejections: self.unverified.iter().map(UnverifiedStatement::to_rejection).collect(),
+            ..ImageEvidence::default()
         }
     }
 
-    fn decide(&self, evidence: &Evidence) -> Verdict {
-        self.decide_with(evidence, None)
+    fn decide(&self, evidence: &ImageEvidence) -> Verdict {
+        self.decide_with_quorum(evidence, None)
     }
 
-    fn decide_under(&self, policy: &Policy, evidence: &Evidence) -> Verdict {
-        let expected = Expected { commit: self.expected.map(commit), ..Expected::default() };
-        decide(policy, &self.candidate(), evidence, time(1_000), &expected)
+    fn decide_with_policy(&self, policy: &Policy, evidence: &ImageEvidence) -> Verdict {
+        let expected = ReleaseExpectations {
+            commit: self.expected_commit.map(sample_commit),
+            ..ReleaseExpectations::default()
+        };
+        decide(policy, &self.candidate(), evidence, timestamp_at(1_000), &expected)
     }
 
-    fn decide_with(&self, evidence: &Evidence, quorum: Option<u32>) -> Verdict {
+    fn decide_with_quorum(&self, evidence: &ImageEvidence, quorum: Option<u32>) -> Verdict {
         let quorum = quorum.and_then(NonZeroU32::new);
-        let expected = Expected { commit: self.expected.map(commit), quorum, ..Expected::default() };
-        decide(&self.policy(), &self.candidate(), evidence, time(1_000), &expected)
+        let expected = ReleaseExpectations {
+            commit: self.expected_commit.map(sample_commit),
+            quorum,
+            ..ReleaseExpectations::default()
+        };
+        decide(&self.policy(), &self.candidate(), evidence, timestamp_at(1_000), &expected)
     }
 
     /// Whether there is a quorum. This counts the votes without the code under test.
     fn has_quorum(&self) -> bool {
         let groups: BTreeSet<_> = self.votes.iter().map(|vote| (vote.commit, vote.sequence)).collect();
-        self.fault == Fault::None
+        self.fault == GeneratedIndexFault::None
             && groups
                 .into_iter()
-                .filter(|(commit, _)| self.expected.is_none_or(|expected| expected == *commit))
-                .any(|group| self.agrees(group))
+                .filter(|(commit, _)| self.expected_commit.is_none_or(|expected| expected == *commit))
+                .any(|group| self.is_group_approved(group))
     }
 
-    fn agrees(&self, group: (char, u64)) -> bool {
-        let present = self.present();
-        let votes: Vec<&SignedVote> = self
+    fn is_group_approved(&self, group: (char, u64)) -> bool {
+        let present = self.index_platforms();
+        let votes: Vec<&GeneratedVote> = self
             .votes
             .iter()
-            .filter(|s| self.knows(s.signer) && s.own_name && (s.commit, s.sequence) == group)
+            .filter(|s| {
+                self.is_known_signer(s.signer) && s.has_own_repository && (s.commit, s.sequence) == group
+            })
             .collect();
         let mut contents: BTreeMap<(usize, usize), BTreeSet<_>> = BTreeMap::new();
         for vote in &votes {
@@ -347,70 +387,80 @@ impl World {
         let equivocates = contents.values().any(|contents| contents.len() > 1);
         !equivocates
             && present.iter().all(|platform| {
-                let here: Vec<_> = votes.iter().filter(|vote| vote.system == *platform).collect();
-                let operators: BTreeSet<_> = here
+                let platform_votes: Vec<_> = votes.iter().filter(|vote| vote.system == *platform).collect();
+                let operators: BTreeSet<_> = platform_votes
                     .iter()
-                    .filter(|vote| vote.own_id && vote.about == *platform && vote.push == 1)
-                    .map(|vote| self.operators[vote.signer])
+                    .filter(|vote| {
+                        vote.has_own_builder_id
+                            && vote.manifest_platform == *platform
+                            && vote.push_number == 1
+                    })
+                    .map(|vote| self.builder_operators[vote.signer])
                     .collect();
                 // A dissent about another manifest, with the content of this one, does not dispute this
                 // manifest.
-                let right =
-                    |vote: &&&SignedVote| vote.content().config_digest == image(*platform, 1).config_digest();
-                let disputed =
-                    votes.iter().any(|vote| vote.dissent && vote.about == *platform && vote.push == 1);
-                let content: BTreeSet<_> = here.iter().map(|vote| vote.content()).collect();
-                operators.len() >= self.need as usize
+                let has_index_config = |vote: &&&GeneratedVote| {
+                    vote.content().config_digest == image_for_platform(*platform, 1).config_digest()
+                };
+                let disputed = votes.iter().any(|vote| {
+                    vote.is_dissent && vote.manifest_platform == *platform && vote.push_number == 1
+                });
+                let content: BTreeSet<_> = platform_votes.iter().map(|vote| vote.content()).collect();
+                operators.len() >= self.quorum as usize
                     && content.len() == 1
-                    && here.iter().all(right)
+                    && platform_votes.iter().all(has_index_config)
                     && !disputed
             })
     }
 }
 
 /// The image for a platform.
-fn image(platform: usize, push: u32) -> Pushed {
-    Pushed::new(&format!("app-{platform}"), push, PLATFORMS[platform])
+fn image_for_platform(platform: usize, push: u32) -> SamplePlatformImage {
+    SamplePlatformImage::new(&format!("app-{platform}"), push, PLATFORMS[platform])
 }
 
-fn name_of(signer: usize) -> String {
+fn builder_name(signer: usize) -> String {
     format!("b{signer}")
 }
 
-fn time(second: i64) -> Timestamp {
+fn timestamp_at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
 
-impl SignedVote {
+impl GeneratedVote {
     fn content(&self) -> Content {
-        let nar_hash = nar_hash(&format!("{} of {}", self.nar, self.system));
-        let config_digest = match self.config {
-            0 => image(self.system, 1).config_digest(),
+        let nar_hash = sample_nar_hash(&format!("{} of {}", self.nar_hash_number, self.system));
+        let config_digest = match self.config_number {
+            0 => image_for_platform(self.system, 1).config_digest(),
             other => Digest::of(format!("configuration {other} of {}", self.system).as_bytes()),
         };
         Content { nar_hash, config_digest }
     }
 
     /// The statement, signed `delay_seconds` seconds later and in another bundle.
-    fn attestation(&self, run: i64) -> Attestation {
-        let about = image(self.about, self.push).digest();
+    fn to_attestation(&self, delay_seconds: i64) -> Attestation {
+        let about = image_for_platform(self.manifest_platform, self.push_number).digest();
         let content = self.content();
         let system: System =
             PLATFORMS[self.system].parse().map(|p| System::for_platform(&p).unwrap()).unwrap();
-        let (claim, subject) = if self.dissent {
+        let (claim, subject) = if self.is_dissent {
             (Claim::Dissent { disputes: about }, content.config_digest)
         } else {
             (Claim::Build, about)
         };
         let statement = Statement {
-            name: if self.own_name { REPOSITORY } else { "ghcr.io/acme/other" }.parse().unwrap(),
+            name: if self.has_own_repository { REPOSITORY } else { "ghcr.io/acme/other" }.parse().unwrap(),
             subject,
             claim,
             build: Build {
-                commit: commit(self.commit),
+                commit: sample_commit(self.commit),
                 system,
                 content,
-                builder: if self.own_id { name_of(self.signer) } else { "somebody".to_owned() },
+                builder: if self.has_own_builder_id {
+                    builder_name(self.signer)
+                } else {
+                    "somebody".to_owned()
+                },
                 sequence: self.sequence,
                 source_uri: Some(format!("git+{SOURCE}")),
                 git_ref: None,
@@ -418,51 +468,53 @@ impl SignedVote {
                 remarks: Remarks::default(),
             },
         };
-        let at = time(self.at) + SignedDuration::from_secs(run);
-        let bundle = Digest::of(format!("{run} {self:?}").as_bytes());
-        Attestation::unproven(statement, key(&name_of(self.signer)).into(), vec![at], bundle)
+        let at = timestamp_at(self.signed_at) + SignedDuration::from_secs(delay_seconds);
+        let bundle = Digest::of(format!("{delay_seconds} {self:?}").as_bytes());
+        Attestation::unproven(statement, sample_key(&builder_name(self.signer)).into(), vec![at], bundle)
     }
 }
 
-impl Unproven {
-    fn rejection(&self) -> Rejection {
+impl UnverifiedStatement {
+    fn to_rejection(&self) -> Rejection {
         Rejection {
             bundle: Digest::of(format!("{self:?}").as_bytes()),
             reason: self.reason,
             detail: self.reason.text().to_owned(),
-            signer: self.signer.map(|signer| key(&name_of(signer)).into()),
-            manifest: Some(image(self.about, 1).digest()),
+            signer: self.signer.map(|signer| sample_key(&builder_name(signer)).into()),
+            manifest: Some(image_for_platform(self.manifest_platform, 1).digest()),
         }
     }
 }
 
-fn shown(verdict: &Verdict) -> String {
+fn debug_verdict(verdict: &Verdict) -> String {
     format!("{verdict:#?}")
 }
 
-fn met(verdict: &Verdict) -> bool {
-    matches!(verdict.outcome, Outcome::Met(_))
+fn is_approved(verdict: &Verdict) -> bool {
+    matches!(verdict.outcome, VerdictOutcome::Met(_))
 }
 
 /// The outcome, and how many operators agree on each platform.
-fn summary(verdict: &Verdict) -> (&'static str, Vec<usize>) {
+fn outcome_and_counts(verdict: &Verdict) -> (&'static str, Vec<usize>) {
     (verdict.outcome.as_str(), verdict.platforms.iter().map(|row| row.have).collect())
 }
 
 /// The rows of the verdict, with all cells.
-fn matrix(verdict: &Verdict) -> String {
+fn debug_platform_rows(verdict: &Verdict) -> String {
     format!("{:#?}", verdict.platforms)
 }
 
 /// If the judged group has exactly the required number of operators on its first platform: the votes of this
 /// group, and one of these operators.
-fn exact(world: &World, verdict: &Verdict) -> Option<(World, usize)> {
-    let group = verdict.group.as_ref().filter(|_| met(verdict))?;
+fn find_exact_quorum(scenario: &DecisionScenario, verdict: &Verdict) -> Option<(DecisionScenario, usize)> {
+    let group = verdict.group.as_ref().filter(|_| is_approved(verdict))?;
     let row = verdict.platforms.first().filter(|row| row.have == row.need)?;
-    let counted = row.cells.iter().position(|cell| cell.status == Status::Counted)?;
-    let mut alone = world.clone();
-    alone.votes.retain(|vote| commit(vote.commit) == group.commit && vote.sequence == group.sequence);
-    Some((alone, world.operators[counted]))
+    let counted = row.cells.iter().position(|cell| cell.status == VoteStatus::Counted)?;
+    let mut one_group = scenario.clone();
+    one_group
+        .votes
+        .retain(|vote| sample_commit(vote.commit) == group.commit && vote.sequence == group.sequence);
+    Some((one_group, scenario.builder_operators[counted]))
 }
 
 proptest! {
@@ -470,51 +522,51 @@ proptest! {
 
     #[test]
     fn the_order_of_votes_does_not_matter(
-        (world, votes, unproven) in world().prop_flat_map(|world| {
+        (world, votes, unproven) in any_scenario().prop_flat_map(|world| {
             let votes = Just(world.votes.clone()).prop_shuffle();
-            let unproven = Just(world.unproven.clone()).prop_shuffle();
+            let unproven = Just(world.unverified.clone()).prop_shuffle();
             (Just(world), votes, unproven)
         })
     ) {
-        let shuffled = World { votes, unproven, ..world.clone() };
+        let shuffled = DecisionScenario { votes, unverified: unproven, ..world.clone() };
         prop_assert_eq!(
-            shown(&world.decide(&world.evidence())),
-            shown(&shuffled.decide(&shuffled.evidence()))
+            debug_verdict(&world.decide(&world.evidence())),
+            debug_verdict(&shuffled.decide(&shuffled.evidence()))
         );
     }
 
     #[test]
-    fn statements_of_strangers_do_not_change_the_verdict(world in world()) {
+    fn statements_of_strangers_do_not_change_the_verdict(world in any_scenario()) {
         let mut clean = world.clone();
-        clean.votes.retain(|vote| world.knows(vote.signer));
-        clean.unproven.clear();
+        clean.votes.retain(|vote| world.is_known_signer(vote.signer));
+        clean.unverified.clear();
         prop_assert_eq!(
-            summary(&world.decide(&world.evidence())),
-            summary(&clean.decide(&clean.evidence()))
+            outcome_and_counts(&world.decide(&world.evidence())),
+            outcome_and_counts(&clean.decide(&clean.evidence()))
         );
     }
 
     #[test]
-    fn an_independent_count_gives_the_same_verdict(world in world()) {
+    fn an_independent_count_gives_the_same_verdict(world in any_scenario()) {
         let verdict = world.decide(&world.evidence());
-        prop_assert!(world.has_quorum() || !met(&verdict), "{}", shown(&verdict));
+        prop_assert!(world.has_quorum() || !is_approved(&verdict), "{}", debug_verdict(&verdict));
         // A dissent about a platform that the index lacks can still prevent an approval.
-        let left_out = world.votes.iter().any(|vote| vote.system >= world.platforms);
-        prop_assert!(met(&verdict) || !world.has_quorum() || left_out, "{}", shown(&verdict));
-        if let Outcome::Met(approval) = &verdict.outcome {
+        let left_out = world.votes.iter().any(|vote| vote.system >= world.platform_count);
+        prop_assert!(is_approved(&verdict) || !world.has_quorum() || left_out, "{}", debug_verdict(&verdict));
+        if let VerdictOutcome::Met(approval) = &verdict.outcome {
             let judged = world.votes.iter().find(|s| {
-                commit(s.commit) == *approval.commit() && s.sequence == approval.sequence()
+                sample_commit(s.commit) == *approval.commit() && s.sequence == approval.sequence()
             });
-            prop_assert!(judged.is_some_and(|s| world.agrees((s.commit, s.sequence))));
+            prop_assert!(judged.is_some_and(|s| world.is_group_approved((s.commit, s.sequence))));
             prop_assert_eq!(approval.digest(), world.candidate().digest());
             for row in &verdict.platforms {
                 let operators: BTreeSet<_> = row
                     .cells
                     .iter()
-                    .filter(|cell| cell.status == Status::Counted)
+                    .filter(|cell| cell.status == VoteStatus::Counted)
                     .map(|cell| &cell.operator)
                     .collect();
-                prop_assert!(operators.len() >= world.need as usize);
+                prop_assert!(operators.len() >= world.quorum as usize);
                 prop_assert_eq!(operators.len(), row.have);
             }
             let release = Release::of(&verdict).expect("what is agreed on has a record");
@@ -524,205 +576,205 @@ proptest! {
     }
 
     #[test]
-    fn an_exact_quorum_less_one_operator_is_short(world in world()) {
-        if let Some((mut alone, operator)) = exact(&world, &world.decide(&world.evidence())) {
-            prop_assert!(met(&alone.decide(&alone.evidence())));
-            let operators = alone.operators.clone();
-            let leaves = |s: &SignedVote| operators.get(s.signer) == Some(&operator) && s.system == 0;
+    fn an_exact_quorum_less_one_operator_is_short(world in any_scenario()) {
+        if let Some((mut alone, operator)) = find_exact_quorum(&world, &world.decide(&world.evidence())) {
+            prop_assert!(is_approved(&alone.decide(&alone.evidence())));
+            let operators = alone.builder_operators.clone();
+            let leaves = |s: &GeneratedVote| operators.get(s.signer) == Some(&operator) && s.system == 0;
             alone.votes.retain(|vote| !leaves(vote));
             prop_assert_eq!(alone.decide(&alone.evidence()).outcome.as_str(), "short");
         }
     }
 
     #[test]
-    fn a_higher_quorum_never_approves_more(world in world(), quorum in 1..6_u32) {
+    fn a_higher_quorum_never_approves_more(world in any_scenario(), quorum in 1..6_u32) {
         let evidence = world.evidence();
-        let (one, raised) = (world.decide(&evidence), world.decide_with(&evidence, Some(quorum)));
-        prop_assert!(met(&one) || !met(&raised));
+        let (one, raised) = (world.decide(&evidence), world.decide_with_quorum(&evidence, Some(quorum)));
+        prop_assert!(is_approved(&one) || !is_approved(&raised));
         let enough = one.platforms.iter().all(|row| row.have >= quorum as usize);
-        if met(&one) && enough {
-            prop_assert!(met(&raised));
+        if is_approved(&one) && enough {
+            prop_assert!(is_approved(&raised));
         }
-        prop_assert!(raised.platforms.iter().all(|row| row.need == quorum.max(world.need) as usize));
+        prop_assert!(raised.platforms.iter().all(|row| row.need == quorum.max(world.quorum) as usize));
     }
 
     #[test]
-    fn age_limits_never_approve_more(world in world()) {
+    fn age_limits_never_approve_more(world in any_scenario()) {
         let evidence = world.evidence();
         let plain = world.decide(&evidence);
         for rule in [format!("epoch = {EPOCH}"), "verify_max_age = \"700s\"".to_owned()] {
             let policy = world.policy_with(&rule, None, "").unwrap();
-            let ruled = world.decide_under(&policy, &evidence);
+            let ruled = world.decide_with_policy(&policy, &evidence);
             // Votes that the age limit rejects can still be a dissent, so the verdict without the limit must
             // be `met` too.
-            prop_assert!(met(&plain) || !met(&ruled), "{}", shown(&ruled));
+            prop_assert!(is_approved(&plain) || !is_approved(&ruled), "{}", debug_verdict(&ruled));
             let mut young = world.clone();
-            young.votes.retain(|vote| vote.at == NEW);
-            prop_assert!(young.has_quorum() || !met(&ruled), "{}", shown(&ruled));
-            if world.votes.iter().all(|vote| vote.at == NEW) {
-                prop_assert_eq!(summary(&plain), summary(&ruled));
+            young.votes.retain(|vote| vote.signed_at == NEW_VOTE_TIME);
+            prop_assert!(young.has_quorum() || !is_approved(&ruled), "{}", debug_verdict(&ruled));
+            if world.votes.iter().all(|vote| vote.signed_at == NEW_VOTE_TIME) {
+                prop_assert_eq!(outcome_and_counts(&plain), outcome_and_counts(&ruled));
             }
         }
     }
 
     #[test]
-    fn hear_all_never_approves_more(world in world()) {
+    fn hear_all_never_approves_more(world in any_scenario()) {
         let evidence = world.evidence();
         let plain = world.decide(&evidence);
-        let all = world.decide_under(&world.policy_with("hear_all = true", None, "").unwrap(), &evidence);
-        prop_assert!(met(&plain) || !met(&all));
-        if let Some(group) = all.group.as_ref().filter(|_| met(&all)) {
-            for builder in 0..world.operators.len() {
+        let all = world.decide_with_policy(&world.policy_with("hear_all = true", None, "").unwrap(), &evidence);
+        prop_assert!(is_approved(&plain) || !is_approved(&all));
+        if let Some(group) = all.group.as_ref().filter(|_| is_approved(&all)) {
+            for builder in 0..world.builder_operators.len() {
                 let spoke = |platform: usize| world.votes.iter().any(|vote| {
-                    vote.signer == builder && vote.system == platform && vote.own_name
-                        && commit(vote.commit) == group.commit && vote.sequence == group.sequence
+                    vote.signer == builder && vote.system == platform && vote.has_own_repository
+                        && sample_commit(vote.commit) == group.commit && vote.sequence == group.sequence
                 });
-                prop_assert!((0..world.platforms).all(spoke), "b{} is silent", builder);
+                prop_assert!((0..world.platform_count).all(spoke), "b{} is silent", builder);
             }
         }
     }
 
     #[test]
-    fn a_compromised_builder_counts_as_absent(world in world(), builder in 0..5_usize) {
+    fn a_compromised_builder_counts_as_absent(world in any_scenario(), builder in 0..5_usize) {
         // The policy is invalid if the other builders cannot reach the quorum.
         if let Ok(policy) = world.policy_with("", Some(builder), "") {
             let mut without = world.clone();
             without.votes.retain(|vote| vote.signer != builder);
-            let verdict = world.decide_under(&policy, &world.evidence());
-            prop_assert_eq!(summary(&verdict), summary(&without.decide(&without.evidence())));
-            prop_assert!(without.has_quorum() || !met(&verdict));
+            let verdict = world.decide_with_policy(&policy, &world.evidence());
+            prop_assert_eq!(outcome_and_counts(&verdict), outcome_and_counts(&without.decide(&without.evidence())));
+            prop_assert!(without.has_quorum() || !is_approved(&verdict));
         }
     }
 
     #[test]
-    fn a_waived_statement_counts_as_absent(world in world(), which in any::<prop::sample::Index>()) {
+    fn a_waived_statement_counts_as_absent(world in any_scenario(), which in any::<prop::sample::Index>()) {
         if !world.votes.is_empty() {
-            let statement = which.get(&world.votes).attestation(0).payload();
+            let statement = which.get(&world.votes).to_attestation(0).payload();
             let waiver = |until: &str| {
                 let tables =
                     format!("[[waive]]\nstatement = \"{statement}\"\nreason = \"r\"\nuntil = {until}\n");
                 world.policy_with("", None, &tables).unwrap()
             };
             let mut without = world.clone();
-            without.votes.retain(|vote| vote.attestation(0).payload() != statement);
-            let verdict = world.decide_under(&waiver("2000-01-01T00:00:00Z"), &world.evidence());
-            prop_assert_eq!(summary(&verdict), summary(&without.decide(&without.evidence())));
-            prop_assert!(without.has_quorum() || !met(&verdict));
-            let over = world.decide_under(&waiver(EPOCH), &world.evidence());
-            prop_assert_eq!(summary(&over), summary(&world.decide(&world.evidence())));
+            without.votes.retain(|vote| vote.to_attestation(0).payload() != statement);
+            let verdict = world.decide_with_policy(&waiver("2000-01-01T00:00:00Z"), &world.evidence());
+            prop_assert_eq!(outcome_and_counts(&verdict), outcome_and_counts(&without.decide(&without.evidence())));
+            prop_assert!(without.has_quorum() || !is_approved(&verdict));
+            let over = world.decide_with_policy(&waiver(EPOCH), &world.evidence());
+            prop_assert_eq!(outcome_and_counts(&over), outcome_and_counts(&world.decide(&world.evidence())));
         }
     }
 
     #[test]
-    fn repeated_statements_do_not_change_the_verdict(world in world()) {
+    fn repeated_statements_do_not_change_the_verdict(world in any_scenario()) {
         let evidence = world.evidence();
         let once = world.decide(&evidence);
         let mut twice = evidence.clone();
         twice.attestations.extend(evidence.attestations.clone());
         twice.rejections.extend(evidence.rejections.clone());
-        prop_assert_eq!(shown(&once), shown(&world.decide(&twice)));
+        prop_assert_eq!(debug_verdict(&once), debug_verdict(&world.decide(&twice)));
         // A second run signs the same statements at another time, in other bundles.
         let mut again = evidence;
-        again.attestations.extend(world.votes.iter().map(|vote| vote.attestation(60)));
+        again.attestations.extend(world.votes.iter().map(|vote| vote.to_attestation(60)));
         let again = world.decide(&again);
-        prop_assert_eq!(summary(&once), summary(&again));
-        prop_assert_eq!(matrix(&once), matrix(&again));
+        prop_assert_eq!(outcome_and_counts(&once), outcome_and_counts(&again));
+        prop_assert_eq!(debug_platform_rows(&once), debug_platform_rows(&again));
     }
 
     #[test]
     fn provenances_support_full_votes_and_hide_no_dissent(
-        (world, signed, shuffled) in (world(), vec(signed_provenances(), 0..12))
+        (world, signed, shuffled) in (any_scenario(), vec(any_provenance(), 0..12))
             .prop_flat_map(|(world, signed)| (Just(world), Just(signed.clone()), Just(signed).prop_shuffle()))
     ) {
-        let with = |signed: &[SignedProvenance]| {
-            let provenances = signed.iter().map(SignedProvenance::attestation).collect();
-            Evidence { provenances, ..world.evidence() }
+        let with = |signed: &[GeneratedProvenance]| {
+            let provenances = signed.iter().map(GeneratedProvenance::to_attestation).collect();
+            ImageEvidence { provenances, ..world.evidence() }
         };
-        let policy = world.policy_with(UNBOUND, None, "").unwrap();
+        let policy = world.policy_with(UNBOUND_RULE_LINES, None, "").unwrap();
         let plain = world.decide(&world.evidence());
         // Other predicate types do not count unless the policy names them.
-        prop_assert_eq!(summary(&plain), summary(&world.decide(&with(&signed))));
-        let verdict = world.decide_under(&policy, &with(&signed));
-        prop_assert_eq!(shown(&verdict), shown(&world.decide_under(&policy, &with(&shuffled))));
-        let known: Vec<SignedProvenance> = signed.iter().filter(|one| world.knows(one.signer)).cloned().collect();
-        prop_assert_eq!(summary(&verdict), summary(&world.decide_under(&policy, &with(&known))));
-        if let Some(group) = verdict.group.as_ref().filter(|_| met(&verdict)) {
-            let of = |vote: &&SignedVote| commit(vote.commit) == group.commit && vote.sequence == group.sequence;
+        prop_assert_eq!(outcome_and_counts(&plain), outcome_and_counts(&world.decide(&with(&signed))));
+        let verdict = world.decide_with_policy(&policy, &with(&signed));
+        prop_assert_eq!(debug_verdict(&verdict), debug_verdict(&world.decide_with_policy(&policy, &with(&shuffled))));
+        let known: Vec<GeneratedProvenance> = signed.iter().filter(|one| world.is_known_signer(one.signer)).cloned().collect();
+        prop_assert_eq!(outcome_and_counts(&verdict), outcome_and_counts(&world.decide_with_policy(&policy, &with(&known))));
+        if let Some(group) = verdict.group.as_ref().filter(|_| is_approved(&verdict)) {
+            let of = |vote: &&GeneratedVote| sample_commit(vote.commit) == group.commit && vote.sequence == group.sequence;
             // Every platform has a full vote, and a dissent in the full votes is not hidden.
-            for platform in 0..world.platforms {
+            for platform in 0..world.platform_count {
                 let full = world.votes.iter().filter(of).any(|vote| {
-                    world.knows(vote.signer) && vote.about == platform && vote.push == 1 && !vote.dissent
+                    world.is_known_signer(vote.signer) && vote.manifest_platform == platform && vote.push_number == 1 && !vote.is_dissent
                 });
-                prop_assert!(full, "{}", shown(&verdict));
+                prop_assert!(full, "{}", debug_verdict(&verdict));
             }
             let mut alone = world.clone();
             alone.votes.retain(|vote| of(&vote));
             let word = alone.decide(&alone.evidence()).outcome.as_str();
             prop_assert!(matches!(word, "met" | "short"), "{}", word);
             // The sequence is only confirmed if full votes alone are a quorum.
-            let ordered = verdict.approval().is_some_and(super::Approval::is_ordered);
+            let ordered = verdict.approval().is_some_and(super::Approval::is_sequence_confirmed);
             prop_assert!(!ordered || word == "met");
             for row in &verdict.platforms {
                 let operators: BTreeSet<_> = row
                     .cells
                     .iter()
-                    .filter(|cell| cell.status == Status::Counted)
+                    .filter(|cell| cell.status == VoteStatus::Counted)
                     .map(|cell| &cell.operator)
                     .collect();
                 prop_assert_eq!(operators.len(), row.have);
-                prop_assert!(row.have >= world.need as usize);
+                prop_assert!(row.have >= world.quorum as usize);
             }
         }
     }
 
     #[test]
     fn provenances_cannot_replace_a_release_that_full_votes_approve(
-        world in world(), signed in vec(signed_provenances(), 0..12), voter in 0..5_usize, again in any::<bool>()
+        world in any_scenario(), signed in vec(any_provenance(), 0..12), voter in 0..5_usize, again in any::<bool>()
     ) {
-        let policy = world.policy_with(UNBOUND, None, "").unwrap();
-        let plain = world.decide_under(&policy, &world.evidence());
+        let policy = world.policy_with(UNBOUND_RULE_LINES, None, "").unwrap();
+        let plain = world.decide_with_policy(&policy, &world.evidence());
         let mut more = world.clone();
         // One vote for a newer build, of the same commit or another one. It has no quorum by itself.
         let commit = if again { 'a' } else { 'c' };
-        more.votes.extend((0..world.platforms).map(|platform| honest(voter, platform, commit, 9)));
-        let agreeing = signed.iter().filter(|one| one.nar.is_none()).cloned();
-        let of_that = agreeing.clone().map(|one| SignedProvenance { commit, ..one });
-        let provenances = agreeing.chain(of_that).map(|one| one.attestation()).collect();
-        let verdict = world.decide_under(&policy, &Evidence { provenances, ..more.evidence() });
-        if met(&plain) && world.need > 1 {
-            prop_assert_eq!(&plain.group, &verdict.group, "{}", shown(&verdict));
-            prop_assert!(verdict.approval().is_some_and(super::Approval::is_ordered));
+        more.votes.extend((0..world.platform_count).map(|platform| honest_vote(voter, platform, commit, 9)));
+        let agreeing = signed.iter().filter(|one| one.nar_hash_number.is_none()).cloned();
+        let of_that = agreeing.clone().map(|one| GeneratedProvenance { commit, ..one });
+        let provenances = agreeing.chain(of_that).map(|one| one.to_attestation()).collect();
+        let verdict = world.decide_with_policy(&policy, &ImageEvidence { provenances, ..more.evidence() });
+        if is_approved(&plain) && world.quorum > 1 {
+            prop_assert_eq!(&plain.group, &verdict.group, "{}", debug_verdict(&verdict));
+            prop_assert!(verdict.approval().is_some_and(super::Approval::is_sequence_confirmed));
         }
     }
 
     #[test]
-    fn one_builder_cannot_assign_provenances_to_its_build(world in world(), signed in vec(signed_provenances(), 1..12)) {
+    fn one_builder_cannot_assign_provenances_to_its_build(world in any_scenario(), signed in vec(any_provenance(), 1..12)) {
         // If the full votes for a commit are for several builds, provenances for this commit never count.
-        let policy = world.policy_with(UNBOUND, None, "").unwrap();
+        let policy = world.policy_with(UNBOUND_RULE_LINES, None, "").unwrap();
         let mut more = world.clone();
-        more.votes.extend(['a', 'b'].map(|commit| honest(0, 0, commit, 8)));
-        more.votes.extend(['a', 'b'].map(|commit| honest(0, 0, commit, 9)));
-        let agreeing = signed.iter().filter(|one| one.nar.is_none());
-        let provenances = agreeing.map(SignedProvenance::attestation).collect();
-        let verdict = world.decide_under(&policy, &Evidence { provenances, ..more.evidence() });
-        let alone = world.decide_under(&policy, &more.evidence());
-        prop_assert_eq!(summary(&alone), summary(&verdict));
+        more.votes.extend(['a', 'b'].map(|commit| honest_vote(0, 0, commit, 8)));
+        more.votes.extend(['a', 'b'].map(|commit| honest_vote(0, 0, commit, 9)));
+        let agreeing = signed.iter().filter(|one| one.nar_hash_number.is_none());
+        let provenances = agreeing.map(GeneratedProvenance::to_attestation).collect();
+        let verdict = world.decide_with_policy(&policy, &ImageEvidence { provenances, ..more.evidence() });
+        let alone = world.decide_with_policy(&policy, &more.evidence());
+        prop_assert_eq!(outcome_and_counts(&alone), outcome_and_counts(&verdict));
     }
 
     #[test]
-    fn every_cell_has_its_reason(world in world()) {
+    fn every_cell_has_its_reason(world in any_scenario()) {
         let verdict = world.decide(&world.evidence());
         for row in &verdict.platforms {
-            prop_assert_eq!(row.cells.len(), world.operators.len());
+            prop_assert_eq!(row.cells.len(), world.builder_operators.len());
             for cell in &row.cells {
-                let silent = matches!(cell.status, Status::Counted | Status::Missing);
+                let silent = matches!(cell.status, VoteStatus::Counted | VoteStatus::Missing);
                 prop_assert_eq!(cell.reason.is_none(), silent, "{:?}", cell);
                 prop_assert_eq!(cell.detail.is_none(), silent, "{:?}", cell);
             }
         }
         let refused = verdict.outcome.as_str() == "refused";
         prop_assert_eq!(refused, !verdict.refusals.is_empty());
-        prop_assert_eq!(refused, world.fault != Fault::None);
+        prop_assert_eq!(refused, world.fault != GeneratedIndexFault::None);
     }
 }
 
@@ -732,13 +784,16 @@ fn generated_cases_reach_every_outcome() {
     let mut runner = TestRunner::deterministic();
     let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
     for _ in 0..1_000 {
-        let world = world().new_tree(&mut runner).unwrap().current();
+        let world = any_scenario().new_tree(&mut runner).unwrap().current();
         let verdict = world.decide(&world.evidence());
         *seen.entry(verdict.outcome.as_str()).or_default() += 1;
-        if exact(&world, &verdict).is_some() {
+        if find_exact_quorum(&world, &verdict).is_some() {
             *seen.entry("met exactly").or_default() += 1;
         }
-        if verdict.group.is_some() && world.votes.iter().any(|vote| vote.commit == 'b') && met(&verdict) {
+        if verdict.group.is_some()
+            && world.votes.iter().any(|vote| vote.commit == 'b')
+            && is_approved(&verdict)
+        {
             *seen.entry("met among several groups").or_default() += 1;
         }
     }
@@ -752,14 +807,14 @@ fn generated_cases_reach_every_outcome() {
 /// One bundle can be rejected with several details. Their order must not affect the verdict.
 #[test]
 fn ignored_statements_have_a_fixed_order() {
-    let world = World {
-        operators: vec![0, 1],
-        platforms: 1,
-        need: 1,
-        fault: Fault::None,
-        expected: None,
+    let world = DecisionScenario {
+        builder_operators: vec![0, 1],
+        platform_count: 1,
+        quorum: 1,
+        fault: GeneratedIndexFault::None,
+        expected_commit: None,
         votes: vec![],
-        unproven: vec![],
+        unverified: vec![],
     };
     let rejection = |detail: &str| Rejection {
         bundle: Digest::of(b"bundle"),
@@ -770,7 +825,7 @@ fn ignored_statements_have_a_fixed_order() {
     };
     let judge = |details: [&str; 3]| {
         let rejections = details.map(rejection).to_vec();
-        shown(&world.decide(&Evidence { rejections, ..Evidence::default() }))
+        debug_verdict(&world.decide(&ImageEvidence { rejections, ..ImageEvidence::default() }))
     };
     assert_eq!(judge(["one", "other", "one"]), judge(["other", "one", "one"]));
 }

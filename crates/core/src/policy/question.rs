@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 
 use crate::attestation::{Attestation, Commit, Provenance, Rejection};
+pub use crate::compat::renamed::policy::question::*;
 use crate::oci::{Platform, Tag};
 
 /// All signed statements that were found for an image, verified or not.
 #[derive(Debug, Clone, Default)]
-pub struct Evidence {
+pub struct ImageEvidence {
     /// Verified statements of quorate's own types.
     pub attestations: Vec<Attestation>,
     /// Verified statements of other types, such as SLSA provenance.
@@ -20,7 +21,7 @@ pub struct Evidence {
 
 /// What the caller expects of the release.
 #[derive(Debug, Clone, Default)]
-pub struct Expected {
+pub struct ReleaseExpectations {
     /// The commit that the release must be built from.
     pub commit: Option<Commit>,
     /// A higher quorum than the policy requires. A lower one changes nothing.
@@ -28,7 +29,7 @@ pub struct Expected {
     /// The environment that requires `quorum`, if it belongs to one.
     pub environment: Option<String>,
     /// What the verdict is for.
-    pub purpose: Purpose,
+    pub purpose: VerdictPurpose,
     /// The tag in the reference that the caller verifies. The policy must allow the release to have this tag,
     /// by its version, git ref and target.
     pub tag: Option<Tag>,
@@ -37,30 +38,30 @@ pub struct Expected {
     pub platforms: BTreeSet<Platform>,
 }
 
-impl Expected {
+impl ReleaseExpectations {
     /// The question about a release that `tag` names, or could name: where does it stand for this tag?
     #[doc(hidden)]
-    pub fn leaving(tag: &Tag) -> Self {
-        Self { purpose: Purpose::Leave(tag.clone()), ..Self::default() }
+    pub fn for_tagged_release(tag: &Tag) -> Self {
+        Self { purpose: VerdictPurpose::Leave(tag.clone()), ..Self::default() }
     }
 
     /// The tags that the release has or will have, as far as the caller names them.
-    pub(super) fn tags(&self) -> &[Tag] {
+    pub(super) fn named_tags(&self) -> &[Tag] {
         match &self.purpose {
-            Purpose::Verify => self.tag.as_slice(),
-            Purpose::Promote(tags) => tags,
-            Purpose::Leave(tag) => std::slice::from_ref(tag),
+            VerdictPurpose::Verify => self.tag.as_slice(),
+            VerdictPurpose::Promote(tags) => tags,
+            VerdictPurpose::Leave(tag) => std::slice::from_ref(tag),
         }
     }
 
-    pub(super) fn includes(&self, platform: &Platform) -> bool {
+    pub(super) fn includes_platform(&self, platform: &Platform) -> bool {
         self.platforms.is_empty() || self.platforms.contains(platform)
     }
 }
 
 /// The purpose of a verdict. It selects the quorum and the age limits.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Purpose {
+pub enum VerdictPurpose {
     /// The image is about to run. Votes may be as old as `verify_max_age`.
     #[default]
     Verify,

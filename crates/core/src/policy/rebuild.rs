@@ -9,7 +9,7 @@ use jiff::Timestamp;
 
 use super::candidate::{Candidate, PlatformImage};
 use super::model::{ImageRule, Policy};
-use super::question::Evidence;
+use super::question::ImageEvidence;
 use super::vote::{ProvenanceVote, Vote};
 use crate::attestation::source::source;
 use crate::attestation::{Attestation, Claim, Commit, Content};
@@ -19,7 +19,7 @@ use crate::text::shortened;
 
 /// A git ref to rebuild. No field comes from a vote or a registry.
 #[derive(Debug, Clone, Copy)]
-pub struct Checkout<'a> {
+pub struct RefToRebuild<'a> {
     /// The name of this builder in the policy.
     pub builder: &'a str,
     /// The git repository, as a normalized `sourceUri`.
@@ -40,7 +40,7 @@ pub struct Checkout<'a> {
 
 /// What a builder has to do about a candidate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Work {
+pub enum RebuildAction {
     /// Nothing yet: no other builder has voted for this ref.
     Wait,
     /// Nothing: this builder has voted.
@@ -52,12 +52,12 @@ pub enum Work {
     /// Stop: a vote names this target, and neither the policy nor the owner lists the allowed targets.
     UnlistedTarget(String),
     /// Build, compare and vote.
-    Build(Box<Order>),
+    Build(Box<RebuildOrder>),
 }
 
 /// A build that another builder has voted for.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Order {
+pub struct RebuildOrder {
     /// An allowed target.
     pub target: Option<String>,
     /// The manifest to vote for.
@@ -65,42 +65,43 @@ pub struct Order {
     /// The configuration of that manifest.
     pub config_digest: Digest,
     /// The results of the other builders.
-    pub results: BTreeSet<Content>,
+    pub other_results: BTreeSet<Content>,
     /// Whether the image is known to be a build of this ref. If it may be the build of another ref of the commit, a
     /// different result contradicts no builder.
-    pub is_of_ref: bool,
+    pub is_build_of_ref: bool,
 }
 
 /// Whether a rule lets votes name this git ref.
-pub fn allows_ref(rule: &ImageRule, git_ref: &str) -> bool {
+pub fn rule_allows_ref(rule: &ImageRule, git_ref: &str) -> bool {
     rule.allows_ref(Some(git_ref))
 }
 
 /// The work for one ref and system. It is empty if the candidate has no image for the system.
-pub fn work(
+pub fn plan_rebuild_actions(
     policy: &Policy,
     candidate: &Candidate,
-    evidence: &Evidence,
-    checkout: Checkout<'_>,
+    evidence: &ImageEvidence,
+    checkout: RefToRebuild<'_>,
     now: Timestamp,
-) -> Vec<Work> {
-    let rules = policy.rules(candidate.repository());
-    let image =
-        rules.iter().find_map(|rule| candidate.images(Some(rule)).0.remove(&checkout.system.platform()));
+) -> Vec<RebuildAction> {
+    let rules = policy.rules_for_repository(candidate.repository());
+    let image = rules
+        .iter()
+        .find_map(|rule| candidate.check_platform_images(Some(rule)).0.remove(&checkout.system.platform()));
     let Some(image) = image else { return Vec::new() };
-    let search = Search { policy, rules: &rules, candidate, image, checkout, now };
-    let (votes, mut work) = search.votes(evidence);
+    let search = RebuildPlanner { policy, rules: &rules, candidate, image, checkout, now };
+    let (votes, mut actions) = search.collect_votes(evidence);
     let (own, others): (Vec<_>, Vec<_>) =
         votes.iter().partition(|(vote, _)| vote.builder.name == checkout.builder);
     let mut results: BTreeMap<Option<&str>, BTreeSet<Content>> = BTreeMap::new();
     let others: Vec<_> =
         others.into_iter().filter(|(vote, _)| vote.statement.claim == Claim::Build).collect();
-    for (vote, rule) in others.iter().filter(|(vote, _)| vote.rejected.is_none()) {
+    for (vote, rule) in others.iter().filter(|(vote, _)| vote.rejection.is_none()) {
         let build = &vote.statement.build;
         if build.git_ref.as_deref() == Some(checkout.git_ref) {
-            match search.check(vote, rule) {
+            match search.check_vote_against_git(vote, rule) {
                 Ok(()) => drop(results.entry(build.target.as_deref()).or_default().insert(build.content)),
-                Err(problem) => work.extend(problem),
+                Err(problem) => actions.extend(problem),
             }
         }
     }
@@ -113,27 +114,34 @@ pub fn work(
         }
     }
     let own: Vec<&Vote<'_>> = own.into_iter().map(|(vote, _)| vote).collect();
-    work.extend(results.into_iter().map(|(target, results)| search.order(&own, target, results, is_of_ref)));
-    if work.is_empty() {
+    actions.extend(
+        results
+            .into_iter()
+            .map(|(target, results)| search.action_for_target(&own, target, results, is_of_ref)),
+    );
+    if actions.is_empty() {
         let others: Vec<&Vote<'_>> = others.into_iter().map(|(vote, _)| vote).collect();
-        work.push(search.unknown_ref(&others).unwrap_or(Work::Wait));
+        actions.push(search.find_vote_for_unknown_tag(&others).unwrap_or(RebuildAction::Wait));
     }
-    work.dedup();
-    work
+    actions.dedup();
+    actions
 }
 
-struct Search<'a> {
+struct RebuildPlanner<'a> {
     policy: &'a Policy,
     rules: &'a [&'a ImageRule],
     candidate: &'a Candidate,
     image: PlatformImage,
-    checkout: Checkout<'a>,
+    checkout: RefToRebuild<'a>,
     now: Timestamp,
 }
 
-impl<'a> Search<'a> {
+impl<'a> RebuildPlanner<'a> {
     /// The votes on this image and commit, each with its rule. Also the votes whose source or target no rule allows.
-    fn votes(&self, evidence: &'a Evidence) -> (Vec<(Vote<'a>, &'a ImageRule)>, Vec<Work>) {
+    fn collect_votes(
+        &self,
+        evidence: &'a ImageEvidence,
+    ) -> (Vec<(Vote<'a>, &'a ImageRule)>, Vec<RebuildAction>) {
         let (mut votes, mut contradictions) = (Vec::new(), Vec::new());
         // A registry can point the candidate's tag to any other release. That is no fault of a builder.
         let is_about_checkout = |attestation: &&Attestation| {
@@ -142,61 +150,66 @@ impl<'a> Search<'a> {
                 == (self.image.digest, self.checkout.commit, self.checkout.system)
         };
         for attestation in evidence.attestations.iter().filter(is_about_checkout) {
-            let (before, mut refusal) = (votes.len(), None);
+            let (earlier_count, mut refusal) = (votes.len(), None);
             for rule in self.rules {
                 match Vote::new(attestation, self.policy, rule, self.candidate.repository(), self.now, None) {
                     Ok(vote) => votes.push((vote, *rule)),
                     Err(no_vote) => refusal = Some(no_vote),
                 }
             }
-            let is_waived = self.policy.waiver(attestation.payload(), self.now).is_some();
-            if let Some(refusal) = refusal.filter(|_| votes.len() == before && !is_waived)
+            let is_waived = self.policy.find_waiver(attestation.payload(), self.now).is_some();
+            if let Some(refusal) = refusal.filter(|_| votes.len() == earlier_count && !is_waived)
                 && let Some(builder) = refusal.builder
                 && let Reason::SourceMissing
                 | Reason::SourceNotAllowed
                 | Reason::TargetMissing
                 | Reason::TargetNotAllowed = refusal.reason
             {
-                contradictions
-                    .push(contradiction(&builder.name, &format!("{} ({})", refusal.detail, refusal.reason)));
+                contradictions.push(report_contradiction(
+                    &builder.name,
+                    &format!("{} ({})", refusal.detail, refusal.reason),
+                ));
             }
         }
         (votes, contradictions)
     }
 
-    fn is_of_source(&self, stated: Option<&str>) -> bool {
+    fn is_checkout_source(&self, stated: Option<&str>) -> bool {
         stated.map(source).as_deref() == self.checkout.source
     }
 
     /// Compares a vote with git and the options. The error is `None` for an allowed build that this run leaves out.
-    fn check(&self, vote: &Vote<'_>, rule: &ImageRule) -> Result<(), Option<Work>> {
+    fn check_vote_against_git(&self, vote: &Vote<'_>, rule: &ImageRule) -> Result<(), Option<RebuildAction>> {
         let build = &vote.statement.build;
-        let differs = |field: &str, stated: Option<&str>, expected: Option<&str>| {
+        let report_difference = |field: &str, stated: Option<&str>, expected: Option<&str>| {
             let [stated, expected] = [stated, expected].map(|value| value.unwrap_or("none"));
-            Some(contradiction(&vote.builder.name, &format!("its {field} is {stated}, not {expected}")))
+            Some(report_contradiction(
+                &vote.builder.name,
+                &format!("its {field} is {stated}, not {expected}"),
+            ))
         };
-        if !self.is_of_source(build.source_uri.as_deref()) {
-            let problem = differs("source", build.source_uri.as_deref(), self.checkout.source);
+        if !self.is_checkout_source(build.source_uri.as_deref()) {
+            let problem = report_difference("source", build.source_uri.as_deref(), self.checkout.source);
             return Err(problem.filter(|_| rule.sources.is_empty()));
         }
         if build.sequence != self.checkout.sequence {
             let expected = format!("the committer time {}", self.checkout.sequence);
-            return Err(differs("sequence", Some(&build.sequence.to_string()), Some(&expected)));
+            return Err(report_difference("sequence", Some(&build.sequence.to_string()), Some(&expected)));
         }
         match (build.target.as_deref(), self.checkout.target) {
             (stated, expected) if stated == expected => Ok(()),
             (Some(stated), None) if rule.targets.contains(stated) => Ok(()),
-            (Some(stated), None) => Err(Some(Work::UnlistedTarget(stated.to_owned()))),
+            (Some(stated), None) => Err(Some(RebuildAction::UnlistedTarget(stated.to_owned()))),
             (stated, expected) => {
-                Err(differs("target", stated, expected).filter(|_| rule.targets.is_empty()))
+                Err(report_difference("target", stated, expected).filter(|_| rule.targets.is_empty()))
             }
         }
     }
 
     /// The refs in the statements of another type with which other builders have confirmed the image. Such a statement
     /// names no build result, and may name no ref.
-    fn provenance_refs(&self, evidence: &'a Evidence) -> BTreeSet<Option<&'a str>> {
-        let Checkout { builder, commit, system, .. } = self.checkout;
+    fn provenance_refs(&self, evidence: &'a ImageEvidence) -> BTreeSet<Option<&'a str>> {
+        let RefToRebuild { builder, commit, system, .. } = self.checkout;
         let repository = self.candidate.repository();
         let pairs =
             evidence.provenances.iter().flat_map(|one| self.rules.iter().map(move |rule| (one, rule)));
@@ -205,7 +218,7 @@ impl<'a> Search<'a> {
         });
         let confirming = votes.filter(|vote| {
             vote.builder.name != builder
-                && vote.approves(system, Some(self.image.digest))
+                && vote.approves_manifest(system, Some(self.image.digest))
                 && vote.statement.commit == *commit
         });
         confirming.map(|vote| vote.statement.git_ref.as_deref()).collect()
@@ -213,48 +226,54 @@ impl<'a> Search<'a> {
 
     /// A vote of this builder for this ref ends the work. Its votes for other refs never replace a build: a thief of one
     /// of its keys could have signed them.
-    fn order(
+    fn action_for_target(
         &self,
-        own: &[&Vote<'_>],
+        own_votes: &[&Vote<'_>],
         target: Option<&str>,
         results: BTreeSet<Content>,
         is_of_ref: bool,
-    ) -> Work {
+    ) -> RebuildAction {
         let agree = self.policy.agreement(self.candidate.repository());
         let mut has_voted = false;
-        for vote in own {
+        for vote in own_votes {
             let build = &vote.statement.build;
-            let is_same_build = self.is_of_source(build.source_uri.as_deref())
+            let is_same_build = self.is_checkout_source(build.source_uri.as_deref())
                 && (build.sequence, build.target.as_deref()) == (self.checkout.sequence, target);
-            let agrees =
-                results.is_empty() || results.iter().any(|one| agree.part(*one) == agree.part(build.content));
+            let agrees = results.is_empty()
+                || results.iter().any(|one| agree.compared_part(*one) == agree.compared_part(build.content));
             if is_same_build && (vote.statement.claim != Claim::Build || !agrees) {
-                return Work::Dissented;
+                return RebuildAction::Dissented;
             }
             has_voted |= is_same_build
-                && vote.rejected.is_none()
+                && vote.rejection.is_none()
                 && build.git_ref.as_deref() == Some(self.checkout.git_ref);
         }
         if has_voted {
-            return Work::Voted;
+            return RebuildAction::Voted;
         }
         let PlatformImage { digest: manifest, config_digest, .. } = self.image;
         let target = target.map(str::to_owned);
-        Work::Build(Box::new(Order { target, manifest, config_digest, results, is_of_ref }))
+        RebuildAction::Build(Box::new(RebuildOrder {
+            target,
+            manifest,
+            config_digest,
+            other_results: results,
+            is_build_of_ref: is_of_ref,
+        }))
     }
 
     /// A vote for a tag that git does not have on this commit. Branches move on, and tags are deleted or moved, so this is
     /// only reported if git confirms none of the votes.
-    fn unknown_ref(&self, votes: &[&Vote<'_>]) -> Option<Work> {
+    fn find_vote_for_unknown_tag(&self, votes: &[&Vote<'_>]) -> Option<RebuildAction> {
         let refs = votes.iter().filter_map(|vote| Some((vote, vote.statement.build.git_ref.as_deref()?)));
         if refs.clone().any(|(_, git_ref)| self.checkout.refs_of_commit.contains(&git_ref)) {
             return None;
         }
         let (vote, git_ref) = refs.clone().find(|(_, git_ref)| git_ref.starts_with("refs/tags/"))?;
-        Some(contradiction(&vote.builder.name, &format!("git has no {git_ref} on this commit")))
+        Some(report_contradiction(&vote.builder.name, &format!("git has no {git_ref} on this commit")))
     }
 }
 
-fn contradiction(builder: &str, detail: &str) -> Work {
-    Work::Contradiction(shortened(format!("the vote of {builder} is not rebuilt: {detail}")))
+fn report_contradiction(builder: &str, detail: &str) -> RebuildAction {
+    RebuildAction::Contradiction(shortened(format!("the vote of {builder} is not rebuilt: {detail}")))
 }

@@ -4,8 +4,8 @@ use jiff::Timestamp;
 
 use super::candidate::Candidate;
 use super::model::Policy;
-use super::question::Evidence;
-use super::rebuild::Checkout;
+use super::question::ImageEvidence;
+use super::rebuild::RefToRebuild;
 use super::vote::Vote;
 use crate::attestation::{Attestation, Rejection};
 use crate::reason::Reason;
@@ -33,13 +33,14 @@ impl RejectedVote {
 pub fn find_rejected_votes(
     policy: &Policy,
     candidate: &Candidate,
-    evidence: &Evidence,
-    checkout: Checkout<'_>,
+    evidence: &ImageEvidence,
+    checkout: RefToRebuild<'_>,
     now: Timestamp,
 ) -> Vec<RejectedVote> {
-    let rules = policy.rules(candidate.repository());
-    let image =
-        rules.iter().find_map(|rule| candidate.images(Some(rule)).0.remove(&checkout.system.platform()));
+    let rules = policy.rules_for_repository(candidate.repository());
+    let image = rules
+        .iter()
+        .find_map(|rule| candidate.check_platform_images(Some(rule)).0.remove(&checkout.system.platform()));
     let Some(image) = image else { return Vec::new() };
     let is_vote_on_image = |rejection: &&Rejection| {
         rejection.manifest == Some(image.digest)
@@ -54,7 +55,7 @@ pub fn find_rejected_votes(
     let unverified = evidence.rejections.iter().filter(is_vote_on_image).map(|rejection| RejectedVote {
         reason: rejection.reason,
         detail: rejection.detail.clone(),
-        builder: rejection.signer.as_ref().and_then(|signer| Some(policy.builder(signer)?.name.clone())),
+        builder: rejection.signer.as_ref().and_then(|signer| Some(policy.find_builder(signer)?.name.clone())),
     });
     let is_about_checkout = |attestation: &&Attestation| {
         let (statement, build) = (attestation.statement(), &attestation.statement().build);
@@ -64,13 +65,13 @@ pub fn find_rejected_votes(
     let uncounted = evidence.attestations.iter().filter(is_about_checkout).filter_map(|attestation| {
         let faults = rules.iter().map(|rule| {
             match Vote::new(attestation, policy, rule, candidate.repository(), now, None) {
-                Ok(vote) => vote.rejected,
+                Ok(vote) => vote.rejection,
                 Err(no_vote) => Some((no_vote.reason, no_vote.detail)),
             }
         });
         // One rule that counts the vote is enough.
         let (reason, detail) = faults.collect::<Option<Vec<_>>>()?.into_iter().next()?;
-        let builder = policy.builder(attestation.signer()).map(|builder| builder.name.clone());
+        let builder = policy.find_builder(attestation.signer()).map(|builder| builder.name.clone());
         Some(RejectedVote { reason, detail, builder })
     });
     let mut votes: Vec<RejectedVote> = unverified

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use super::{Bar, Policy, Purpose};
+use super::{Policy, RequiredQuorum, VerdictPurpose};
 use crate::error::Error;
 use crate::oci::Repository;
 
@@ -24,11 +24,11 @@ impl RequestedQuorum<'_> {
         self,
         policy: &Policy,
         repository: &Repository,
-        purpose: &Purpose,
-    ) -> Result<Option<Bar>, Error> {
-        let rules = policy.rules(repository);
+        purpose: &VerdictPurpose,
+    ) -> Result<Option<RequiredQuorum>, Error> {
+        let rules = policy.rules_for_repository(repository);
         let Some(name) = self.environment.filter(|_| !rules.is_empty()) else {
-            return Ok(self.operators.map(|quorum| Bar { quorum, environment: None }));
+            return Ok(self.operators.map(|quorum| RequiredQuorum { quorum, environment: None }));
         };
         // The rule of the release is not known yet, so the strictest rule counts.
         let strictest = rules.iter().filter_map(|rule| Some((rule.environments.get(name)?, rule)));
@@ -42,14 +42,14 @@ impl RequestedQuorum<'_> {
                     format!("use one of: {}", known.join(", "))
                 }));
         };
-        let least = rule.bar(purpose).quorum;
-        if *quorum < least {
+        let policy_quorum = rule.required_quorum(purpose).quorum;
+        if *quorum < policy_quorum {
             return Err(Error::request(format!(
-                "`--environment {name}` requires {quorum} operators for `{repository}`, but the policy requires {least}"
+                "`--environment {name}` requires {quorum} operators for `{repository}`, but the policy requires {policy_quorum}"
             ))
             .hint("the option can raise the quorum, never lower it"));
         }
         let quorum = self.operators.map_or(*quorum, |raised| raised.max(*quorum));
-        Ok(Some(Bar { quorum, environment: Some(name.to_owned()) }))
+        Ok(Some(RequiredQuorum { quorum, environment: Some(name.to_owned()) }))
     }
 }

@@ -2,8 +2,11 @@
 
 use jiff::Timestamp;
 
-use super::vectors::{Pushed, commit, descriptor, index, key, nar_hash, platform};
-use super::{Candidate, Evidence, Expected, Policy, Question};
+use super::vectors::{
+    SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit, sample_key,
+    sample_nar_hash,
+};
+use super::{Candidate, DecisionInput, ImageEvidence, Policy, ReleaseExpectations};
 use crate::attestation::{Attestation, Build, Claim, Content, Remarks, Statement};
 use crate::oci::{Digest, media_type};
 
@@ -17,7 +20,10 @@ pub(crate) fn sample_policy(lines: &str, other_file: &str) -> Policy {
         .map(|name| format!("[[builder]]\nname = \"{name}\"\noperator = \"{name}\"\nkey = \"{name}.pub\"\n"));
     let image = format!("[[image]]\nrepository = \"{REPOSITORY}\"\nplatforms = [\"linux/amd64\"]\n");
     let read = |path: &str| {
-        Ok(path.strip_suffix(".pub").map_or(other_file.to_owned(), |name| key(name).to_pem()).into_bytes())
+        Ok(path
+            .strip_suffix(".pub")
+            .map_or(other_file.to_owned(), |name| sample_key(name).to_pem())
+            .into_bytes())
     };
     Policy::parse(&format!("version = 1\n{image}{lines}\n{}", builders.concat()), read).unwrap()
 }
@@ -25,29 +31,36 @@ pub(crate) fn sample_policy(lines: &str, other_file: &str) -> Policy {
 /// An image with votes.
 pub(crate) struct SampleImage {
     pub candidate: Candidate,
-    pub evidence: Evidence,
+    pub evidence: ImageEvidence,
 }
 
 impl SampleImage {
     /// Each commit is written as a hex digit, followed by the git ref of each builder's vote: `a v1.5.0 main`. The digit
     /// is repeated to give the commit, and is also its sequence. Refs that begin with `v` are git tags.
     pub(crate) fn new(name: &str, commits: &[impl AsRef<str>]) -> Self {
-        let image = Pushed::new(name, 1, "linux/amd64");
-        let mut entry = descriptor(media_type::MANIFEST, &image.manifest);
-        entry["platform"] = platform("linux/amd64");
-        let mut candidate = Candidate::read(REPOSITORY.parse().unwrap(), media_type::INDEX, index(&[entry]));
-        let child = candidate.manifests()[0].clone();
+        let image = SamplePlatformImage::new(name, 1, "linux/amd64");
+        let mut entry = descriptor_json(media_type::MANIFEST, &image.manifest);
+        entry["platform"] = platform_json("linux/amd64");
+        let mut candidate = Candidate::from_manifest_bytes(
+            REPOSITORY.parse().unwrap(),
+            media_type::INDEX,
+            index_bytes(&[entry]),
+        );
+        let child = candidate.manifest_descriptors()[0].clone();
         candidate.add_manifest(&child, Some(image.manifest.clone()));
         candidate.add_config(&child, Some(&image.config));
-        let mut evidence = Evidence::default();
+        let mut evidence = ImageEvidence::default();
         for line in commits {
             let (digit, refs) = line.as_ref().split_once(' ').unwrap();
             for (builder, git_ref) in BUILDERS.into_iter().zip(refs.split(' ')) {
                 let kind = if git_ref.starts_with('v') { "tags" } else { "heads" };
                 let build = Build {
-                    commit: commit(digit.parse().unwrap()),
+                    commit: sample_commit(digit.parse().unwrap()),
                     system: "x86_64-linux".parse().unwrap(),
-                    content: Content { nar_hash: nar_hash(name), config_digest: image.config_digest() },
+                    content: Content {
+                        nar_hash: sample_nar_hash(name),
+                        config_digest: image.config_digest(),
+                    },
                     builder: builder.to_owned(),
                     sequence: u64::from_str_radix(digit, 16).unwrap(),
                     source_uri: None,
@@ -58,15 +71,20 @@ impl SampleImage {
                 let name = REPOSITORY.parse().unwrap();
                 let statement = Statement { name, subject: image.digest(), claim: Claim::Build, build };
                 let bundle = Digest::of(format!("{statement:?}").as_bytes());
-                let vote = Attestation::unproven(statement, key(builder).into(), vec![sample_time()], bundle);
+                let vote =
+                    Attestation::unproven(statement, sample_key(builder).into(), vec![sample_time()], bundle);
                 evidence.attestations.push(vote);
             }
         }
         Self { candidate, evidence }
     }
 
-    pub(crate) fn question<'a>(&'a self, policy: &'a Policy, expected: &'a Expected) -> Question<'a> {
-        Question {
+    pub(crate) fn to_decision_input<'a>(
+        &'a self,
+        policy: &'a Policy,
+        expected: &'a ReleaseExpectations,
+    ) -> DecisionInput<'a> {
+        DecisionInput {
             policy,
             candidate: &self.candidate,
             evidence: &self.evidence,
@@ -75,7 +93,7 @@ impl SampleImage {
         }
     }
 
-    pub(crate) fn verdict(&self, policy: &Policy, expected: &Expected) -> super::Verdict {
+    pub(crate) fn verdict(&self, policy: &Policy, expected: &ReleaseExpectations) -> super::Verdict {
         super::decide(policy, &self.candidate, &self.evidence, sample_time(), expected)
     }
 }

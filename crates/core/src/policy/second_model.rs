@@ -11,8 +11,13 @@ use std::io::{BufWriter, Write as _};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::vectors::{Foreign, Pushed, commit, descriptor, index, key, nar_hash, platform};
-use super::{Candidate, Evidence, Expected, Policy, Purpose, TagKind, Verdict, decide};
+use super::vectors::{
+    Foreign, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit, sample_key,
+    sample_nar_hash,
+};
+use super::{
+    Candidate, ImageEvidence, Policy, ReleaseExpectations, TagKind, Verdict, VerdictPurpose, decide,
+};
 use crate::attestation::{Attestation, Build, Claim, Content, Provenance, Rejection, Remarks, Statement};
 use crate::oci::{Digest, Platform, System, Tag, media_type};
 use crate::reason::Reason;
@@ -33,11 +38,11 @@ fn random_cases_reach_every_verdict_and_are_written() {
         Err(_) => Box::new(std::io::sink()),
     };
     let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
-    let mut dice = Dice(std::env::var("QUORATE_MODEL_SEED").map_or(0, |n| n.parse().unwrap()));
+    let mut rng = SeededRng(std::env::var("QUORATE_MODEL_SEED").map_or(0, |n| n.parse().unwrap()));
     let mut written = 0;
     while written < count {
         // An invalid policy cannot judge anything.
-        let Some((case, verdict)) = case(&mut dice) else { continue };
+        let Some((case, verdict)) = random_case(&mut rng) else { continue };
         *seen.entry(verdict.outcome.as_str()).or_default() += 1;
         writeln!(out, "{case}").unwrap();
         written += 1;
@@ -50,10 +55,10 @@ fn random_cases_reach_every_verdict_and_are_written() {
 }
 
 /// `SplitMix64` (Steele, Lea, Flood 2014). It returns the same numbers on every platform.
-struct Dice(u64);
+struct SeededRng(u64);
 
-impl Dice {
-    fn below(&mut self, n: usize) -> usize {
+impl SeededRng {
+    fn next_below(&mut self, n: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -62,17 +67,17 @@ impl Dice {
     }
 
     /// Returns true with this probability.
-    fn percent(&mut self, likely: usize) -> bool {
-        self.below(100) < likely
+    fn chance_percent(&mut self, percent: usize) -> bool {
+        self.next_below(100) < percent
     }
 
-    fn one<'a, T: ?Sized>(&mut self, of: &[&'a T]) -> &'a T {
-        of[self.below(of.len())]
+    fn pick_one<'a, T: ?Sized>(&mut self, choices: &[&'a T]) -> &'a T {
+        choices[self.next_below(choices.len())]
     }
 }
 
 /// A signed statement, with its signer and verified times.
-struct Signed {
+struct ModelStatement {
     signer: String,
     statement: Statement,
     times: Vec<Timestamp>,
@@ -80,160 +85,169 @@ struct Signed {
 }
 
 /// A signed statement of another type than quorate's own.
-struct SignedProvenance {
+struct ModelProvenance {
     signer: String,
     payload: String,
     times: Vec<Timestamp>,
 }
 
-impl SignedProvenance {
-    fn bundle(&self) -> Digest {
+impl ModelProvenance {
+    fn bundle_digest(&self) -> Digest {
         Digest::of(format!("{} {:?} {}", self.signer, self.times, self.payload).as_bytes())
     }
 
-    fn attestation(&self) -> Attestation<Provenance> {
-        let signer = key(&self.signer).into();
+    fn to_attestation(&self) -> Attestation<Provenance> {
+        let signer = sample_key(&self.signer).into();
         let (payload, times) = (self.payload.as_bytes(), self.times.clone());
-        Attestation::unproven_provenance(payload, signer, times, self.bundle())
+        Attestation::unproven_provenance(payload, signer, times, self.bundle_digest())
     }
 }
 
 /// Lines of a rule that accept other predicate types. The type of nix-seed does not name a source.
-const OTHER_TYPES: [&str; 2] = [
+const OTHER_TYPES_LINES: [&str; 2] = [
     "types = [\"https://slsa.dev/provenance/v1\", \"nix-seed/provenance\"]\nunbound = true\nsources = [\"git+https://git.example/s0\"]\n",
     "types = [\"https://slsa.dev/provenance/v1\"]\nunbound = true\n",
 ];
 
 /// Mostly an honest provenance for an image of the index.
-fn provenance(dice: &mut Dice, builders: usize, images: &[Child]) -> SignedProvenance {
-    let stranger = usize::from(dice.percent(10));
-    let builder = dice.below(builders + stranger);
-    let image = &images[dice.below(images.len())];
+fn random_provenance(rng: &mut SeededRng, builders: usize, images: &[ModelChild]) -> ModelProvenance {
+    let stranger = usize::from(rng.chance_percent(10));
+    let builder = rng.next_below(builders + stranger);
+    let image = &images[rng.next_below(images.len())];
     let git = "https://git.example/";
     let (nar, system) =
-        (if dice.percent(8) { "other" } else { image.system.as_str() }, image.system.as_str());
+        (if rng.chance_percent(8) { "other" } else { image.system.as_str() }, image.system.as_str());
     let payload = Foreign {
-        kind: match dice.below(20) {
+        kind: match rng.next_below(20) {
             0 => Provenance::TYPES[2],
             n if n % 2 == 0 => Provenance::TYPES[0],
             _ => Provenance::TYPES[1],
         },
-        name: if dice.percent(4) { MIRROR } else { REPOSITORY },
-        manifest: if dice.percent(8) { Digest::of(b"another push") } else { image.pushed.digest() }.hex(),
-        commit: commit(if dice.percent(85) { 'a' } else { 'b' }).to_string(),
-        source: &format!("{git}s{}", usize::from(dice.percent(10))),
-        git_ref: if dice.percent(80) { "refs/heads/r0" } else { "refs/heads/r1" },
-        system: if dice.percent(4) { "s390x-linux" } else { system },
-        nar_hash: nar_hash(nar).to_string(),
-        builder: &format!("{}b{builder}", if dice.percent(6) { "was-" } else { "" }),
+        name: if rng.chance_percent(4) { MIRROR } else { REPOSITORY },
+        manifest: if rng.chance_percent(8) { Digest::of(b"another push") } else { image.image.digest() }
+            .hex(),
+        commit: sample_commit(if rng.chance_percent(85) { 'a' } else { 'b' }).to_string(),
+        source: &format!("{git}s{}", usize::from(rng.chance_percent(10))),
+        git_ref: if rng.chance_percent(80) { "refs/heads/r0" } else { "refs/heads/r1" },
+        system: if rng.chance_percent(4) { "s390x-linux" } else { system },
+        nar_hash: sample_nar_hash(nar).to_string(),
+        builder: &format!("{}b{builder}", if rng.chance_percent(6) { "was-" } else { "" }),
     }
     .payload();
-    let at = if dice.percent(10) {
+    let at = if rng.chance_percent(10) {
         FIRST_SIGNED_AT - 1_500
     } else {
-        FIRST_SIGNED_AT + 100 * i64::try_from(dice.below(9)).unwrap()
+        FIRST_SIGNED_AT + 100 * i64::try_from(rng.next_below(9)).unwrap()
     };
-    let second_key = if dice.percent(10) { "-second" } else { "" };
-    SignedProvenance { signer: format!("b{builder}{second_key}"), payload, times: vec![second(at)] }
+    let second_key = if rng.chance_percent(10) { "-second" } else { "" };
+    ModelProvenance { signer: format!("b{builder}{second_key}"), payload, times: vec![timestamp_at(at)] }
 }
 
-fn case(dice: &mut Dice) -> Option<(Value, Verdict)> {
-    let builders = 2 + dice.below(4);
-    let required = 1 + dice.below(3);
-    let optional = usize::from(dice.percent(30));
-    let images = children(dice, required, optional);
-    let mut signed = signed(dice, builders, &images);
-    let unbound = dice.percent(30);
-    let mut provenances: Vec<SignedProvenance> =
-        (0..if unbound { 1 + dice.below(2 * builders) } else { usize::from(dice.percent(3)) })
-            .map(|_| provenance(dice, builders, &images))
+fn random_case(rng: &mut SeededRng) -> Option<(Value, Verdict)> {
+    let builders = 2 + rng.next_below(4);
+    let required = 1 + rng.next_below(3);
+    let optional = usize::from(rng.chance_percent(30));
+    let images = random_children(rng, required, optional);
+    let mut signed = random_statements(rng, builders, &images);
+    let unbound = rng.chance_percent(30);
+    let mut provenances: Vec<ModelProvenance> =
+        (0..if unbound { 1 + rng.next_below(2 * builders) } else { usize::from(rng.chance_percent(3)) })
+            .map(|_| random_provenance(rng, builders, &images))
             .collect();
-    let since = optional > 0 && dice.percent(50);
-    let single = dice.percent(12);
-    let more = if unbound { OTHER_TYPES[usize::from(dice.percent(40))] } else { "" };
-    let refs = git_tags(dice, &mut signed, &mut provenances);
+    let since = optional > 0 && rng.chance_percent(50);
+    let single = rng.chance_percent(12);
+    let type_lines = if unbound { OTHER_TYPES_LINES[usize::from(rng.chance_percent(40))] } else { "" };
+    let refs = replace_branches_by_git_tags(rng, &mut signed, &mut provenances);
     let platforms = PlatformSettings { required, optional, has_since: since, is_single: single };
-    let (text, keys) = policy(dice, builders, platforms, more, &signed);
-    let text = releases(dice, &refs(text), &images);
+    let (text, keys) = random_policy(rng, builders, platforms, type_lines, &signed);
+    let text = add_random_release_rules(rng, &refs(text), &images);
     let parsed = Policy::parse(&text, |path| {
-        keys.get(path).map(|name| key(name).to_pem().into_bytes()).ok_or("no such key".into())
+        keys.get(path).map(|name| sample_key(name).to_pem().into_bytes()).ok_or("no such key".into())
     })
     .ok()?;
 
-    let repository = if dice.percent(2) { MIRROR } else { REPOSITORY };
-    let entries: Vec<Value> = images.iter().map(|image| image.entry.clone()).collect();
-    let mut bytes = index(&entries);
+    let repository = if rng.chance_percent(2) { MIRROR } else { REPOSITORY };
+    let entries: Vec<Value> = images.iter().map(|image| image.index_entry.clone()).collect();
+    let mut bytes = index_bytes(&entries);
     let mut stated = media_type::INDEX;
-    if single && dice.percent(70) {
-        (bytes, stated) = (images[0].pushed.manifest.clone(), media_type::MANIFEST);
+    if single && rng.chance_percent(70) {
+        (bytes, stated) = (images[0].image.manifest.clone(), media_type::MANIFEST);
     }
-    match dice.below(60) {
+    match rng.next_below(60) {
         0 => stated = media_type::MANIFEST,
-        1 => bytes = altered(&bytes, "{", "{\"more\":1,"),
-        2 => bytes = altered(&bytes, "\"schemaVersion\":2", "\"schemaVersion\":1"),
-        3 => bytes = altered(&bytes, "\"schemaVersion\":2", "\"schemaVersion\":2,\"schemaVersion\":2"),
-        4 => bytes = altered(&bytes, "{", "{\"annotations\":{\"any\":\"thing\"},"),
+        1 => bytes = replace_first(&bytes, "{", "{\"more\":1,"),
+        2 => bytes = replace_first(&bytes, "\"schemaVersion\":2", "\"schemaVersion\":1"),
+        3 => bytes = replace_first(&bytes, "\"schemaVersion\":2", "\"schemaVersion\":2,\"schemaVersion\":2"),
+        4 => bytes = replace_first(&bytes, "{", "{\"annotations\":{\"any\":\"thing\"},"),
         _ => {}
     }
-    let mut candidate = Candidate::read(repository.parse().unwrap(), stated, bytes.clone());
+    let mut candidate = Candidate::from_manifest_bytes(repository.parse().unwrap(), stated, bytes.clone());
     let (mut manifests, mut configs) = (serde_json::Map::new(), serde_json::Map::new());
-    for descriptor in candidate.manifests().to_vec() {
-        let Some(image) = images.iter().find(|image| image.pushed.digest() == descriptor.digest) else {
+    for descriptor in candidate.manifest_descriptors().to_vec() {
+        let Some(image) = images.iter().find(|image| image.image.digest() == descriptor.digest) else {
             continue;
         };
-        let manifest = (!image.manifest_absent).then(|| image.pushed.manifest.clone());
+        let manifest = (!image.is_manifest_absent).then(|| image.image.manifest.clone());
         if let Some(bytes) = &manifest {
-            manifests.insert(descriptor.digest.to_string(), text_of(bytes).into());
+            manifests.insert(descriptor.digest.to_string(), to_utf8_string(bytes).into());
         }
         if candidate.add_manifest(&descriptor, manifest).is_some() {
-            let config = (!image.config_absent).then_some(&image.pushed.config[..]);
+            let config = (!image.is_config_absent).then_some(&image.image.config[..]);
             candidate.add_config(&descriptor, config);
             if let Some(bytes) = config {
-                configs.insert(image.pushed.config_digest().to_string(), text_of(bytes).into());
+                configs.insert(image.image.config_digest().to_string(), to_utf8_string(bytes).into());
             }
         }
     }
 
-    let rejections: Vec<(Option<String>, Rejection)> = (0..if dice.percent(20) { 2 } else { 0 })
+    let rejections: Vec<(Option<String>, Rejection)> = (0..if rng.chance_percent(20) { 2 } else { 0 })
         .map(|_| {
-            let about = &images[dice.below(images.len())];
-            rejection(dice.percent(80).then(|| format!("b{}", dice.below(builders))), about.pushed.digest())
+            let about = &images[rng.next_below(images.len())];
+            rejection_for(
+                rng.chance_percent(80).then(|| format!("b{}", rng.next_below(builders))),
+                about.image.digest(),
+            )
         })
         .collect();
-    let expected = expected(dice);
-    let evidence = Evidence {
+    let expected = random_expectations(rng);
+    let evidence = ImageEvidence {
         attestations: signed
             .iter()
             .map(|s| {
-                Attestation::unproven(s.statement.clone(), key(&s.signer).into(), s.times.clone(), s.bundle)
+                Attestation::unproven(
+                    s.statement.clone(),
+                    sample_key(&s.signer).into(),
+                    s.times.clone(),
+                    s.bundle,
+                )
             })
             .collect(),
-        provenances: provenances.iter().map(SignedProvenance::attestation).collect(),
+        provenances: provenances.iter().map(ModelProvenance::to_attestation).collect(),
         rejections: rejections.iter().map(|(_, rejection)| rejection.clone()).collect(),
     };
-    let verdict = decide(&parsed, &candidate, &evidence, second(DECIDED_AT), &expected.0);
+    let verdict = decide(&parsed, &candidate, &evidence, timestamp_at(DECIDED_AT), &expected.0);
     let case = json!({
         "policy": text,
         "keys": keys,
         "repository": repository,
-        "image": { "mediaType": stated, "bytes": text_of(&bytes) },
+        "image": { "mediaType": stated, "bytes": to_utf8_string(&bytes) },
         "manifests": manifests,
         "configs": configs,
         "statements": signed.iter().map(|s| json!({
             "signer": s.signer,
-            "payload": text_of(&s.statement.to_payload().unwrap()),
+            "payload": to_utf8_string(&s.statement.to_payload().unwrap()),
             "times": s.times.iter().map(ToString::to_string).collect::<Vec<_>>(),
             "bundle": s.bundle,
         })).chain(provenances.iter().map(|b| json!({
             "signer": b.signer,
             "payload": b.payload,
             "times": b.times.iter().map(ToString::to_string).collect::<Vec<_>>(),
-            "bundle": b.bundle(),
+            "bundle": b.bundle_digest(),
         }))).collect::<Vec<_>>(),
         "rejected": rejections.iter().map(|(signer, rejection)| json!({
             "signer": signer, "manifest": rejection.manifest,
         })).collect::<Vec<_>>(),
-        "now": second(DECIDED_AT).to_string(),
+        "now": timestamp_at(DECIDED_AT).to_string(),
         "expect": expected.1,
         "verdict": verdict_json(&verdict),
     });
@@ -251,107 +265,127 @@ const GIT_TAGS: [&str; 5] = [
 ];
 
 /// Replaces branches by git tags in some cases. The returned function does the same in a policy.
-fn git_tags(
-    dice: &mut Dice,
-    signed: &mut [Signed],
-    provenances: &mut [SignedProvenance],
+fn replace_branches_by_git_tags(
+    rng: &mut SeededRng,
+    signed: &mut [ModelStatement],
+    provenances: &mut [ModelProvenance],
 ) -> impl Fn(String) -> String + use<> {
-    let tags = dice.percent(40).then(|| [dice.one(&GIT_TAGS), dice.one(&GIT_TAGS)]);
-    let tagged = move |text: String| {
+    let tags = rng.chance_percent(40).then(|| [rng.pick_one(&GIT_TAGS), rng.pick_one(&GIT_TAGS)]);
+    let replace_refs = move |text: String| {
         let pairs = tags.iter().flat_map(|tags| BRANCHES.into_iter().zip(tags));
         pairs.fold(text, |text, (branch, tag)| text.replace(branch, tag))
     };
     for git_ref in signed.iter_mut().filter_map(|s| s.statement.build.git_ref.as_mut()) {
-        *git_ref = tagged(std::mem::take(git_ref));
+        *git_ref = replace_refs(std::mem::take(git_ref));
     }
     for provenance in provenances {
-        provenance.payload = tagged(std::mem::take(&mut provenance.payload));
+        provenance.payload = replace_refs(std::mem::take(&mut provenance.payload));
     }
-    tagged
+    replace_refs
 }
 
 /// Adds tag rules, withdrawn releases, and a second rule for the repository to the policy.
-fn releases(dice: &mut Dice, policy: &str, images: &[Child]) -> String {
-    let mut more = String::new();
+fn add_random_release_rules(rng: &mut SeededRng, policy: &str, images: &[ModelChild]) -> String {
+    let mut extra_lines = String::new();
     let tag = |name: &str, rule: &str| format!("[[image.tag]]\nname = \"{name}\"\nrule = \"{rule}\"\n");
-    if dice.percent(40) {
-        more += &tag("{version}", "immutable");
-        more += &tag("{major}.{minor}", "newest");
-        more += &tag("latest", "newest");
-        more +=
-            dice.one(&["", "", "prereleases = true\n", "targets = [\"t0\"]\n", "refs = [\"refs/tags/*\"]\n"]);
+    if rng.chance_percent(40) {
+        extra_lines += &tag("{version}", "immutable");
+        extra_lines += &tag("{major}.{minor}", "newest");
+        extra_lines += &tag("latest", "newest");
+        extra_lines += rng.pick_one(&[
+            "",
+            "",
+            "prereleases = true\n",
+            "targets = [\"t0\"]\n",
+            "refs = [\"refs/tags/*\"]\n",
+        ]);
     }
-    if dice.percent(10) {
-        let config = images[dice.below(images.len())].pushed.config_digest();
-        let config = if dice.percent(60) { config } else { Digest::of(b"another") };
-        let of = if dice.percent(50) { format!("commit = \"{}\"\n", commit('b')) } else { String::new() };
-        let _ = write!(more, "[[image.withdrawn]]\nconfigs = [\"{config}\"]\nreason = \"bad\"\n{of}");
+    if rng.chance_percent(10) {
+        let config = images[rng.next_below(images.len())].image.config_digest();
+        let config = if rng.chance_percent(60) { config } else { Digest::of(b"another") };
+        let of = if rng.chance_percent(50) {
+            format!("commit = \"{}\"\n", sample_commit('b'))
+        } else {
+            String::new()
+        };
+        let _ = write!(extra_lines, "[[image.withdrawn]]\nconfigs = [\"{config}\"]\nreason = \"bad\"\n{of}");
     }
     // In half of the cases, the second rule is for the target of most builds.
     let targets = ["targets = [\"t0\", \"t2\"]", "targets = [\"t1\"]"];
-    let swapped = dice.percent(50);
+    let swapped = rng.chance_percent(50);
     let (first, second) = if swapped { (targets[1], targets[0]) } else { (targets[0], targets[1]) };
-    if policy.contains(targets[0]) && dice.percent(70) {
-        let (platforms, quorum) = (&PLATFORMS[..=dice.below(2)], 1 + dice.below(2));
+    if policy.contains(targets[0]) && rng.chance_percent(70) {
+        let (platforms, quorum) = (&PLATFORMS[..=rng.next_below(2)], 1 + rng.next_below(2));
         let (version, next) = (tag("{version}-next", "immutable"), tag("next", "newest"));
         let _ = write!(
-            more,
+            extra_lines,
             "[[image]]\nrepository = {REPOSITORY:?}\nplatforms = {platforms:?}\nquorum = {quorum}\n{second}\n{version}{next}"
         );
     }
-    let written = if dice.percent(20) { "[[image]]\ngit_tags = \"web-v{version}\"\n" } else { "[[image]]\n" };
+    let written =
+        if rng.chance_percent(20) { "[[image]]\ngit_tags = \"web-v{version}\"\n" } else { "[[image]]\n" };
     let policy = policy.replacen(targets[0], first, 1).replacen("[[image]]\n", written, 1);
-    policy.replacen("[[builder]]", &format!("{more}[[builder]]"), 1)
+    policy.replacen("[[builder]]", &format!("{extra_lines}[[builder]]"), 1)
 }
 
 /// A child of the index.
-struct Child {
+struct ModelChild {
     system: System,
-    pushed: Pushed,
-    entry: Value,
-    manifest_absent: bool,
-    config_absent: bool,
+    image: SamplePlatformImage,
+    index_entry: Value,
+    is_manifest_absent: bool,
+    is_config_absent: bool,
 }
 
-fn children(dice: &mut Dice, required: usize, optional: usize) -> Vec<Child> {
+fn random_children(rng: &mut SeededRng, required: usize, optional: usize) -> Vec<ModelChild> {
     let mut children = Vec::new();
     for (at, stated) in PLATFORMS.iter().enumerate() {
-        let there = match at {
+        let presence_percent = match at {
             at if at < required => 98,
             at if at < required + optional => 50,
             _ => 1,
         };
-        if !dice.percent(there) {
+        if !rng.chance_percent(presence_percent) {
             continue;
         }
-        let says = if dice.percent(2) { dice.one(&PLATFORMS) } else { *stated };
-        let pushed = Pushed::new(&format!("app-{at}"), 1, says);
-        let kind = if dice.percent(1) { media_type::INDEX } else { media_type::MANIFEST };
-        let mut entry = descriptor(kind, &pushed.manifest);
-        if !dice.percent(1) {
-            entry["platform"] = platform(if dice.percent(10) { arm(stated) } else { stated });
+        let config_platform = if rng.chance_percent(2) { rng.pick_one(&PLATFORMS) } else { *stated };
+        let pushed = SamplePlatformImage::new(&format!("app-{at}"), 1, config_platform);
+        let kind = if rng.chance_percent(1) { media_type::INDEX } else { media_type::MANIFEST };
+        let mut entry = descriptor_json(kind, &pushed.manifest);
+        if !rng.chance_percent(1) {
+            entry["platform"] = platform_json(if rng.chance_percent(10) {
+                alternative_platform_spelling(stated)
+            } else {
+                stated
+            });
         }
-        children.push(Child {
+        children.push(ModelChild {
             system: System::for_platform(&stated.parse::<Platform>().unwrap()).unwrap(),
-            pushed,
-            entry,
-            manifest_absent: dice.percent(1),
-            config_absent: dice.percent(1),
+            image: pushed,
+            index_entry: entry,
+            is_manifest_absent: rng.chance_percent(1),
+            is_config_absent: rng.chance_percent(1),
         });
-        if dice.percent(1) {
-            let pushed = Pushed::new(&format!("app-{at}"), 2, stated);
-            let mut entry = descriptor(media_type::MANIFEST, &pushed.manifest);
-            entry["platform"] = platform(stated);
+        if rng.chance_percent(1) {
+            let pushed = SamplePlatformImage::new(&format!("app-{at}"), 2, stated);
+            let mut entry = descriptor_json(media_type::MANIFEST, &pushed.manifest);
+            entry["platform"] = platform_json(stated);
             let system = System::for_platform(&stated.parse::<Platform>().unwrap()).unwrap();
             let (manifest_absent, config_absent) = (false, false);
-            children.push(Child { system, pushed, entry, manifest_absent, config_absent });
+            children.push(ModelChild {
+                system,
+                image: pushed,
+                index_entry: entry,
+                is_manifest_absent: manifest_absent,
+                is_config_absent: config_absent,
+            });
         }
     }
-    if children.is_empty() { self::children(dice, required, optional) } else { children }
+    if children.is_empty() { self::random_children(rng, required, optional) } else { children }
 }
 
 /// Another notation for the same platform.
-fn arm(stated: &str) -> &str {
+fn alternative_platform_spelling(stated: &str) -> &str {
     match stated {
         "linux/arm64" => "linux/arm64/v8",
         "linux/amd64" => "linux/amd64/v1",
@@ -361,66 +395,72 @@ fn arm(stated: &str) -> &str {
 }
 
 /// Mostly honest builders that agree, and a few that do not.
-fn signed(dice: &mut Dice, builders: usize, images: &[Child]) -> Vec<Signed> {
+fn random_statements(rng: &mut SeededRng, builders: usize, images: &[ModelChild]) -> Vec<ModelStatement> {
     let mut signed = Vec::new();
-    let groups = 1 + usize::from(dice.percent(25));
-    let careful = dice.percent(50);
+    let groups = 1 + usize::from(rng.chance_percent(25));
+    let is_faultless = rng.chance_percent(50);
     for group in 0..groups {
         for builder in 0..builders {
             for image in images {
-                if dice.percent(80) {
-                    signed.push(one(dice, builder, image, group, careful));
+                if rng.chance_percent(80) {
+                    signed.push(random_statement(rng, builder, image, group, is_faultless));
                 }
             }
         }
     }
-    for _ in 0..dice.below(if careful { 1 } else { 3 }) {
-        let (builder, image) = (dice.below(builders + 1), &images[dice.below(images.len())]);
-        let group = dice.below(2);
-        signed.push(one(dice, builder, image, group, false));
+    for _ in 0..rng.next_below(if is_faultless { 1 } else { 3 }) {
+        let (builder, image) = (rng.next_below(builders + 1), &images[rng.next_below(images.len())]);
+        let group = rng.next_below(2);
+        signed.push(random_statement(rng, builder, image, group, false));
     }
-    if !signed.is_empty() && dice.percent(12) {
-        signed.push(again(dice, &signed));
+    if !signed.is_empty() && rng.chance_percent(12) {
+        signed.push(sign_again(rng, &signed));
     }
     signed
 }
 
 /// Signs a vote again, with the same or another content.
-fn again(dice: &mut Dice, signed: &[Signed]) -> Signed {
-    let first = &signed[dice.below(signed.len())];
+fn sign_again(rng: &mut SeededRng, signed: &[ModelStatement]) -> ModelStatement {
+    let first = &signed[rng.next_below(signed.len())];
     let mut statement = first.statement.clone();
-    if dice.percent(80) {
-        statement.build.content.nar_hash = nar_hash("yet another");
+    if rng.chance_percent(80) {
+        statement.build.content.nar_hash = sample_nar_hash("yet another");
     }
     let bundle = Digest::of(format!("again {}", first.bundle).as_bytes());
-    Signed { signer: first.signer.clone(), statement, times: first.times.clone(), bundle }
+    ModelStatement { signer: first.signer.clone(), statement, times: first.times.clone(), bundle }
 }
 
-fn one(dice: &mut Dice, builder: usize, image: &Child, group: usize, careful: bool) -> Signed {
-    let mut odd = |likely| !careful && dice.percent(likely);
+fn random_statement(
+    rng: &mut SeededRng,
+    builder: usize,
+    image: &ModelChild,
+    group: usize,
+    is_faultless: bool,
+) -> ModelStatement {
+    let mut has_fault = |likely| !is_faultless && rng.chance_percent(likely);
     let content = Content {
-        nar_hash: nar_hash(if odd(3) { "other" } else { image.system.as_str() }),
-        config_digest: if odd(3) { Digest::of(b"other") } else { image.pushed.config_digest() },
+        nar_hash: sample_nar_hash(if has_fault(3) { "other" } else { image.system.as_str() }),
+        config_digest: if has_fault(3) { Digest::of(b"other") } else { image.image.config_digest() },
     };
-    let other_manifest = odd(3);
-    let manifest = if other_manifest { Digest::of(b"another push") } else { image.pushed.digest() };
-    let dissent = odd(3);
-    let system = if odd(2) { "s390x-linux".parse().unwrap() } else { image.system };
-    let (key_of_two, own_id, own_name, later) = (odd(10), !odd(3), !odd(3), odd(10));
-    let (source, git_ref, target, built_at) = (!odd(5), !odd(5), !odd(5), !odd(20));
-    let (ahead, second_time, future, before) = (odd(2), odd(8), odd(2), odd(10));
+    let other_manifest = has_fault(3);
+    let manifest = if other_manifest { Digest::of(b"another push") } else { image.image.digest() };
+    let dissent = has_fault(3);
+    let system = if has_fault(2) { "s390x-linux".parse().unwrap() } else { image.system };
+    let (key_of_two, own_id, own_name, later) = (has_fault(10), !has_fault(3), !has_fault(3), has_fault(10));
+    let (source, git_ref, target, built_at) = (!has_fault(5), !has_fault(5), !has_fault(5), !has_fault(20));
+    let (ahead, second_time, future, before) = (has_fault(2), has_fault(8), has_fault(2), has_fault(10));
     let sequence = match (group, ahead) {
         (_, true) => u64::try_from(DECIDED_AT + 700).unwrap(),
         (group, _) => 5 + group as u64,
     };
     let at = match (future, before) {
-        (true, _) => DECIDED_AT + 30 + 60 * i64::try_from(dice.below(2)).unwrap(),
-        (_, true) => FIRST_SIGNED_AT - 1_000 - i64::try_from(dice.below(2_000)).unwrap(),
-        _ => FIRST_SIGNED_AT + 100 * i64::try_from(dice.below(9)).unwrap(),
+        (true, _) => DECIDED_AT + 30 + 60 * i64::try_from(rng.next_below(2)).unwrap(),
+        (_, true) => FIRST_SIGNED_AT - 1_000 - i64::try_from(rng.next_below(2_000)).unwrap(),
+        _ => FIRST_SIGNED_AT + 100 * i64::try_from(rng.next_below(9)).unwrap(),
     };
-    let mut times = vec![second(at)];
+    let mut times = vec![timestamp_at(at)];
     if second_time {
-        times.push(second(at + 3_000 * i64::try_from(dice.below(3)).unwrap()));
+        times.push(timestamp_at(at + 3_000 * i64::try_from(rng.next_below(3)).unwrap()));
         times.sort();
     }
     let (claim, subject) = if dissent {
@@ -431,14 +471,14 @@ fn one(dice: &mut Dice, builder: usize, image: &Child, group: usize, careful: bo
     let named = |there: bool, prefix: &str, other: usize| {
         there.then(|| if other == 0 { format!("{prefix}1") } else { format!("{prefix}0") })
     };
-    let remarked = [(); 4].map(|()| careful || dice.percent(80));
-    let which = [(); 3].map(|()| if careful { 1 } else { dice.below(15) });
+    let remarked = [(); 4].map(|()| is_faultless || rng.chance_percent(80));
+    let which = [(); 3].map(|()| if is_faultless { 1 } else { rng.next_below(15) });
     let statement = Statement {
         name: if own_name { REPOSITORY } else { MIRROR }.parse().unwrap(),
         subject,
         claim,
         build: Build {
-            commit: commit(if group == 0 || dice.percent(20) { 'a' } else { 'b' }),
+            commit: sample_commit(if group == 0 || rng.chance_percent(20) { 'a' } else { 'b' }),
             system,
             content,
             builder: if own_id { format!("b{builder}") } else { format!("was-b{builder}") },
@@ -447,7 +487,7 @@ fn one(dice: &mut Dice, builder: usize, image: &Child, group: usize, careful: bo
             git_ref: named(git_ref, "refs/heads/r", which[1]),
             target: named(target, "t", which[2]),
             remarks: Remarks {
-                built_at: built_at.then(|| second(at - 5)),
+                built_at: built_at.then(|| timestamp_at(at - 5)),
                 flake_lock_hash: remarked[0].then(|| "sha256:0".to_owned()),
                 closure_manifest: remarked[1].then(|| "sha256:1".to_owned()),
                 substituters: remarked[2].then(Vec::new),
@@ -458,9 +498,9 @@ fn one(dice: &mut Dice, builder: usize, image: &Child, group: usize, careful: bo
     };
     let signer = format!("b{builder}{}", if key_of_two { "-second" } else { "" });
     let bundle = Digest::of(
-        format!("{signer} {later} {times:?} {}", text_of(&statement.to_payload().unwrap())).as_bytes(),
+        format!("{signer} {later} {times:?} {}", to_utf8_string(&statement.to_payload().unwrap())).as_bytes(),
     );
-    Signed { signer, statement, times, bundle }
+    ModelStatement { signer, statement, times, bundle }
 }
 
 /// Domains in which votes may have to differ.
@@ -491,17 +531,17 @@ struct PlatformSettings {
 }
 
 /// A policy with some of the optional fields, and the owner of each key file.
-fn policy(
-    dice: &mut Dice,
+fn random_policy(
+    rng: &mut SeededRng,
     builders: usize,
     PlatformSettings { required, optional, has_since, is_single }: PlatformSettings,
-    more: &str,
-    signed: &[Signed],
+    type_lines: &str,
+    signed: &[ModelStatement],
 ) -> (String, BTreeMap<String, String>) {
-    let plain = dice.percent(35);
-    let (from, fields) = (5 + dice.below(3), dice.below(REQUIRED_FIELDS.len()));
-    let distinct = dice.below(DISTINCT_BY.len());
-    let mut now_and_then = |likely| !plain && dice.percent(likely);
+    let is_minimal = rng.chance_percent(35);
+    let (from, fields) = (5 + rng.next_below(3), rng.next_below(REQUIRED_FIELDS.len()));
+    let distinct = rng.next_below(DISTINCT_BY.len());
+    let mut now_and_then = |likely| !is_minimal && rng.chance_percent(likely);
     let mut text = format!(
         "version = 1\n[[image]]\nrepository = \"{}\"\nplatforms = {:?}\n",
         if now_and_then(10) { "ghcr.io/acme/*" } else { REPOSITORY },
@@ -517,7 +557,7 @@ fn policy(
     if is_single {
         text.push_str("single = true\n");
     }
-    text.push_str(more);
+    text.push_str(type_lines);
     let environments = now_and_then(15);
     for (likely, line) in [
         (12, DISTINCT_BY[distinct]),
@@ -543,27 +583,27 @@ fn policy(
         let _ = writeln!(
             text,
             "environments = {{ staging = {}, production = {} }}",
-            1 + dice.below(2),
-            1 + dice.below(3)
+            1 + rng.next_below(2),
+            1 + rng.next_below(3)
         );
-        if dice.percent(30) {
+        if rng.chance_percent(30) {
             text.push_str("verify = \"staging\"\n");
         }
         text.push_str("[[image.tag]]\nname = \"edge\"\nrule = \"forward\"\nenvironment = \"staging\"\n");
         text.push_str("[[image.tag]]\nname = \"v*\"\nrule = \"immutable\"\n");
     } else {
-        let _ = writeln!(text, "quorum = {}", 1 + dice.below(3));
+        let _ = writeln!(text, "quorum = {}", 1 + rng.next_below(3));
     }
     let mut keys = BTreeMap::new();
     for builder in 0..builders {
         let _ = writeln!(
             text,
             "[[builder]]\nname = \"b{builder}\"\noperator = \"o{}\"\njurisdiction = \"j{}\"\ninfrastructure = \"i{}\"",
-            if dice.percent(80) { builder } else { 0 },
-            if dice.percent(70) { builder } else { 0 },
-            if dice.percent(70) { builder } else { 0 },
+            if rng.chance_percent(80) { builder } else { 0 },
+            if rng.chance_percent(70) { builder } else { 0 },
+            if rng.chance_percent(70) { builder } else { 0 },
         );
-        let mut now_and_then = |likely| !plain && dice.percent(likely);
+        let mut now_and_then = |likely| !is_minimal && rng.chance_percent(likely);
         let first = format!("keys/b{builder}.pub");
         let second = format!("keys/b{builder}-second.pub");
         keys.insert(first.clone(), format!("b{builder}"));
@@ -589,46 +629,50 @@ fn policy(
             let _ = writeln!(text, "ids = [\"was-b{builder}\"]");
         }
     }
-    if !plain && !signed.is_empty() && dice.percent(25) {
+    if !is_minimal && !signed.is_empty() && rng.chance_percent(25) {
         let odd =
             signed.iter().filter(|s| matches!(s.statement.claim, Claim::Dissent { .. })).collect::<Vec<_>>();
-        let waived =
-            if odd.is_empty() { &signed[dice.below(signed.len())] } else { odd[dice.below(odd.len())] };
+        let waived = if odd.is_empty() {
+            &signed[rng.next_below(signed.len())]
+        } else {
+            odd[rng.next_below(odd.len())]
+        };
         let payload = Digest::of(&waived.statement.to_payload().unwrap());
-        let until = dice.one(&["2026-01-01T12:00:00Z", "2026-02-01T00:00:00Z", "2026-02-01T00:00:00Z"]);
+        let until = rng.pick_one(&["2026-01-01T12:00:00Z", "2026-02-01T00:00:00Z", "2026-02-01T00:00:00Z"]);
         let _ =
             write!(text, "[[waive]]\nstatement = \"{payload}\"\nreason = \"looked at\"\nuntil = {until}\n");
     }
     (text, keys)
 }
 
-fn rejection(signer: Option<String>, manifest: Digest) -> (Option<String>, Rejection) {
+fn rejection_for(signer: Option<String>, manifest: Digest) -> (Option<String>, Rejection) {
     let reason = Reason::LogProof;
     let rejection = Rejection {
         bundle: Digest::of(format!("{signer:?} {manifest}").as_bytes()),
         reason,
         detail: reason.text().to_owned(),
-        signer: signer.as_deref().map(|name| key(name).into()),
+        signer: signer.as_deref().map(|name| sample_key(name).into()),
         manifest: Some(manifest),
     };
     (signer, rejection)
 }
 
-fn expected(dice: &mut Dice) -> (Expected, Value) {
-    let commit = match dice.below(8) {
-        0 => Some(commit('a')),
-        1 => Some(commit('b')),
+fn random_expectations(rng: &mut SeededRng) -> (ReleaseExpectations, Value) {
+    let commit = match rng.next_below(8) {
+        0 => Some(sample_commit('a')),
+        1 => Some(sample_commit('b')),
         _ => None,
     };
-    let quorum = dice.percent(10).then(|| 1 + u32::try_from(dice.below(3)).unwrap());
-    let tags: Vec<&str> = match dice.below(6) {
+    let quorum = rng.chance_percent(10).then(|| 1 + u32::try_from(rng.next_below(3)).unwrap());
+    let tags: Vec<&str> = match rng.next_below(6) {
         0 => vec!["v1"],
         1 => vec!["edge"],
         2 => vec!["v1", "edge"],
         3 => vec!["1.4.2", "latest"],
         _ => vec![],
     };
-    let tag = *dice.one(&[&None, &None, &None, &Some("1.4.2"), &Some("1.4"), &Some("latest"), &Some("next")]);
+    let tag =
+        *rng.pick_one(&[&None, &None, &None, &Some("1.4.2"), &Some("1.4"), &Some("latest"), &Some("next")]);
     let tag = tag.filter(|_| tags.is_empty());
     let json = json!({
         "commit": commit.as_ref().map(ToString::to_string),
@@ -639,16 +683,16 @@ fn expected(dice: &mut Dice) -> (Expected, Value) {
     });
     let tag = tag.map(|tag| tag.parse().unwrap());
     let purpose = match &tags[..] {
-        [] => Purpose::Verify,
-        tags => Purpose::Promote(tags.iter().map(|tag| tag.parse().unwrap()).collect()),
+        [] => VerdictPurpose::Verify,
+        tags => VerdictPurpose::Promote(tags.iter().map(|tag| tag.parse().unwrap()).collect()),
     };
     (
-        Expected {
+        ReleaseExpectations {
             commit,
             quorum: quorum.and_then(|n| n.try_into().ok()),
             purpose,
             tag,
-            ..Expected::default()
+            ..ReleaseExpectations::default()
         },
         json,
     )
@@ -668,20 +712,20 @@ fn verdict_json(verdict: &Verdict) -> Value {
         "platforms": rows.collect::<serde_json::Map<_, _>>(),
         "version": verdict.approval().and_then(|approval| approval.version()).map(ToString::to_string),
         "tags": verdict.approval().map(|approval| {
-            let kind = |tag: &Tag| approval.permits(tag).map(TagKind::as_str);
-            approval.tags().iter().map(|tag| (tag.to_string(), kind(tag).into())).collect::<serde_json::Map<_, _>>()
+            let kind = |tag: &Tag| approval.permitted_tag_kind(tag).map(TagKind::as_str);
+            approval.release_tags().iter().map(|tag| (tag.to_string(), kind(tag).into())).collect::<serde_json::Map<_, _>>()
         }),
     })
 }
 
-fn second(second: i64) -> Timestamp {
+fn timestamp_at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
 
-fn text_of(bytes: &[u8]) -> String {
+fn to_utf8_string(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).unwrap()
 }
 
-fn altered(bytes: &[u8], from: &str, to: &str) -> Vec<u8> {
-    text_of(bytes).replacen(from, to, 1).into_bytes()
+fn replace_first(bytes: &[u8], from: &str, to: &str) -> Vec<u8> {
+    to_utf8_string(bytes).replacen(from, to, 1).into_bytes()
 }

@@ -6,12 +6,13 @@ use std::num::NonZeroU32;
 
 use semver::VersionReq;
 
-use super::version::{GitTags, Template, Version};
+use super::version::{GitTagTemplate, ReleaseVersion, TagTemplate};
+pub use crate::compat::renamed::policy::tag::*;
 pub use crate::glob::Glob;
 use crate::oci::Tag;
 
 /// Sorts the releases that a tag may name: by version, then by sequence.
-pub type Newness = (Option<Version>, u64);
+pub type ReleaseOrder = (Option<ReleaseVersion>, u64);
 
 /// How a tag may move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,21 +41,21 @@ impl TagKind {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TagRule {
     /// The tags that the rule applies to.
-    pub tags: Pattern,
+    pub tags: TagPattern,
     /// How the tags may move.
     pub kind: TagKind,
     /// The quorum that a release needs to have these tags.
-    pub bar: Bar,
+    pub bar: RequiredQuorum,
     /// The builds whose releases the tags take.
-    pub feed: Feed,
+    pub feed: BuildFilter,
     /// Patterns of other rules that take precedence for their tags, such as `{version}-cuda` over
     /// `{version}`.
-    pub(super) excluded: Vec<Pattern>,
+    pub(super) overriding_patterns: Vec<TagPattern>,
 }
 
 /// Selects the builds whose releases a tag takes. The default is any build.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Feed {
+pub struct BuildFilter {
     /// The flake attributes that may be built. Empty: any.
     pub targets: BTreeSet<String>,
     /// Patterns for the git ref of the votes. Empty: any ref, or none.
@@ -62,7 +63,7 @@ pub struct Feed {
     /// The range for the version in the git tag of the votes.
     pub versions: Option<VersionReq>,
     /// How the git tags are written.
-    pub git_tags: GitTags,
+    pub git_tags: GitTagTemplate,
     /// Whether a tag that names the newest release also takes pre-releases.
     pub prereleases: bool,
 }
@@ -73,7 +74,7 @@ pub(super) enum TagMismatch {
     /// The policy has no rule for the tag.
     NoRule,
     /// The tag takes builds of other targets, git refs or versions.
-    Feed,
+    BuildFilter,
     /// The tag's name contains another version.
     Version,
     /// The tag does not take pre-releases.
@@ -83,12 +84,12 @@ pub(super) enum TagMismatch {
 impl TagRule {
     /// Whether the rule applies to `tag`, if no earlier rule does.
     pub fn matches(&self, tag: &Tag) -> bool {
-        self.is_for(tag, false)
+        self.applies_to(tag, false)
     }
 
-    fn is_for(&self, tag: &Tag, short: bool) -> bool {
-        let matches = |pattern: &Pattern| pattern.matches(tag.as_str(), short);
-        matches(&self.tags) && !self.excluded.iter().any(matches)
+    fn applies_to(&self, tag: &Tag, allow_short_version: bool) -> bool {
+        let matches = |pattern: &TagPattern| pattern.matches(tag.as_str(), allow_short_version);
+        matches(&self.tags) && !self.overriding_patterns.iter().any(matches)
     }
 
     /// The highest of the `versions` of a commit that counts for `tag`, if the tag accepts the commit. For `1.4`, only
@@ -99,21 +100,21 @@ impl TagRule {
     pub(super) fn accepted_version<'a>(
         &self,
         tag: &Tag,
-        feed_matches: bool,
-        versions: &'a [Version],
-    ) -> Result<Option<&'a Version>, TagMismatch> {
-        if !feed_matches {
-            return Err(TagMismatch::Feed);
+        passes_build_filter: bool,
+        versions: &'a [ReleaseVersion],
+    ) -> Result<Option<&'a ReleaseVersion>, TagMismatch> {
+        if !passes_build_filter {
+            return Err(TagMismatch::BuildFilter);
         }
-        let mut versions: Vec<&Version> = versions.iter().collect();
-        if let Pattern::Named(template) = &self.tags {
-            versions.retain(|version| template.name(version).as_deref() == Some(tag.as_str()));
+        let mut versions: Vec<&ReleaseVersion> = versions.iter().collect();
+        if let TagPattern::Named(template) = &self.tags {
+            versions.retain(|version| template.format_tag(version).as_deref() == Some(tag.as_str()));
             if versions.is_empty() {
                 return Err(TagMismatch::Version);
             }
         }
         let is_prerelease = !versions.is_empty() && versions.iter().all(|version| version.is_prerelease());
-        if is_prerelease && !self.takes_prereleases() {
+        if is_prerelease && !self.accepts_prereleases() {
             return Err(TagMismatch::Prerelease);
         }
         Ok(self.highest_version(versions))
@@ -122,85 +123,88 @@ impl TagRule {
     /// The highest of these versions that the rule takes.
     pub(super) fn highest_version<'a>(
         &self,
-        versions: impl IntoIterator<Item = &'a Version>,
-    ) -> Option<&'a Version> {
-        versions.into_iter().filter(|version| self.takes_version(version)).max()
+        versions: impl IntoIterator<Item = &'a ReleaseVersion>,
+    ) -> Option<&'a ReleaseVersion> {
+        versions.into_iter().filter(|version| self.accepts_version(version)).max()
     }
 
     /// Whether the rule takes a release of this version.
-    pub(super) fn takes_version(&self, version: &Version) -> bool {
-        (!version.is_prerelease() || self.takes_prereleases()) && self.feed.has(version)
+    pub(super) fn accepts_version(&self, version: &ReleaseVersion) -> bool {
+        (!version.is_prerelease() || self.accepts_prereleases()) && self.feed.accepts_version(version)
     }
 
-    fn takes_prereleases(&self) -> bool {
+    fn accepts_prereleases(&self) -> bool {
         self.kind != TagKind::Newest || self.feed.prereleases
     }
 
     /// The version in the name of a tag, if the name contains a whole one.
-    pub(super) fn reads(&self, tag: &Tag) -> Option<Version> {
+    pub(super) fn parse_version_in_tag(&self, tag: &Tag) -> Option<ReleaseVersion> {
         match &self.tags {
-            Pattern::Named(template) => template.read(tag.as_str()),
-            _ => Version::of_tag(tag),
+            TagPattern::Named(template) => template.parse_version(tag.as_str()),
+            _ => ReleaseVersion::from_tag(tag),
         }
     }
 
     /// The version or line in the name of a tag, such as `release-1.5.0`. It is only a hint: only votes prove
     /// a version.
-    pub(super) fn hint(&self, tag: &Tag) -> Option<Version> {
+    pub(super) fn guess_version_in_tag(&self, tag: &Tag) -> Option<ReleaseVersion> {
         match &self.tags {
-            Pattern::Named(template) => template.read(tag.as_str()).or_else(|| template.line(tag.as_str())),
-            _ => Version::of_tag(tag).or_else(|| Version::within(tag.as_str()).map(|(_, version)| version)),
+            TagPattern::Named(template) => {
+                template.parse_version(tag.as_str()).or_else(|| template.parse_release_line(tag.as_str()))
+            }
+            _ => ReleaseVersion::from_tag(tag)
+                .or_else(|| ReleaseVersion::find_in_name(tag.as_str()).map(|(_, version)| version)),
         }
     }
 
     /// The tag that the rule gives to a release of `version`, if its name is fixed or follows from the
     /// version.
-    pub(super) fn gives(&self, version: Option<&Version>) -> Option<Tag> {
+    pub(super) fn derive_tag(&self, version: Option<&ReleaseVersion>) -> Option<Tag> {
         let name = match &self.tags {
-            Pattern::Glob(glob) => glob.is_exact().then(|| glob.as_str().to_owned()),
-            Pattern::Named(template) => version.and_then(|version| template.name(version)),
-            Pattern::Version => version.map(ToString::to_string),
+            TagPattern::Glob(glob) => glob.is_exact().then(|| glob.as_str().to_owned()),
+            TagPattern::Named(template) => version.and_then(|version| template.format_tag(version)),
+            TagPattern::Version => version.map(ToString::to_string),
         };
         name.and_then(|name| name.parse().ok())
     }
 }
 
-impl Feed {
+impl BuildFilter {
     /// Whether the tag takes builds of `target`.
-    pub(super) fn takes_target(&self, target: Option<&str>) -> bool {
+    pub(super) fn accepts_target(&self, target: Option<&str>) -> bool {
         self.targets.is_empty() || target.is_some_and(|target| self.targets.contains(target))
     }
 
     /// Whether no target is in both feeds.
-    pub(super) fn is_apart_from(&self, other: &Self) -> bool {
+    pub(super) fn has_disjoint_targets(&self, other: &Self) -> bool {
         !self.targets.is_empty() && !other.targets.is_empty() && self.targets.is_disjoint(&other.targets)
     }
 
     /// Whether the tag takes releases of any git ref, and those without one.
-    pub fn is_open(&self) -> bool {
+    pub fn accepts_any_ref(&self) -> bool {
         self.refs.is_empty() && self.versions.is_none()
     }
 
     /// Whether the tag takes a vote with this `ref`.
-    pub fn takes(&self, git_ref: Option<&str>) -> bool {
-        let Some(git_ref) = git_ref else { return self.is_open() };
-        let version = || self.git_tags.version(git_ref);
+    pub fn accepts_ref(&self, git_ref: Option<&str>) -> bool {
+        let Some(git_ref) = git_ref else { return self.accepts_any_ref() };
+        let version = || self.git_tags.parse_version(git_ref);
         (self.refs.is_empty() || self.refs.iter().any(|glob| glob.matches(git_ref)))
-            && (self.versions.is_none() || version().is_some_and(|version| self.has(&version)))
+            && (self.versions.is_none() || version().is_some_and(|version| self.accepts_version(&version)))
     }
 
-    fn has(&self, version: &Version) -> bool {
-        self.versions.as_ref().is_none_or(|range| range.matches(&version.semver()))
+    fn accepts_version(&self, version: &ReleaseVersion) -> bool {
+        self.versions.as_ref().is_none_or(|range| range.matches(&version.to_semver()))
     }
 }
 
-impl fmt::Display for Feed {
+impl fmt::Display for BuildFilter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let refs: Vec<&str> = self.refs.iter().map(Glob::as_str).collect();
         if !self.targets.is_empty() {
             let targets: Vec<&str> = self.targets.iter().map(String::as_str).collect();
             write!(f, "the target {}", targets.join(", "))?;
-            if self.is_open() {
+            if self.accepts_any_ref() {
                 return Ok(());
             }
             f.write_str(" and ")?;
@@ -216,7 +220,7 @@ impl fmt::Display for Feed {
 
 /// The quorum of a release or a tag, and the environment that requires it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Bar {
+pub struct RequiredQuorum {
     /// How many operators must agree.
     pub quorum: NonZeroU32,
     /// The environment, if the rule has environments.
@@ -225,16 +229,16 @@ pub struct Bar {
 
 /// The tags that a rule applies to.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Pattern {
+pub enum TagPattern {
     /// Tags that match a glob.
     Glob(Glob),
     /// Tags that are named by the version of their release.
-    Named(Template),
+    Named(TagTemplate),
     /// Tags that look like a version: they begin with a digit, or with `v` and a digit.
     Version,
 }
 
-impl fmt::Display for Pattern {
+impl fmt::Display for TagPattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Glob(glob) => f.write_str(glob.as_str()),
@@ -244,7 +248,7 @@ impl fmt::Display for Pattern {
     }
 }
 
-impl Pattern {
+impl TagPattern {
     /// How specific the pattern is. If two patterns match a tag, the more specific one applies.
     pub(super) fn specificity(&self) -> usize {
         match self {
@@ -256,7 +260,7 @@ impl Pattern {
     }
 
     /// Whether both patterns match some tag, and neither is more specific.
-    pub(super) fn conflicts(&self, other: &Self) -> bool {
+    pub(super) fn conflicts_with(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Glob(one), Self::Glob(two)) => one.meets(two) && one.covers(two) == two.covers(one),
             _ => self == other,
@@ -264,7 +268,7 @@ impl Pattern {
     }
 
     /// Whether the pattern matches every tag that the other one matches.
-    pub(super) fn covers(&self, other: &Self) -> bool {
+    pub(super) fn is_superset_of(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Glob(wide), Self::Glob(narrow)) => wide.covers(narrow),
             (Self::Glob(wide), Self::Named(template)) => wide.covers(&template.to_glob()),
@@ -274,10 +278,10 @@ impl Pattern {
     }
 
     /// Whether the pattern matches `tag`. With `allow_short_version`, a `{version}` may have fewer than three numbers.
-    fn matches(&self, tag: &str, short: bool) -> bool {
+    fn matches(&self, tag: &str, allow_short_version: bool) -> bool {
         match self {
             Self::Glob(glob) => glob.matches(tag),
-            Self::Named(template) => template.fits(tag, short),
+            Self::Named(template) => template.matches(tag, allow_short_version),
             Self::Version => {
                 tag.strip_prefix('v').unwrap_or(tag).bytes().next().is_some_and(|b| b.is_ascii_digit())
             }
@@ -286,20 +290,26 @@ impl Pattern {
 }
 
 /// The rules of an image without `[[image.tag]]`: `latest` names the newest release, and versions never move.
-pub(super) fn default_rules(bar: &Bar, git_tags: &GitTags) -> Vec<TagRule> {
-    let feed = || Feed { git_tags: git_tags.clone(), ..Feed::default() };
-    let rule = |tags, kind| TagRule { tags, kind, bar: bar.clone(), feed: feed(), excluded: Vec::new() };
+pub(super) fn default_tag_rules(quorum: &RequiredQuorum, git_tags: &GitTagTemplate) -> Vec<TagRule> {
+    let build_filter = || BuildFilter { git_tags: git_tags.clone(), ..BuildFilter::default() };
+    let rule = |tags, kind| TagRule {
+        tags,
+        kind,
+        bar: quorum.clone(),
+        feed: build_filter(),
+        overriding_patterns: Vec::new(),
+    };
     vec![
-        rule(Pattern::Glob(Glob::new("latest")), TagKind::Newest),
-        rule(Pattern::Version, TagKind::Immutable),
+        rule(TagPattern::Glob(Glob::new("latest")), TagKind::Newest),
+        rule(TagPattern::Version, TagKind::Immutable),
     ]
 }
 
 /// Whether a release may have `tag` if the policy has no tag rules. A commit hash is not a version.
 #[doc(hidden)]
-pub fn is_version(tag: &Tag) -> bool {
+pub fn is_version_tag(tag: &Tag) -> bool {
     let first_word = tag.as_str().split('-').next().unwrap_or_default();
-    Pattern::Version.matches(tag.as_str(), false) && !is_commit_hash(first_word)
+    TagPattern::Version.matches(tag.as_str(), false) && !is_commit_hash(first_word)
 }
 
 /// Whether a word is a commit hash, or as many of its first digits as git prints. Decimal digits without a letter may be
@@ -312,9 +322,13 @@ pub(super) fn is_commit_hash(word: &str) -> bool {
 
 /// The first of `rules` that applies to `tag`. A tag such as `1.4` is the line of a release. It only counts
 /// as a whole version if no other rule matches.
-pub(super) fn find_rule<'a, T>(rules: &'a [T], rule: impl Fn(&T) -> &TagRule, tag: &Tag) -> Option<&'a T> {
-    let first = |short| rules.iter().find(|one| rule(one).is_for(tag, short));
-    first(false).or_else(|| first(true))
+pub(super) fn find_tag_rule<'a, T>(
+    rules: &'a [T],
+    to_rule: impl Fn(&T) -> &TagRule,
+    tag: &Tag,
+) -> Option<&'a T> {
+    let find_first = |short| rules.iter().find(|one| to_rule(one).applies_to(tag, short));
+    find_first(false).or_else(|| find_first(true))
 }
 
 #[cfg(test)]
@@ -323,8 +337,12 @@ mod tests {
 
     #[test]
     fn by_default_latest_is_the_newest_release_and_versions_never_move() {
-        let rules = default_rules(&Bar { quorum: NonZeroU32::MIN, environment: None }, &GitTags::default());
-        let kind = |tag: &str| find_rule(&rules, |rule| rule, &tag.parse().unwrap()).map(|rule| rule.kind);
+        let rules = default_tag_rules(
+            &RequiredQuorum { quorum: NonZeroU32::MIN, environment: None },
+            &GitTagTemplate::default(),
+        );
+        let kind =
+            |tag: &str| find_tag_rule(&rules, |rule| rule, &tag.parse().unwrap()).map(|rule| rule.kind);
         assert_eq!(kind("latest"), Some(TagKind::Newest));
         assert_eq!(kind("1.0.0"), Some(TagKind::Immutable));
         assert_eq!(kind("v2"), Some(TagKind::Immutable));
@@ -345,16 +363,16 @@ mod tests {
             ("git-91bcabc", false),
             ("latest", false),
         ] {
-            assert_eq!(is_version(&tag.parse().unwrap()), version, "{tag}");
+            assert_eq!(is_version_tag(&tag.parse().unwrap()), version, "{tag}");
         }
     }
 
     #[test]
     fn a_feed_selects_refs_and_versions() {
-        let feed = |refs: &[&str], versions: &str| Feed {
+        let feed = |refs: &[&str], versions: &str| BuildFilter {
             refs: refs.iter().map(|glob| Glob::new(glob)).collect(),
             versions: (!versions.is_empty()).then(|| versions.parse().unwrap()),
-            ..Feed::default()
+            ..BuildFilter::default()
         };
         for (feed, yes, no) in [
             (feed(&[], ""), vec![None, Some("refs/heads/main")], vec![]),
@@ -384,10 +402,10 @@ mod tests {
             ),
         ] {
             for git_ref in yes {
-                assert!(feed.takes(git_ref), "{feed} {git_ref:?}");
+                assert!(feed.accepts_ref(git_ref), "{feed} {git_ref:?}");
             }
             for git_ref in no {
-                assert!(!feed.takes(git_ref), "{feed} {git_ref:?}");
+                assert!(!feed.accepts_ref(git_ref), "{feed} {git_ref:?}");
             }
         }
     }

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::builder::{Builder, Domains};
+use super::builder::{Builder, IndependenceDomains};
 use super::candidate::PlatformImage;
-use super::distinct_builders::max_distinct;
-use super::model::{Agreement, ImageRule};
-use super::verdict::Status;
+use super::distinct_builders::count_distinct_builders;
+use super::model::{AgreementLevel, ImageRule};
+use super::verdict::VoteStatus;
 use super::vote::{PROVENANCE_NOTE, ProvenanceVote, Vote};
 use crate::attestation::summary::Input;
 use crate::attestation::{Claim, Content};
@@ -15,19 +15,19 @@ use crate::oci::{Digest, Platform, System};
 use crate::reason::Reason;
 
 /// How the statements of one builder count for one platform.
-pub(super) struct BuilderResult {
-    pub status: Status,
+pub(super) struct BuilderVoteResult {
+    pub status: VoteStatus,
     pub reason: Option<Reason>,
     pub detail: Option<String>,
     pub content: Option<Content>,
     /// Whether the result comes from a full vote, not only from provenances.
-    full: bool,
+    is_full_vote: bool,
 }
 
-impl BuilderResult {
+impl BuilderVoteResult {
     /// Whether the builder dissents, or has conflicting votes.
-    pub(super) fn contradicts(&self) -> bool {
-        matches!(self.status, Status::Dissent | Status::Equivocation)
+    pub(super) fn is_dissent_or_conflict(&self) -> bool {
+        matches!(self.status, VoteStatus::Dissent | VoteStatus::Equivocation)
     }
 }
 
@@ -35,65 +35,68 @@ impl BuilderResult {
 pub(super) struct CountedVote<'a> {
     pub builder: &'a Builder,
     /// Whether the statement states the release order. Provenances do not.
-    pub ordered: bool,
+    pub states_sequence: bool,
     pub git_ref: Option<&'a str>,
-    pub input: Input,
+    pub summary_input: Input,
 }
 
 /// The result of one platform: how each builder counts, and how many operators agree.
 #[derive(Default)]
-pub(super) struct Tally<'a> {
-    pub results: BTreeMap<&'a str, BuilderResult>,
+pub(super) struct PlatformTally<'a> {
+    pub results: BTreeMap<&'a str, BuilderVoteResult>,
     /// The SHA-256 of each statement about this platform, by builder, with the content that it states.
     pub statements: BTreeMap<&'a str, BTreeMap<Digest, Option<Content>>>,
     /// The statements that count.
     pub counted_votes: Vec<CountedVote<'a>>,
     /// How many distinct operators agree.
-    pub have: usize,
+    pub agreeing_operators: usize,
 }
 
 impl<'a> CountedVote<'a> {
     fn from_vote(vote: &Vote<'a>) -> Self {
         let (manifest, git_ref) = (vote.statement.manifest(), vote.statement.build.git_ref.as_deref());
-        let input = Input { manifest, builder: vote.builder.name.clone(), statement: vote.payload };
-        Self { builder: vote.builder, ordered: true, git_ref, input }
+        let input = Input { manifest, builder: vote.builder.name.clone(), statement: vote.payload_digest };
+        Self { builder: vote.builder, states_sequence: true, git_ref, summary_input: input }
     }
 
     fn from_provenance(provenance: &ProvenanceVote<'a>) -> Self {
         let (manifest, git_ref) = (provenance.statement.manifest, provenance.statement.git_ref.as_deref());
-        let input =
-            Input { manifest, builder: provenance.builder.name.clone(), statement: provenance.payload };
-        Self { builder: provenance.builder, ordered: false, git_ref, input }
+        let input = Input {
+            manifest,
+            builder: provenance.builder.name.clone(),
+            statement: provenance.payload_digest,
+        };
+        Self { builder: provenance.builder, states_sequence: false, git_ref, summary_input: input }
     }
 }
 
-impl<'a> Tally<'a> {
+impl<'a> PlatformTally<'a> {
     /// Adds a statement, and keeps the most severe result of the builder.
-    fn add(&mut self, builder: &'a Builder, statement: Digest, result: BuilderResult) {
+    fn add_result(&mut self, builder: &'a Builder, statement: Digest, result: BuilderVoteResult) {
         self.statements.entry(&builder.name).or_default().insert(statement, result.content);
         let kept = self.results.get(builder.name.as_str());
-        if kept.is_none_or(|kept| severity(kept) < severity(&result)) {
+        if kept.is_none_or(|kept| result_severity(kept) < result_severity(&result)) {
             self.results.insert(&builder.name, result);
         }
     }
 
     /// How many distinct operators agree, if only the selected votes count.
-    pub(super) fn count_distinct(
+    pub(super) fn count_distinct_operators(
         &self,
-        distinct_by: &Domains,
+        distinct_by: &IndependenceDomains,
         select: &dyn Fn(&CountedVote<'_>) -> bool,
     ) -> usize {
         // The policy is only valid if every builder has a value for each domain.
         let selected = self.counted_votes.iter().filter(|vote| select(vote)).map(|vote| vote.builder);
-        max_distinct(selected, distinct_by)
+        count_distinct_builders(selected, distinct_by)
     }
 }
 
 /// The result of one group of votes, with a tally for each platform of the index, and for each other platform
 /// that the statements name.
 pub(super) struct JudgedGroup<'a> {
-    pub rank: Rank,
-    pub tallies: BTreeMap<Platform, Tally<'a>>,
+    pub outcome: GroupOutcome,
+    pub tallies: BTreeMap<Platform, PlatformTally<'a>>,
 }
 
 impl JudgedGroup<'_> {
@@ -113,25 +116,31 @@ impl JudgedGroup<'_> {
     pub(super) fn has_quorum(
         &self,
         images: &BTreeMap<Platform, PlatformImage>,
-        need: usize,
-        distinct_by: &Domains,
+        required_operators: usize,
+        distinct_by: &IndependenceDomains,
         select: &dyn Fn(&CountedVote<'_>) -> bool,
     ) -> bool {
         images.keys().all(|platform| {
-            self.tallies.get(platform).is_some_and(|tally| tally.count_distinct(distinct_by, select) >= need)
+            self.tallies.get(platform).is_some_and(|tally| {
+                tally.count_distinct_operators(distinct_by, select) >= required_operators
+            })
         })
     }
 
     /// How many operators agree, added up over all platforms. It is 0 for a group with a quorum, so that it
     /// does not affect the choice between such groups.
-    pub(super) fn agreeing(&self) -> usize {
-        if self.rank == Rank::Met { 0 } else { self.tallies.values().map(|tally| tally.have).sum() }
+    pub(super) fn agreeing_operators_if_short(&self) -> usize {
+        if self.outcome == GroupOutcome::Met {
+            0
+        } else {
+            self.tallies.values().map(|tally| tally.agreeing_operators).sum()
+        }
     }
 }
 
 /// The outcome of a group. The highest one is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rank {
+pub(super) enum GroupOutcome {
     Short,
     Dissent,
     Equivocation,
@@ -142,11 +151,11 @@ pub(super) enum Rank {
 
 /// Judges one group of votes, for every platform that the index has or a statement names. A dissent counts
 /// for each of them, a missing vote only for a requested platform of the index.
-pub(super) fn judge<'a>(
+pub(super) fn judge_group<'a>(
     votes: &[&'a Vote<'a>],
     provenances: &[&'a ProvenanceVote<'a>],
     images: &BTreeMap<Platform, PlatformImage>,
-    need: usize,
+    required_operators: usize,
     rule: &ImageRule,
     is_requested: &dyn Fn(&Platform) -> bool,
 ) -> JudgedGroup<'a> {
@@ -154,44 +163,45 @@ pub(super) fn judge<'a>(
     let named = provenances.iter().filter_map(|provenance| Some(provenance.statement.system?.platform()));
     let platforms: BTreeSet<Platform> = images.keys().cloned().chain(voted).chain(named).collect();
     let mut tallies = BTreeMap::new();
-    let mut rank = if images.is_empty() { Rank::Short } else { Rank::Met };
+    let mut outcome = if images.is_empty() { GroupOutcome::Short } else { GroupOutcome::Met };
     for platform in platforms {
         let image = images.get(&platform);
         let tally = match System::for_platform(&platform) {
-            Some(system) => tally(votes, provenances, system, images, rule),
-            None => Tally::default(),
+            Some(system) => tally_platform(votes, provenances, system, images, rule),
+            None => PlatformTally::default(),
         };
         let has_status = |status| tally.results.values().any(|result| result.status == status);
-        let platform_rank = if has_status(Status::Equivocation) {
-            Rank::Equivocation
-        } else if has_status(Status::Dissent) {
-            Rank::Dissent
-        } else if image.is_some() && is_requested(&platform) && tally.have < need {
-            Rank::Short
+        let platform_outcome = if has_status(VoteStatus::Equivocation) {
+            GroupOutcome::Equivocation
+        } else if has_status(VoteStatus::Dissent) {
+            GroupOutcome::Dissent
+        } else if image.is_some() && is_requested(&platform) && tally.agreeing_operators < required_operators
+        {
+            GroupOutcome::Short
         } else {
-            Rank::Met
+            GroupOutcome::Met
         };
         // Any other rank takes precedence over `Met`, and the most severe one over the rest.
-        rank = match (rank, platform_rank) {
-            (Rank::Met, other) | (other, Rank::Met) => other,
+        outcome = match (outcome, platform_outcome) {
+            (GroupOutcome::Met, other) | (other, GroupOutcome::Met) => other,
             (one, other) => one.max(other),
         };
         tallies.insert(platform, tally);
     }
-    JudgedGroup { rank, tallies }
+    JudgedGroup { outcome, tallies }
 }
 
 /// Counts the votes of a group for one system.
-fn tally<'a>(
+fn tally_platform<'a>(
     votes: &[&'a Vote<'a>],
     provenances: &[&'a ProvenanceVote<'a>],
     system: System,
     images: &BTreeMap<Platform, PlatformImage>,
     rule: &ImageRule,
-) -> Tally<'a> {
-    let part = |vote: &Vote<'_>| rule.agree.part(vote.statement.build.content);
+) -> PlatformTally<'a> {
+    let compared_content = |vote: &Vote<'_>| rule.agree.compared_part(vote.statement.build.content);
     let image = images.get(&system.platform());
-    let disputes = |vote: &Vote<'_>| match vote.statement.claim {
+    let is_disputing = |vote: &Vote<'_>| match vote.statement.claim {
         // If the index does not have the platform, a dissent counts unless it is about another manifest of
         // the index.
         Claim::Dissent { disputes } => match image {
@@ -202,91 +212,100 @@ fn tally<'a>(
     };
     let is_for_system = |vote: &Vote<'_>| vote.statement.build.system == system;
     // A dissent about this manifest counts here, even if its builder states another system.
-    let is_foreign_dissent = |vote: &&Vote<'_>| image.is_some() && !is_for_system(vote) && disputes(vote);
+    let is_foreign_dissent = |vote: &&Vote<'_>| image.is_some() && !is_for_system(vote) && is_disputing(vote);
     let foreign_dissents: Vec<&Vote<'a>> = votes.iter().copied().filter(is_foreign_dissent).collect();
     let system_votes: Vec<&Vote<'a>> = votes.iter().copied().filter(|vote| is_for_system(vote)).collect();
     let manifest = image.map(|image| image.digest);
-    let provenances: Vec<&ProvenanceVote<'a>> =
-        provenances.iter().copied().filter(|provenance| provenance.is_of(system, manifest)).collect();
+    let provenances: Vec<&ProvenanceVote<'a>> = provenances
+        .iter()
+        .copied()
+        .filter(|provenance| provenance.is_about_system(system, manifest))
+        .collect();
     let mut contents: BTreeMap<&str, BuilderContents> = BTreeMap::new();
     for vote in &system_votes {
-        let part = part(vote);
+        let part = compared_content(vote);
         let contents = contents.entry(&vote.builder.name).or_default();
-        contents.parts.insert(part);
+        contents.contents.insert(part);
         let about = manifest.unwrap_or_else(|| vote.statement.manifest());
         contents.nar_hashes.entry(about).or_default().extend(part.1);
     }
     for provenance in &provenances {
         let contents = contents.entry(&provenance.builder.name).or_default();
-        let nar_hash = provenance.statement.nar_hash.filter(|_| rule.agree == Agreement::Build);
+        let nar_hash = provenance.statement.nar_hash.filter(|_| rule.agree == AgreementLevel::Build);
         contents.nar_hashes.entry(provenance.statement.manifest).or_default().extend(nar_hash);
     }
     let has_conflict =
         |builder: &Builder| contents.get(builder.name.as_str()).is_some_and(BuilderContents::has_conflict);
-    let nar_hash_conflict =
-        |builder: &Builder| contents.get(builder.name.as_str()).and_then(BuilderContents::nar_hash_conflict);
-    let agreed = agreed_content(&system_votes, image, &has_conflict, &part);
+    let nar_hash_conflict = |builder: &Builder| {
+        contents.get(builder.name.as_str()).and_then(BuilderContents::describe_nar_hash_conflict)
+    };
+    let agreed = find_agreed_content(&system_votes, image, &has_conflict, &compared_content);
     let consistent = system_votes.iter().filter(|vote| !has_conflict(vote.builder));
-    let consistent: BTreeSet<ComparedContent> = consistent.map(|vote| part(vote)).collect();
+    let consistent: BTreeSet<ComparedContent> = consistent.map(|vote| compared_content(vote)).collect();
 
-    let approves_other_content = system_votes
-        .iter()
-        .any(|vote| approves(vote, image) && !has_conflict(vote.builder) && !has_config(image, part(vote)));
+    let approves_other_content = system_votes.iter().any(|vote| {
+        approves_image(vote, image)
+            && !has_conflict(vote.builder)
+            && !has_config_digest(image, compared_content(vote))
+    });
 
-    let mut tally = Tally::default();
+    let mut tally = PlatformTally::default();
     for vote in system_votes.iter().chain(&foreign_dissents) {
         let content = vote.statement.build.content;
-        let differs = match agreed {
-            Some(agreed) => part(vote) != agreed,
+        let is_different = match agreed {
+            Some(agreed) => compared_content(vote) != agreed,
             // Without an agreed content, different contents are a dissent. So is a content that the manifest
             // does not have, if some builder approves the manifest with such a content.
-            None => consistent.len() > 1 || (approves_other_content && !has_config(image, part(vote))),
+            None => {
+                consistent.len() > 1
+                    || (approves_other_content && !has_config_digest(image, compared_content(vote)))
+            }
         };
         let (status, reason, detail) = if has_conflict(vote.builder) {
-            (Status::Equivocation, Some(Reason::Equivocation), nar_hash_conflict(vote.builder))
-        } else if disputes(vote) {
-            (Status::Dissent, Some(Reason::SignedDissent), None)
-        } else if differs {
-            (Status::Dissent, Some(Reason::ContentDiffers), None)
-        } else if let Some((reason, detail)) = &vote.rejected {
-            (Status::Rejected, Some(*reason), Some(detail.clone()))
-        } else if approves(vote, image) {
-            (Status::Counted, None, vote.note.map(str::to_owned))
+            (VoteStatus::Equivocation, Some(Reason::Equivocation), nar_hash_conflict(vote.builder))
+        } else if is_disputing(vote) {
+            (VoteStatus::Dissent, Some(Reason::SignedDissent), None)
+        } else if is_different {
+            (VoteStatus::Dissent, Some(Reason::ContentDiffers), None)
+        } else if let Some((reason, detail)) = &vote.rejection {
+            (VoteStatus::Rejected, Some(*reason), Some(detail.clone()))
+        } else if approves_image(vote, image) {
+            (VoteStatus::Counted, None, vote.note.map(str::to_owned))
         } else {
-            (Status::Rejected, Some(Reason::OtherManifest), None)
+            (VoteStatus::Rejected, Some(Reason::OtherManifest), None)
         };
-        let result = BuilderResult { status, reason, detail, content: Some(content), full: true };
-        tally.add(vote.builder, vote.payload, result);
+        let result = BuilderVoteResult { status, reason, detail, content: Some(content), is_full_vote: true };
+        tally.add_result(vote.builder, vote.payload_digest, result);
     }
     for provenance in &provenances {
         let result = if has_conflict(provenance.builder) {
-            let (status, reason) = (Status::Equivocation, Some(Reason::Equivocation));
-            BuilderResult {
+            let (status, reason) = (VoteStatus::Equivocation, Some(Reason::Equivocation));
+            BuilderVoteResult {
                 status,
                 reason,
                 detail: nar_hash_conflict(provenance.builder),
                 content: None,
-                full: false,
+                is_full_vote: false,
             }
         } else {
-            provenance_result(provenance, system, manifest, agreed, &consistent)
+            judge_provenance(provenance, system, manifest, agreed, &consistent)
         };
-        tally.add(provenance.builder, provenance.payload, result);
+        tally.add_result(provenance.builder, provenance.payload_digest, result);
     }
-    let counted = |builder: &Builder| {
-        tally.results.get(builder.name.as_str()).is_some_and(|found| found.status == Status::Counted)
+    let is_counted = |builder: &Builder| {
+        tally.results.get(builder.name.as_str()).is_some_and(|found| found.status == VoteStatus::Counted)
     };
-    let full = system_votes
+    let full_votes = system_votes
         .iter()
-        .filter(|vote| vote.rejected.is_none() && approves(vote, image) && counted(vote.builder));
-    let added = provenances.iter().filter(|provenance| {
-        agreed.is_some() && provenance.approves(system, manifest) && counted(provenance.builder)
+        .filter(|vote| vote.rejection.is_none() && approves_image(vote, image) && is_counted(vote.builder));
+    let supporting_provenances = provenances.iter().filter(|provenance| {
+        agreed.is_some() && provenance.approves_manifest(system, manifest) && is_counted(provenance.builder)
     });
-    tally.counted_votes = full
+    tally.counted_votes = full_votes
         .map(|vote| CountedVote::from_vote(vote))
-        .chain(added.map(|one| CountedVote::from_provenance(one)))
+        .chain(supporting_provenances.map(|one| CountedVote::from_provenance(one)))
         .collect();
-    tally.have = tally.count_distinct(&rule.distinct_by, &|_| true);
+    tally.agreeing_operators = tally.count_distinct_operators(&rule.distinct_by, &|_| true);
     tally
 }
 
@@ -297,7 +316,7 @@ type ComparedContent = (Digest, Option<NarHash>);
 #[derive(Default)]
 struct BuilderContents {
     /// The contents in full votes, for any manifest.
-    parts: BTreeSet<ComparedContent>,
+    contents: BTreeSet<ComparedContent>,
     /// The narHashes in all statements, by manifest. Those of full votes are stored under the manifest of the
     /// index, if it has one.
     nar_hashes: BTreeMap<Digest, BTreeSet<NarHash>>,
@@ -306,72 +325,72 @@ struct BuilderContents {
 impl BuilderContents {
     /// Whether the builder signed two different results. It then counts for neither.
     fn has_conflict(&self) -> bool {
-        self.parts.len() > 1 || self.nar_hashes.values().any(|several| several.len() > 1)
+        self.contents.len() > 1 || self.nar_hashes.values().any(|several| several.len() > 1)
     }
 
     /// The conflicting narHashes, if the full votes of the builder do not already differ.
-    fn nar_hash_conflict(&self) -> Option<String> {
+    fn describe_nar_hash_conflict(&self) -> Option<String> {
         let several = self.nar_hashes.values().find(|several| several.len() > 1)?;
-        let (one, other) = several.first().zip(several.last()).filter(|_| self.parts.len() < 2)?;
+        let (one, other) = several.first().zip(several.last()).filter(|_| self.contents.len() < 2)?;
         Some(format!("it signed the narHashes {one} and {other}"))
     }
 }
 
 /// How a provenance counts for one system, given the content that full votes agree on.
-fn provenance_result(
+fn judge_provenance(
     provenance: &ProvenanceVote<'_>,
     system: System,
     manifest: Option<Digest>,
     agreed: Option<ComparedContent>,
     consistent: &BTreeSet<ComparedContent>,
-) -> BuilderResult {
+) -> BuilderVoteResult {
     // A provenance for another manifest may be about another image of the commit, with another content.
     let is_same_manifest = manifest == Some(provenance.statement.manifest);
-    let other = provenance.statement.nar_hash.filter(|_| is_same_manifest).filter(|own| {
+    let differing_nar_hash = provenance.statement.nar_hash.filter(|_| is_same_manifest).filter(|own| {
         let differs = |part: &ComparedContent| part.1.is_some_and(|nar_hash| nar_hash != *own);
         agreed.as_ref().map_or_else(|| consistent.iter().any(differs), differs)
     });
-    let (status, reason, detail) = if let Some(own) = other {
-        (Status::Dissent, Some(Reason::ContentDiffers), Some(format!("it signed the narHash {own}")))
-    } else if let Some((reason, detail)) = provenance.rejected_for(system) {
-        (Status::Rejected, Some(reason), Some(detail))
-    } else if !provenance.approves(system, manifest) {
-        (Status::Rejected, Some(Reason::OtherManifest), None)
+    let (status, reason, detail) = if let Some(own) = differing_nar_hash {
+        (VoteStatus::Dissent, Some(Reason::ContentDiffers), Some(format!("it signed the narHash {own}")))
+    } else if let Some((reason, detail)) = provenance.rejection_for_system(system) {
+        (VoteStatus::Rejected, Some(reason), Some(detail))
+    } else if !provenance.approves_manifest(system, manifest) {
+        (VoteStatus::Rejected, Some(Reason::OtherManifest), None)
     } else if agreed.is_none() {
-        (Status::Rejected, Some(Reason::UnboundAlone), None)
+        (VoteStatus::Rejected, Some(Reason::UnboundAlone), None)
     } else {
         let also = provenance.note.map(|note| format!("{PROVENANCE_NOTE}; {note}"));
-        (Status::Counted, None, Some(also.unwrap_or_else(|| PROVENANCE_NOTE.to_owned())))
+        (VoteStatus::Counted, None, Some(also.unwrap_or_else(|| PROVENANCE_NOTE.to_owned())))
     };
-    BuilderResult { status, reason, detail, content: None, full: false }
+    BuilderVoteResult { status, reason, detail, content: None, is_full_vote: false }
 }
 
-fn approves(vote: &Vote<'_>, image: Option<&PlatformImage>) -> bool {
+fn approves_image(vote: &Vote<'_>, image: Option<&PlatformImage>) -> bool {
     vote.statement.claim == Claim::Build && image.is_some_and(|image| image.digest == vote.statement.subject)
 }
 
-fn has_config(image: Option<&PlatformImage>, part: ComparedContent) -> bool {
-    image.is_some_and(|image| image.config_digest == part.0)
+fn has_config_digest(image: Option<&PlatformImage>, content: ComparedContent) -> bool {
+    image.is_some_and(|image| image.config_digest == content.0)
 }
 
 /// The content of the manifest that most builders approve. `None` if no builder approves it, or two contents
 /// have equally many builders.
-fn agreed_content(
+fn find_agreed_content(
     system_votes: &[&Vote<'_>],
     image: Option<&PlatformImage>,
     has_conflict: &dyn Fn(&Builder) -> bool,
-    part: &dyn Fn(&Vote<'_>) -> ComparedContent,
+    compared_content: &dyn Fn(&Vote<'_>) -> ComparedContent,
 ) -> Option<ComparedContent> {
     let image = image?;
     let mut supporters: BTreeMap<ComparedContent, BTreeSet<&str>> = BTreeMap::new();
     for vote in system_votes {
-        let part = part(vote);
-        if approves(vote, Some(image))
-            && vote.rejected.is_none()
+        let content = compared_content(vote);
+        if approves_image(vote, Some(image))
+            && vote.rejection.is_none()
             && !has_conflict(vote.builder)
-            && has_config(Some(image), part)
+            && has_config_digest(Some(image), content)
         {
-            supporters.entry(part).or_default().insert(&vote.builder.name);
+            supporters.entry(content).or_default().insert(&vote.builder.name);
         }
     }
     let largest = supporters.values().map(BTreeSet::len).max()?;
@@ -394,16 +413,16 @@ struct ResultSeverity<'a> {
     content: Option<Content>,
 }
 
-fn severity(result: &BuilderResult) -> ResultSeverity<'_> {
+fn result_severity(result: &BuilderVoteResult) -> ResultSeverity<'_> {
     let status = match result.status {
-        Status::Missing | Status::Rejected | Status::Waived => 0,
-        Status::Counted => 1,
-        Status::Dissent => 2,
-        Status::Equivocation => 3,
+        VoteStatus::Missing | VoteStatus::Rejected | VoteStatus::Waived => 0,
+        VoteStatus::Counted => 1,
+        VoteStatus::Dissent => 2,
+        VoteStatus::Equivocation => 3,
     };
     ResultSeverity {
         status,
-        is_full_vote: result.full,
+        is_full_vote: result.is_full_vote,
         reason: result.reason,
         detail: result.detail.as_deref(),
         content: result.content,

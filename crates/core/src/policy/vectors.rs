@@ -10,7 +10,7 @@ use jiff::Timestamp;
 pub(super) use quorate_vectors::Foreign;
 use quorate_vectors::{Absent, Case, Claim, Expect, Kind};
 
-use super::{Candidate, Evidence, Expected, Policy, Purpose, Verdict, decide};
+use super::{Candidate, ImageEvidence, Policy, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::attestation::{
     Attestation, Build, Commit, Content, Provenance, PublicKey, Rejection, Remarks, Statement,
 };
@@ -32,7 +32,7 @@ fn every_case_has_the_expected_verdict() {
     folders.sort();
     let mut failures = String::new();
     for folder in &folders {
-        if let Err(why) = run(folder) {
+        if let Err(why) = run_case(folder) {
             let name = folder.file_name().unwrap_or_default().to_string_lossy();
             let _ = writeln!(failures, "\n--- {name}\n{}", why.trim_end());
         }
@@ -41,7 +41,7 @@ fn every_case_has_the_expected_verdict() {
     assert!(folders.len() >= MIN_CASES, "only {} folders in {}", folders.len(), root.display());
 }
 
-fn run(folder: &Path) -> Result<(), String> {
+fn run_case(folder: &Path) -> Result<(), String> {
     let read = |name: &str| std::fs::read_to_string(folder.join(name)).map_err(|e| format!("{name}: {e}"));
     let case: Case = toml::from_str(&read("case.toml")?).map_err(|e| e.to_string())?;
     if case.why.trim().is_empty() {
@@ -51,34 +51,35 @@ fn run(folder: &Path) -> Result<(), String> {
     let mut text = read(&case.policy)?;
     for (number, statement) in case.statement.iter().enumerate() {
         let payload = match statement.kind {
-            Some(kind) => provenance(&case, statement, kind).payload(),
-            None => attestation(&case, statement).payload(),
+            Some(kind) => provenance_for_case(&case, statement, kind).payload(),
+            None => attestation_for_case(&case, statement).payload(),
         };
         let payload = payload.to_string();
         text = text.replace(&format!("sha256:statement-{number}"), &payload);
     }
     // In a policy, `sha256:config-IMAGE` stands for the digest of an image's configuration.
     for child in &case.child {
-        let config = pushed(&case, &child.image, child.push, "x86_64-linux").config_digest().to_string();
+        let config =
+            image_for_case(&case, &child.image, child.push, "x86_64-linux").config_digest().to_string();
         text = text.replace(&format!("sha256:config-{}", child.image), &config);
     }
     let policy = Policy::parse(&text, |path| {
         let nickname = path.strip_suffix(".pub").ok_or("a key is written NICKNAME.pub")?;
-        Ok(key(nickname).to_pem().into_bytes())
+        Ok(sample_key(nickname).to_pem().into_bytes())
     })
     .map_err(|e| format!("{}: {e}", case.policy))?;
-    let candidate = candidate(&case);
-    let evidence = evidence(&case);
-    let expected = Expected {
-        commit: case.expect_commit.map(commit),
+    let candidate = candidate_for_case(&case);
+    let evidence = evidence_for_case(&case);
+    let expected = ReleaseExpectations {
+        commit: case.expect_commit.map(sample_commit),
         quorum: case.quorum.map(|n| n.try_into().expect("`quorum` is at least 1")),
         purpose: match (case.purpose, &case.tags) {
-            (quorate_vectors::Purpose::Verify, _) => Purpose::Verify,
+            (quorate_vectors::Purpose::Verify, _) => VerdictPurpose::Verify,
             (quorate_vectors::Purpose::Promote, tags) => {
-                Purpose::Promote(tags.iter().map(|tag| tag.parse().expect("a tag")).collect())
+                VerdictPurpose::Promote(tags.iter().map(|tag| tag.parse().expect("a tag")).collect())
             }
             (quorate_vectors::Purpose::Leave, tags) => {
-                Purpose::Leave(tags.first().map_or("latest", String::as_str).parse().expect("a tag"))
+                VerdictPurpose::Leave(tags.first().map_or("latest", String::as_str).parse().expect("a tag"))
             }
         },
         tag: match case.purpose {
@@ -86,36 +87,37 @@ fn run(folder: &Path) -> Result<(), String> {
             _ => None,
         },
         platforms: case.platforms.iter().map(|platform| platform.parse().expect("a platform")).collect(),
-        ..Expected::default()
+        ..ReleaseExpectations::default()
     };
     let now: Timestamp = case.now.parse().expect("`now` is a time");
-    let judge = |evidence: &Evidence| decide(&policy, &candidate, evidence, now, &expected);
+    let judge = |evidence: &ImageEvidence| decide(&policy, &candidate, evidence, now, &expected);
 
     let verdict = judge(&evidence);
-    let (want, got) = (expected_text(&case.expect), describe(&verdict) + &permitted(&case, &verdict));
+    let (want, got) =
+        (expected_text(&case.expect), describe_verdict(&verdict) + &describe_permitted_tags(&case, &verdict));
     if want != got {
         return Err(format!("{}\nexpected:\n{want}got:\n{got}", case.why));
     }
-    for (what, other) in orders(&evidence) {
-        same(&format!("with the evidence {what}"), &verdict, &judge(&other))?;
+    for (what, other) in reordered_evidence(&evidence) {
+        check_same_verdict(&format!("with the evidence {what}"), &verdict, &judge(&other))?;
     }
-    let twice = Evidence {
+    let twice = ImageEvidence {
         attestations: [&evidence.attestations[..], &evidence.attestations[..]].concat(),
         provenances: [&evidence.provenances[..], &evidence.provenances[..]].concat(),
         rejections: [&evidence.rejections[..], &evidence.rejections[..]].concat(),
     };
-    same("with all evidence twice", &verdict, &judge(&twice))?;
+    check_same_verdict("with all evidence twice", &verdict, &judge(&twice))?;
     let mut strangers = evidence.clone();
     strangers.attestations.extend(evidence.attestations.iter().map(signed_by_stranger));
     strangers.provenances.extend(case.statement.iter().filter_map(|statement| {
         let kind = statement.kind?;
-        Some(provenance(
+        Some(provenance_for_case(
             &case,
             &quorate_vectors::Statement { signer: "nobody at all".to_owned(), ..statement.clone() },
             kind,
         ))
     }));
-    let with_strangers = describe(&judge(&strangers));
+    let with_strangers = describe_verdict(&judge(&strangers));
     let matrix = |text: &str| {
         text.lines()
             .filter(|l| !l.starts_with("ignored") && !l.starts_with("permits"))
@@ -131,7 +133,7 @@ fn run(folder: &Path) -> Result<(), String> {
 }
 
 /// Compares all fields of two verdicts, including their texts.
-fn same(when: &str, one: &Verdict, other: &Verdict) -> Result<(), String> {
+fn check_same_verdict(situation: &str, one: &Verdict, other: &Verdict) -> Result<(), String> {
     let (one, other) = (format!("{one:#?}"), format!("{other:#?}"));
     if one == other {
         return Ok(());
@@ -142,11 +144,11 @@ fn same(when: &str, one: &Verdict, other: &Verdict) -> Result<(), String> {
         .filter(|(a, b)| a != b)
         .map(|(a, b)| format!("  {} -> {}", a.trim(), b.trim()))
         .collect();
-    Err(format!("{when} the verdict is another:\n{}", differing.join("\n")))
+    Err(format!("{situation} the verdict is another:\n{}", differing.join("\n")))
 }
 
 /// The evidence in reversed order, and in each rotation.
-fn orders(evidence: &Evidence) -> Vec<(String, Evidence)> {
+fn reordered_evidence(evidence: &ImageEvidence) -> Vec<(String, ImageEvidence)> {
     let mut orders = Vec::new();
     let mut reversed = evidence.clone();
     reversed.attestations.reverse();
@@ -169,18 +171,18 @@ fn signed_by_stranger(attestation: &Attestation) -> Attestation {
     let bundle = Digest::of(format!("a stranger's {}", attestation.bundle()).as_bytes());
     Attestation::unproven(
         attestation.statement().clone(),
-        key("nobody at all").into(),
+        sample_key("nobody at all").into(),
         attestation.times().to_vec(),
         bundle,
     )
 }
 
-/// The expected verdict, in the format of [`describe`].
+/// The expected verdict, in the format of [`describe_verdict`].
 fn expected_text(expect: &Expect) -> String {
     let mut text = format!("verdict {}\n", expect.verdict);
-    list(&mut text, "refusals", expect.refusals.clone());
+    append_sorted_list(&mut text, "refusals", expect.refusals.clone());
     if let (Some(letter), Some(sequence)) = (expect.commit, expect.sequence) {
-        let _ = writeln!(text, "group {} {sequence}", commit(letter));
+        let _ = writeln!(text, "group {} {sequence}", sample_commit(letter));
     }
     for (platform, row) in &expect.platform {
         let _ = writeln!(text, "{platform}: {}", row.votes);
@@ -188,8 +190,8 @@ fn expected_text(expect: &Expect) -> String {
             let _ = writeln!(text, "  {builder}: {cell}");
         }
     }
-    list(&mut text, "waived", expect.waived.clone());
-    list(&mut text, "ignored", expect.ignored.clone());
+    append_sorted_list(&mut text, "waived", expect.waived.clone());
+    append_sorted_list(&mut text, "ignored", expect.ignored.clone());
     if let Some(tags) = &expect.permits {
         let _ = writeln!(text, "permits {}", tags.join(" "));
     }
@@ -197,20 +199,25 @@ fn expected_text(expect: &Expect) -> String {
 }
 
 /// The tags that may move, if the case expects some.
-fn permitted(case: &Case, verdict: &Verdict) -> String {
+fn describe_permitted_tags(case: &Case, verdict: &Verdict) -> String {
     if case.expect.permits.is_none() {
         return String::new();
     }
     let approval = verdict.approval();
-    let may =
-        |tag: &&String| approval.is_some_and(|approval| approval.permits(&tag.parse().unwrap()).is_some());
-    let tags: Vec<&str> = case.tags.iter().filter(may).map(String::as_str).collect();
+    let is_permitted = |tag: &&String| {
+        approval.is_some_and(|approval| approval.permitted_tag_kind(&tag.parse().unwrap()).is_some())
+    };
+    let tags: Vec<&str> = case.tags.iter().filter(is_permitted).map(String::as_str).collect();
     format!("permits {}\n", tags.join(" "))
 }
 
-fn describe(verdict: &Verdict) -> String {
+fn describe_verdict(verdict: &Verdict) -> String {
     let mut text = format!("verdict {}\n", verdict.outcome.as_str());
-    list(&mut text, "refusals", verdict.refusals.iter().map(|r| r.reason.to_string()).collect());
+    append_sorted_list(
+        &mut text,
+        "refusals",
+        verdict.refusals.iter().map(|r| r.reason.to_string()).collect(),
+    );
     if let Some(group) = &verdict.group {
         let _ = writeln!(text, "group {} {}", group.commit, group.sequence);
     }
@@ -229,12 +236,16 @@ fn describe(verdict: &Verdict) -> String {
         cells.sort();
         text.extend(cells);
     }
-    list(&mut text, "waived", verdict.waived.iter().map(|waived| waived.builder.clone()).collect());
-    list(&mut text, "ignored", verdict.ignored.iter().map(|i| i.reason.to_string()).collect());
+    append_sorted_list(
+        &mut text,
+        "waived",
+        verdict.waived.iter().map(|waived| waived.builder.clone()).collect(),
+    );
+    append_sorted_list(&mut text, "ignored", verdict.ignored.iter().map(|i| i.reason.to_string()).collect());
     text
 }
 
-fn list(text: &mut String, name: &str, mut codes: Vec<String>) {
+fn append_sorted_list(text: &mut String, name: &str, mut codes: Vec<String>) {
     if !codes.is_empty() {
         codes.sort();
         let _ = writeln!(text, "{name} {}", codes.join(" "));
@@ -242,30 +253,30 @@ fn list(text: &mut String, name: &str, mut codes: Vec<String>) {
 }
 
 /// A valid key for a nickname. The same nickname always gives the same key.
-pub(super) fn key(nickname: &str) -> PublicKey {
+pub(super) fn sample_key(nickname: &str) -> PublicKey {
     PublicKey::from_ed25519(Digest::of(nickname.as_bytes()).as_bytes()).unwrap()
 }
 
 /// A commit hash that repeats one digit.
-pub(super) fn commit(digit: char) -> Commit {
+pub(super) fn sample_commit(digit: char) -> Commit {
     digit.to_string().repeat(40).parse().unwrap()
 }
 
 /// A narHash that is derived from a name.
-pub(super) fn nar_hash(name: &str) -> NarHash {
+pub(super) fn sample_nar_hash(name: &str) -> NarHash {
     NarHash::from_bytes(*Digest::of(format!("narHash {name}").as_bytes()).as_bytes())
 }
 
 /// An image: its configuration, and the manifest of one push.
-pub(super) struct Pushed {
+pub(super) struct SamplePlatformImage {
     pub(super) config: Vec<u8>,
     pub(super) manifest: Vec<u8>,
 }
 
-impl Pushed {
+impl SamplePlatformImage {
     /// The image `name` with a configuration for `platform` (`os/architecture[/variant]`). Each `push_number` has
     /// another manifest.
-    pub(super) fn new(name: &str, push: u32, platform: &str) -> Self {
+    pub(super) fn new(name: &str, push_number: u32, platform: &str) -> Self {
         let mut parts = platform.splitn(3, '/');
         let (os, architecture, variant) = (parts.next(), parts.next(), parts.next());
         let mut config = serde_json::json!({
@@ -277,12 +288,12 @@ impl Pushed {
             config["variant"] = variant.into();
         }
         let config = serde_json::to_vec(&config).unwrap();
-        let layer = format!("push {push} of {name}");
+        let layer = format!("push {push_number} of {name}");
         let manifest = serde_json::json!({
             "schemaVersion": 2,
             "mediaType": media_type::MANIFEST,
-            "config": descriptor(media_type::CONFIG, &config),
-            "layers": [descriptor("application/vnd.oci.image.layer.v1.tar+gzip", layer.as_bytes())],
+            "config": descriptor_json(media_type::CONFIG, &config),
+            "layers": [descriptor_json("application/vnd.oci.image.layer.v1.tar+gzip", layer.as_bytes())],
         });
         Self { config, manifest: serde_json::to_vec(&manifest).unwrap() }
     }
@@ -297,12 +308,12 @@ impl Pushed {
 }
 
 /// A descriptor as JSON.
-pub(super) fn descriptor(media_type: &str, bytes: &[u8]) -> serde_json::Value {
+pub(super) fn descriptor_json(media_type: &str, bytes: &[u8]) -> serde_json::Value {
     serde_json::json!({ "mediaType": media_type, "digest": Digest::of(bytes), "size": bytes.len() })
 }
 
 /// An index of these children, given as JSON descriptors.
-pub(super) fn index(children: &[serde_json::Value]) -> Vec<u8> {
+pub(super) fn index_bytes(children: &[serde_json::Value]) -> Vec<u8> {
     let index = serde_json::json!({
         "schemaVersion": 2,
         "mediaType": media_type::INDEX,
@@ -312,7 +323,7 @@ pub(super) fn index(children: &[serde_json::Value]) -> Vec<u8> {
 }
 
 /// A platform in the JSON format of descriptors.
-pub(super) fn platform(text: &str) -> serde_json::Value {
+pub(super) fn platform_json(text: &str) -> serde_json::Value {
     let mut parts = text.splitn(3, '/');
     let mut platform = serde_json::json!({ "os": parts.next(), "architecture": parts.next() });
     if let Some(variant) = parts.next() {
@@ -321,26 +332,26 @@ pub(super) fn platform(text: &str) -> serde_json::Value {
     platform
 }
 
-fn pushed(case: &Case, image: &str, push: u32, system: &str) -> Pushed {
+fn image_for_case(case: &Case, image: &str, push: u32, system: &str) -> SamplePlatformImage {
     let child = case.child.iter().find(|child| child.image == image);
     let platform = match child.and_then(|c| c.config_platform.as_ref().or(c.platform.as_ref())) {
         Some(platform) => platform.clone(),
         // An image that the index does not have is built for the statement's system.
         None => system.parse::<System>().unwrap().platform().to_string(),
     };
-    Pushed::new(image, push, &platform)
+    SamplePlatformImage::new(image, push, &platform)
 }
 
-fn candidate(case: &Case) -> Candidate {
-    const ANY: &str = "x86_64-linux";
+fn candidate_for_case(case: &Case) -> Candidate {
+    const DEFAULT_SYSTEM: &str = "x86_64-linux";
     let mut entries = Vec::new();
     let mut contents = Vec::new();
     for child in &case.child {
-        let pushed = pushed(case, &child.image, child.push, ANY);
+        let pushed = image_for_case(case, &child.image, child.push, DEFAULT_SYSTEM);
         let media_type = child.media_type.as_deref().unwrap_or(media_type::MANIFEST);
-        let mut entry = descriptor(media_type, &pushed.manifest);
+        let mut entry = descriptor_json(media_type, &pushed.manifest);
         if let Some(text) = &child.platform {
-            entry["platform"] = platform(text);
+            entry["platform"] = platform_json(text);
         }
         entries.push(entry);
         contents.push((child, pushed));
@@ -348,10 +359,11 @@ fn candidate(case: &Case) -> Candidate {
     let bytes = match (&case.bytes, contents.first()) {
         (Some(bytes), _) => bytes.clone().into_bytes(),
         (None, Some((_, one))) if media_type::is_manifest(&case.media_type) => one.manifest.clone(),
-        (None, _) => index(&entries),
+        (None, _) => index_bytes(&entries),
     };
-    let mut candidate = Candidate::read(case.repository.parse().unwrap(), &case.media_type, bytes);
-    for descriptor in candidate.manifests().to_vec() {
+    let mut candidate =
+        Candidate::from_manifest_bytes(case.repository.parse().unwrap(), &case.media_type, bytes);
+    for descriptor in candidate.manifest_descriptors().to_vec() {
         let Some((child, pushed)) = contents.iter().find(|(_, p)| p.digest() == descriptor.digest) else {
             continue;
         };
@@ -364,11 +376,11 @@ fn candidate(case: &Case) -> Candidate {
     candidate
 }
 
-fn evidence(case: &Case) -> Evidence {
+fn evidence_for_case(case: &Case) -> ImageEvidence {
     let ours = case.statement.iter().filter(|statement| statement.kind.is_none());
-    let attestations = ours.map(|statement| attestation(case, statement)).collect();
+    let attestations = ours.map(|statement| attestation_for_case(case, statement)).collect();
     let provenances =
-        case.statement.iter().filter_map(|said| Some(provenance(case, said, said.kind?))).collect();
+        case.statement.iter().filter_map(|said| Some(provenance_for_case(case, said, said.kind?))).collect();
     let rejections = case
         .rejected
         .iter()
@@ -380,70 +392,82 @@ fn evidence(case: &Case) -> Evidence {
                 bundle: Digest::of(format!("{rejected:?}").as_bytes()),
                 reason,
                 detail: reason.text().to_owned(),
-                signer: rejected.signer.as_deref().map(|signer| key(signer).into()),
-                manifest: image.map(|image| pushed(case, image, 1, "x86_64-linux").digest()),
+                signer: rejected.signer.as_deref().map(|signer| sample_key(signer).into()),
+                manifest: image.map(|image| image_for_case(case, image, 1, "x86_64-linux").digest()),
             }
         })
         .collect();
-    Evidence { attestations, provenances, rejections }
+    ImageEvidence { attestations, provenances, rejections }
 }
 
-fn provenance(case: &Case, said: &quorate_vectors::Statement, kind: Kind) -> Attestation<Provenance> {
-    let about = pushed(case, &said.image, said.push, &said.system);
+fn provenance_for_case(
+    case: &Case,
+    spec: &quorate_vectors::Statement,
+    kind: Kind,
+) -> Attestation<Provenance> {
+    let subject_image = image_for_case(case, &spec.image, spec.push, &spec.system);
     let foreign = Foreign {
         kind: kind.as_str(),
-        name: said.name.as_ref().unwrap_or(&case.repository),
-        manifest: about.digest().hex(),
-        commit: commit(said.commit).to_string(),
-        source: said.source.as_deref().unwrap_or("https://git.example/app"),
-        git_ref: said.git_ref.as_deref().unwrap_or("refs/heads/main"),
-        system: &said.system,
-        nar_hash: nar_hash(said.nar_hash.as_ref().unwrap_or(&said.image)).to_string(),
-        builder: said.builder.as_ref().unwrap_or(&said.signer),
+        name: spec.name.as_ref().unwrap_or(&case.repository),
+        manifest: subject_image.digest().hex(),
+        commit: sample_commit(spec.commit).to_string(),
+        source: spec.source.as_deref().unwrap_or("https://git.example/app"),
+        git_ref: spec.git_ref.as_deref().unwrap_or("refs/heads/main"),
+        system: &spec.system,
+        nar_hash: sample_nar_hash(spec.nar_hash.as_ref().unwrap_or(&spec.image)).to_string(),
+        builder: spec.builder.as_ref().unwrap_or(&spec.signer),
     };
-    let bundle = Digest::of(format!("{said:?}").as_bytes());
-    let times = std::iter::once(&said.signed_at).chain(&said.and_at);
+    let bundle = Digest::of(format!("{spec:?}").as_bytes());
+    let times = std::iter::once(&spec.signed_at).chain(&spec.and_at);
     let times = times.map(|time| time.parse().expect("`signed_at` and `and_at` are times")).collect();
-    Attestation::unproven_provenance(foreign.payload().as_bytes(), key(&said.signer).into(), times, bundle)
+    Attestation::unproven_provenance(
+        foreign.payload().as_bytes(),
+        sample_key(&spec.signer).into(),
+        times,
+        bundle,
+    )
 }
 
-fn attestation(case: &Case, said: &quorate_vectors::Statement) -> Attestation {
-    let about = pushed(case, &said.image, said.push, &said.system);
-    let built = said.built.as_ref().unwrap_or(&said.image);
-    let config_digest = match &said.config {
+fn attestation_for_case(case: &Case, spec: &quorate_vectors::Statement) -> Attestation {
+    let subject_image = image_for_case(case, &spec.image, spec.push, &spec.system);
+    let built = spec.built.as_ref().unwrap_or(&spec.image);
+    let config_digest = match &spec.config {
         Some(name) => Digest::of(format!("configuration {name}").as_bytes()),
-        None => pushed(case, built, 1, &said.system).config_digest(),
+        None => image_for_case(case, built, 1, &spec.system).config_digest(),
     };
-    let content = Content { nar_hash: nar_hash(said.nar_hash.as_ref().unwrap_or(built)), config_digest };
-    let (claim, subject) = match said.claim {
-        Claim::Build => (crate::attestation::Claim::Build, about.digest()),
-        Claim::Dissent => (crate::attestation::Claim::Dissent { disputes: about.digest() }, config_digest),
+    let content =
+        Content { nar_hash: sample_nar_hash(spec.nar_hash.as_ref().unwrap_or(built)), config_digest };
+    let (claim, subject) = match spec.claim {
+        Claim::Build => (crate::attestation::Claim::Build, subject_image.digest()),
+        Claim::Dissent => {
+            (crate::attestation::Claim::Dissent { disputes: subject_image.digest() }, config_digest)
+        }
     };
     let statement = Statement {
-        name: said.name.as_ref().unwrap_or(&case.repository).parse().unwrap(),
+        name: spec.name.as_ref().unwrap_or(&case.repository).parse().unwrap(),
         subject,
         claim,
         build: Build {
-            commit: commit(said.commit),
-            system: said.system.parse().unwrap(),
+            commit: sample_commit(spec.commit),
+            system: spec.system.parse().unwrap(),
             content,
-            builder: said.builder.as_ref().unwrap_or(&said.signer).clone(),
-            sequence: said.sequence,
-            source_uri: said.source.clone(),
-            git_ref: said.git_ref.clone(),
-            target: said.target.clone(),
+            builder: spec.builder.as_ref().unwrap_or(&spec.signer).clone(),
+            sequence: spec.sequence,
+            source_uri: spec.source.clone(),
+            git_ref: spec.git_ref.clone(),
+            target: spec.target.clone(),
             remarks: Remarks {
-                built_at: said.says("builtAt").map(|_| said.signed_at.parse().unwrap()),
-                flake_lock_hash: said.says("flakeLockHash"),
-                closure_manifest: said.says("closureManifest"),
-                substituters: said.says("substituters").map(|cache| vec![cache]),
-                invocation: said.says("invocation"),
+                built_at: spec.says("builtAt").map(|_| spec.signed_at.parse().unwrap()),
+                flake_lock_hash: spec.says("flakeLockHash"),
+                closure_manifest: spec.says("closureManifest"),
+                substituters: spec.says("substituters").map(|cache| vec![cache]),
+                invocation: spec.says("invocation"),
                 vote: None,
             },
         },
     };
-    let bundle = Digest::of(format!("{said:?}").as_bytes());
-    let times = std::iter::once(&said.signed_at).chain(&said.and_at);
+    let bundle = Digest::of(format!("{spec:?}").as_bytes());
+    let times = std::iter::once(&spec.signed_at).chain(&spec.and_at);
     let times = times.map(|time| time.parse().expect("`signed_at` and `and_at` are times")).collect();
-    Attestation::unproven(statement, key(&said.signer).into(), times, bundle)
+    Attestation::unproven(statement, sample_key(&spec.signer).into(), times, bundle)
 }

@@ -7,10 +7,11 @@ use crate::oci::{Digest, Platform, Repository, System};
 use crate::reason::Reason;
 
 pub use super::approval::Approval;
-use super::builder::Domains;
+use super::builder::IndependenceDomains;
 use super::candidate::Refusal;
-use super::vote::Group;
+use super::vote::VoteGroup;
 pub use crate::compat::policy_verdict::*;
+pub use crate::compat::renamed::policy::verdict::*;
 
 /// The result of a decision, with the reason for each builder and platform.
 #[derive(Debug, Clone)]
@@ -22,28 +23,28 @@ pub struct Verdict {
     /// The digest of the policy.
     pub policy: Digest,
     /// Whether the release is approved, and if not, why.
-    pub outcome: Outcome,
+    pub outcome: VerdictOutcome,
     /// The problems of the image itself, if the outcome is `Refused`.
     pub refusals: Vec<Refusal>,
     /// The build whose votes were judged, if there is any.
-    pub group: Option<Group>,
+    pub group: Option<VoteGroup>,
     /// The git ref in the votes of the group. If they name several, it is the one with the highest version.
     pub git_ref: Option<String>,
     /// The environment that requires the quorum, if the rule has environments.
     pub environment: Option<String>,
     /// The domains in which votes must differ, in addition to the operator.
-    pub distinct_by: Domains,
+    pub distinct_by: IndependenceDomains,
     /// One row for each platform that the policy or the index names.
     pub platforms: Vec<PlatformRow>,
     /// Statements of builders that a `[[waive]]` entry of the policy excludes.
-    pub waived: Vec<Waived>,
+    pub waived: Vec<WaivedStatement>,
     /// Statements that are not votes for this image.
-    pub ignored: Vec<Ignored>,
+    pub ignored: Vec<IgnoredStatement>,
 }
 
 /// A statement that a `[[waive]]` entry of the policy excludes.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Waived {
+pub struct WaivedStatement {
     /// The SHA-256 of the signed statement.
     pub statement: Digest,
     /// The builder that signed the statement.
@@ -56,7 +57,7 @@ pub struct Waived {
 
 /// The outcome of a decision. The first one that applies is reported.
 #[derive(Debug, Clone)]
-pub enum Outcome {
+pub enum VerdictOutcome {
     /// The image is broken or violates the policy. Further votes cannot change this.
     Refused,
     /// One builder signed two different contents for the same build.
@@ -84,18 +85,18 @@ pub struct PlatformRow {
     /// How many operators must agree.
     pub need: usize,
     /// One cell for each builder, in the order of the policy.
-    pub cells: Vec<Cell>,
+    pub cells: Vec<BuilderCell>,
 }
 
 /// How one builder counts for one platform.
 #[derive(Debug, Clone)]
-pub struct Cell {
+pub struct BuilderCell {
     /// The name of the builder.
     pub builder: String,
     /// The operator of the builder.
     pub operator: String,
     /// Whether the builder's vote is counted.
-    pub status: Status,
+    pub status: VoteStatus,
     /// The reason code, if the vote does not count.
     pub reason: Option<Reason>,
     /// The reason in words, or a remark about a counted vote.
@@ -110,7 +111,7 @@ pub struct Cell {
 
 /// How a builder counts for a platform.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Status {
+pub enum VoteStatus {
     /// The builder agrees.
     Counted,
     /// The builder has no vote.
@@ -127,7 +128,7 @@ pub enum Status {
 
 /// A statement that is not a vote for this image.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Ignored {
+pub struct IgnoredStatement {
     /// The digest of the bundle, or of the manifest that carries it.
     pub bundle: Digest,
     /// The manifest that the statement is about, if it could be read.
@@ -138,7 +139,7 @@ pub struct Ignored {
     pub detail: String,
 }
 
-impl Outcome {
+impl VerdictOutcome {
     /// The outcome in one word, as in output and JSON.
     pub fn as_str(&self) -> &'static str {
         match self {
@@ -151,7 +152,7 @@ impl Outcome {
     }
 }
 
-impl Status {
+impl VoteStatus {
     /// The status in one word, as in output and JSON.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -165,9 +166,9 @@ impl Status {
     }
 }
 
-impl Cell {
+impl BuilderCell {
     /// Whether another statement of the builder can still count.
-    pub fn may_yet_count(&self) -> bool {
+    pub fn can_still_count(&self) -> bool {
         self.able && self.reason != Some(Reason::KeyRevoked)
     }
 }
@@ -175,29 +176,30 @@ impl Cell {
 impl Verdict {
     /// Refuses the release for a reason outside the votes. The outcome never improves.
     #[must_use]
-    pub fn refused(mut self, refusal: Refusal) -> Self {
-        self.outcome = Outcome::Refused;
-        self.refusals.push(refusal.shortened());
+    pub fn with_refusal(mut self, refusal: Refusal) -> Self {
+        self.outcome = VerdictOutcome::Refused;
+        self.refusals.push(refusal.with_truncated_detail());
         self
     }
 
     /// The approval, if the quorum is met.
     pub fn approval(&self) -> Option<&Approval> {
         match &self.outcome {
-            Outcome::Met(approval) => Some(approval),
+            VerdictOutcome::Met(approval) => Some(approval),
             _ => None,
         }
     }
 
     /// Whether further votes could complete the quorum. Platforms that the image lacks are not considered,
     /// because only a quorum proves that the release needs them.
-    pub fn is_within_reach(&self) -> bool {
+    pub fn can_still_reach_quorum(&self) -> bool {
         let may_reach_quorum = |row: &PlatformRow| {
-            let able = row.cells.iter().filter(|cell| cell.status == Status::Counted || cell.may_yet_count());
-            able.map(|cell| &cell.operator).collect::<BTreeSet<_>>().len() >= row.need
+            let possible_votes =
+                row.cells.iter().filter(|cell| cell.status == VoteStatus::Counted || cell.can_still_count());
+            possible_votes.map(|cell| &cell.operator).collect::<BTreeSet<_>>().len() >= row.need
         };
         let mut present = self.platforms.iter().filter(|row| row.digest.is_some());
-        matches!(self.outcome, Outcome::Short) && present.all(may_reach_quorum)
+        matches!(self.outcome, VerdictOutcome::Short) && present.all(may_reach_quorum)
     }
 
     /// Whether the image is refused only because its tag needs another commit, which more votes could approve.
@@ -210,11 +212,11 @@ impl Verdict {
 
     /// How well the image matches the rule it was judged by. The verdict with the highest value is reported
     /// if several rules apply.
-    pub(super) fn nearness(&self) -> RuleMatchScore {
+    pub(super) fn rule_match_score(&self) -> RuleMatchScore {
         RuleMatchScore {
             is_approved: self.approval().is_some(),
             has_votes: self.group.is_some(),
-            is_not_refused: !matches!(self.outcome, Outcome::Refused),
+            is_not_refused: !matches!(self.outcome, VerdictOutcome::Refused),
             agreeing_operators: self.platforms.iter().map(|row| row.have).sum(),
         }
     }

@@ -5,19 +5,20 @@ use std::fmt;
 
 use semver::Prerelease;
 
+pub use crate::compat::renamed::policy::version::*;
 use crate::glob::Glob;
 use crate::oci::Tag;
 
 /// A version: one to four numbers, and an optional pre-release. Build metadata is ignored, because it has no
 /// precedence.
 #[derive(Debug, Clone)]
-pub struct Version {
+pub struct ReleaseVersion {
     /// Each number with its text: the `03` of a calendar version stays `03`.
     numbers: Vec<(u64, String)>,
-    pre: Prerelease,
+    prerelease: Prerelease,
 }
 
-impl Version {
+impl ReleaseVersion {
     /// The maximum count of numbers. Debian and Chromium use four.
     const MAX_NUMBERS: usize = 4;
 
@@ -35,23 +36,23 @@ impl Version {
             text.parse().ok().filter(|_| digits).map(|number| (number, text.to_owned()))
         };
         let numbers: Vec<_> = numbers.split('.').map(number).collect::<Option<_>>()?;
-        (numbers.len() <= Self::MAX_NUMBERS).then_some(Self { numbers, pre })
+        (numbers.len() <= Self::MAX_NUMBERS).then_some(Self { numbers, prerelease: pre })
     }
 
     /// The version in a tag such as `v1.4.2` or `1.4`.
     #[doc(hidden)]
-    pub fn of_tag(tag: &Tag) -> Option<Self> {
+    pub fn from_tag(tag: &Tag) -> Option<Self> {
         Self::parse(tag.as_str().strip_prefix('v').unwrap_or(tag.as_str()))
     }
 
     /// Reads `MAJOR.MINOR.PATCH`, as in Semantic Versioning.
-    fn semantic(text: &str) -> Option<Self> {
+    fn parse_semver(text: &str) -> Option<Self> {
         semver::Version::parse(text).ok().and_then(|_| Self::parse(text))
     }
 
     /// The version at the end of a name such as `web-v1.4.0`, and where it begins. If there are several
     /// candidates, the one with the most numbers: `1.4.0` in `s3-proxy-1.4.0`, not `3`.
-    pub(crate) fn within(name: &str) -> Option<(usize, Self)> {
+    pub(crate) fn find_in_name(name: &str) -> Option<(usize, Self)> {
         let starts = name.char_indices().filter(|(at, c)| {
             let before = name[..*at].chars().next_back();
             c.is_ascii_digit() && !before.is_some_and(|c| c.is_ascii_digit() || matches!(c, '.' | '+'))
@@ -62,58 +63,58 @@ impl Version {
 
     /// Whether a tag with this version in its name may name a newer release than `other`. `1.5` may name any
     /// 1.5.x.
-    pub(super) fn may_exceed(&self, other: &Self) -> bool {
+    pub(super) fn may_name_newer_than(&self, other: &Self) -> bool {
         let numbers = |version: &Self| -> Vec<u64> {
             let numbers = version.numbers.iter().map(|(number, _)| *number).chain(std::iter::repeat(0));
             numbers.take(self.numbers.len()).collect()
         };
-        if self.is_line() { numbers(self) >= numbers(other) } else { self > other }
+        if self.is_release_line() { numbers(self) >= numbers(other) } else { self > other }
     }
 
     /// Whether this is a pre-release.
     pub fn is_prerelease(&self) -> bool {
-        !self.pre.is_empty()
+        !self.prerelease.is_empty()
     }
 
     /// Whether it has fewer than three numbers, like the line `1.4`.
-    pub(super) fn is_line(&self) -> bool {
+    pub(super) fn is_release_line(&self) -> bool {
         self.numbers.len() < 3 && !self.is_prerelease()
     }
 
     /// Whether it is a single number, like a build number.
-    pub(super) fn is_number(&self) -> bool {
+    pub(super) fn is_single_number(&self) -> bool {
         self.numbers.len() == 1 && !self.is_prerelease()
     }
 
     /// Whether a tag of this version may name a release of the `other` one: it is equal, or its line.
-    pub fn covers(&self, other: &Self) -> bool {
-        self == other || (self.is_line() && other.numbers.starts_with(&self.numbers))
+    pub fn equals_or_is_line_of(&self, other: &Self) -> bool {
+        self == other || (self.is_release_line() && other.numbers.starts_with(&self.numbers))
     }
 
     /// The first three numbers, for version ranges.
-    pub(super) fn semver(&self) -> semver::Version {
+    pub(super) fn to_semver(&self) -> semver::Version {
         let number = |at: usize| self.numbers.get(at).map_or(0, |(number, _)| *number);
         let mut version = semver::Version::new(number(0), number(1), number(2));
-        version.pre = self.pre.clone();
+        version.pre = self.prerelease.clone();
         version
     }
 
-    fn number(&self, at: usize) -> Option<&str> {
-        self.numbers.get(at).map(|(_, text)| text.as_str())
+    fn number_text(&self, index: usize) -> Option<&str> {
+        self.numbers.get(index).map(|(_, text)| text.as_str())
     }
 }
 
-impl fmt::Display for Version {
+impl fmt::Display for ReleaseVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (at, (_, text)) in self.numbers.iter().enumerate() {
             write!(f, "{}{text}", if at > 0 { "." } else { "" })?;
         }
-        if self.is_prerelease() { write!(f, "-{}", self.pre) } else { Ok(()) }
+        if self.is_prerelease() { write!(f, "-{}", self.prerelease) } else { Ok(()) }
     }
 }
 
 /// The precedence of Semantic Versioning. Missing numbers count as 0.
-impl Ord for Version {
+impl Ord for ReleaseVersion {
     fn cmp(&self, other: &Self) -> Ordering {
         let numbers = |version: &Self| {
             let mut numbers = [0; Self::MAX_NUMBERS];
@@ -122,23 +123,23 @@ impl Ord for Version {
             }
             numbers
         };
-        numbers(self).cmp(&numbers(other)).then_with(|| self.pre.cmp(&other.pre))
+        numbers(self).cmp(&numbers(other)).then_with(|| self.prerelease.cmp(&other.prerelease))
     }
 }
 
-impl PartialOrd for Version {
+impl PartialOrd for ReleaseVersion {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for Version {
+impl PartialEq for ReleaseVersion {
     fn eq(&self, other: &Self) -> bool {
         self.cmp(other).is_eq()
     }
 }
 
-impl Eq for Version {}
+impl Eq for ReleaseVersion {}
 
 /// Words with which a suffix names a pre-release, as in `1.5.0-rc.1`. Other suffixes name a variant, as in `1.5.0-alpine`.
 const PRERELEASE_WORDS: [&str; 5] = ["alpha", "beta", "pre", "preview", "rc"];
@@ -147,12 +148,12 @@ const PRERELEASE_WORDS: [&str; 5] = ["alpha", "beta", "pre", "preview", "rc"];
 ///
 /// The tag must name one of the versions or its line, with an optional `v` and suffix. Commit hashes, dates and build
 /// numbers name no version, and fit any commit.
-pub(super) fn fits_version_tag(tag: &Tag, versions: &[Version]) -> bool {
+pub(super) fn fits_version_tag(tag: &Tag, versions: &[ReleaseVersion]) -> bool {
     let name = tag.as_str().strip_prefix('v').unwrap_or(tag.as_str());
     let end_of_numbers = name.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(name.len());
     let (numbers, rest) = name.split_at(end_of_numbers);
     if !numbers.contains('.') && name.len() == tag.as_str().len() {
-        let major_digits = versions.iter().filter_map(|version| version.number(0)).map(str::len);
+        let major_digits = versions.iter().filter_map(|version| version.number_text(0)).map(str::len);
         let is_longer_than_a_major = numbers.len() > major_digits.max().unwrap_or(0).max(2);
         if is_longer_than_a_major || rest.starts_with(|c: char| c.is_ascii_alphabetic()) {
             return true;
@@ -165,50 +166,52 @@ pub(super) fn fits_version_tag(tag: &Tag, versions: &[Version]) -> bool {
         let is_prerelease =
             PRERELEASE_WORDS.iter().any(|known| word.is_some_and(|word| word.eq_ignore_ascii_case(known)));
         !is_prerelease
-            && Version::parse(named).is_some_and(|named| versions.iter().any(|version| named.covers(version)))
+            && ReleaseVersion::parse(named)
+                .is_some_and(|named| versions.iter().any(|version| named.equals_or_is_line_of(version)))
     })
 }
 
 /// How an image's git tags contain the version.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct GitTags(Option<(String, String)>);
+pub struct GitTagTemplate(Option<(String, String)>);
 
-impl GitTags {
+impl GitTagTemplate {
     /// The placeholder for the version.
-    const VERSION: &'static str = "{version}";
+    const VERSION_PLACEHOLDER: &'static str = "{version}";
 
     /// Reads `v{version}`, `web/v{version}` or `@scope/pkg@{version}`.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let (before, after) = text.split_once(Self::VERSION)?;
-        let plain = |text: &str| !text.contains(['{', '}', '*']) && !text.chars().any(char::is_whitespace);
-        (plain(before) && plain(after)).then(|| Self(Some((before.to_owned(), after.to_owned()))))
+        let (before, after) = text.split_once(Self::VERSION_PLACEHOLDER)?;
+        let is_literal =
+            |text: &str| !text.contains(['{', '}', '*']) && !text.chars().any(char::is_whitespace);
+        (is_literal(before) && is_literal(after)).then(|| Self(Some((before.to_owned(), after.to_owned()))))
     }
 
     /// The version in a git ref. By default only `v1.4.2` and `1.4.2` have one, so that the git tag of one
     /// image does not release another.
-    pub fn version(&self, git_ref: &str) -> Option<Version> {
+    pub fn parse_version(&self, git_ref: &str) -> Option<ReleaseVersion> {
         let tag = git_ref.strip_prefix("refs/tags/")?;
         match &self.0 {
             Some((before, after)) => {
-                Version::parse(tag.strip_prefix(before.as_str())?.strip_suffix(after.as_str())?)
+                ReleaseVersion::parse(tag.strip_prefix(before.as_str())?.strip_suffix(after.as_str())?)
             }
-            None => Version::semantic(tag.strip_prefix('v').unwrap_or(tag)),
+            None => ReleaseVersion::parse_semver(tag.strip_prefix('v').unwrap_or(tag)),
         }
     }
 
     /// The `git_tags` line that would read a version from this ref.
-    pub(super) fn suggestion(git_ref: &str) -> Option<String> {
+    pub(super) fn suggest_setting(git_ref: &str) -> Option<String> {
         let tag = git_ref.strip_prefix("refs/tags/")?;
-        let (at, _) = Version::within(tag)?;
-        Some(format!("git_tags = \"{}{}\"", &tag[..at], Self::VERSION))
+        let (at, _) = ReleaseVersion::find_in_name(tag)?;
+        Some(format!("git_tags = \"{}{}\"", &tag[..at], Self::VERSION_PLACEHOLDER))
     }
 }
 
-impl fmt::Display for GitTags {
+impl fmt::Display for GitTagTemplate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            Some((before, after)) => write!(f, "{before}{}{after}", Self::VERSION),
-            None => write!(f, "v{}", Self::VERSION),
+            Some((before, after)) => write!(f, "{before}{}{after}", Self::VERSION_PLACEHOLDER),
+            None => write!(f, "v{}", Self::VERSION_PLACEHOLDER),
         }
     }
 }
@@ -216,112 +219,130 @@ impl fmt::Display for GitTags {
 /// The name of a tag that contains the version of its release: `{version}`, `{major}.{minor}` or `{major}`,
 /// with other text around them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Template(Vec<Part>);
+pub struct TagTemplate(Vec<TagTemplatePart>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Part {
+enum TagTemplatePart {
     Text(String),
     Version,
     /// The first or second number of the version.
     Number(usize),
 }
 
-impl Template {
-    const PARTS: [(&'static str, Part); 3] =
-        [("{version}", Part::Version), ("{major}", Part::Number(0)), ("{minor}", Part::Number(1))];
+impl TagTemplate {
+    const PLACEHOLDERS: [(&'static str, TagTemplatePart); 3] = [
+        ("{version}", TagTemplatePart::Version),
+        ("{major}", TagTemplatePart::Number(0)),
+        ("{minor}", TagTemplatePart::Number(1)),
+    ];
 
     /// Reads a template. `None` if it has no placeholder, or cannot be a tag.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let (mut parts, mut rest) = (Vec::new(), text);
         while let Some(at) = rest.find('{') {
             if at > 0 {
-                parts.push(Part::Text(rest[..at].to_owned()));
+                parts.push(TagTemplatePart::Text(rest[..at].to_owned()));
             }
-            let (name, part) = Self::PARTS.into_iter().find(|(name, _)| rest[at..].starts_with(name))?;
+            let (name, part) =
+                Self::PLACEHOLDERS.into_iter().find(|(name, _)| rest[at..].starts_with(name))?;
             parts.push(part);
             rest = &rest[at + name.len()..];
         }
         if !rest.is_empty() {
-            parts.push(Part::Text(rest.to_owned()));
+            parts.push(TagTemplatePart::Text(rest.to_owned()));
         }
-        let numbers: Vec<&Part> = parts.iter().filter(|part| !matches!(part, Part::Text(_))).collect();
-        let whole =
-            matches!(numbers[..], [Part::Version | Part::Number(0)] | [Part::Number(0), Part::Number(1)]);
+        let numbers: Vec<&TagTemplatePart> =
+            parts.iter().filter(|part| !matches!(part, TagTemplatePart::Text(_))).collect();
+        let has_valid_placeholders = matches!(
+            numbers[..],
+            [TagTemplatePart::Version | TagTemplatePart::Number(0)]
+                | [TagTemplatePart::Number(0), TagTemplatePart::Number(1)]
+        );
         // Two adjacent numbers could be read in several ways.
-        let apart = !parts.windows(2).any(|two| !two.iter().any(|part| matches!(part, Part::Text(_))));
-        let text =
-            parts.iter().filter_map(|part| if let Part::Text(text) = part { Some(text) } else { None });
-        let plain = text
+        let are_separated =
+            !parts.windows(2).any(|two| !two.iter().any(|part| matches!(part, TagTemplatePart::Text(_))));
+        let text = parts
+            .iter()
+            .filter_map(|part| if let TagTemplatePart::Text(text) = part { Some(text) } else { None });
+        let is_valid_text = text
             .flat_map(|text| text.bytes())
             .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
-        (whole && apart && plain && !has_invalid_start(&parts)).then_some(Self(parts))
+        (has_valid_placeholders && are_separated && is_valid_text && !has_invalid_start(&parts))
+            .then_some(Self(parts))
     }
 
     /// The name of the tag for a release of this version. `None` if the version does not have enough numbers.
-    pub(super) fn name(&self, version: &Version) -> Option<String> {
+    pub(super) fn format_tag(&self, version: &ReleaseVersion) -> Option<String> {
         self.0
             .iter()
             .map(|part| match part {
-                Part::Text(text) => Some(text.clone()),
-                Part::Version => Some(version.to_string()),
-                Part::Number(at) => version.number(*at).map(str::to_owned),
+                TagTemplatePart::Text(text) => Some(text.clone()),
+                TagTemplatePart::Version => Some(version.to_string()),
+                TagTemplatePart::Number(at) => version.number_text(*at).map(str::to_owned),
             })
             .collect()
     }
 
     /// How specific the template is. `{version}` is the least specific placeholder.
     pub(super) fn specificity(&self) -> usize {
-        let text: usize =
-            self.0.iter().map(|part| if let Part::Text(text) = part { text.len() } else { 0 }).sum();
-        2 * text + 1 + usize::from(!self.0.contains(&Part::Version))
+        let text: usize = self
+            .0
+            .iter()
+            .map(|part| if let TagTemplatePart::Text(text) = part { text.len() } else { 0 })
+            .sum();
+        2 * text + 1 + usize::from(!self.0.contains(&TagTemplatePart::Version))
     }
 
     /// A glob that matches all tags of the template, and possibly more.
     pub(super) fn to_glob(&self) -> Glob {
-        let part = |part: &Part| if let Part::Text(text) = part { text.clone() } else { "*".to_owned() };
+        let part = |part: &TagTemplatePart| {
+            if let TagTemplatePart::Text(text) = part { text.clone() } else { "*".to_owned() }
+        };
         Glob::new(&self.0.iter().map(part).collect::<String>())
     }
 
     /// The whole version in the name of a tag.
-    pub(super) fn read(&self, tag: &str) -> Option<Version> {
-        fn text(part: Option<&Part>) -> &str {
-            if let Some(Part::Text(text)) = part { text } else { "" }
+    pub(super) fn parse_version(&self, tag: &str) -> Option<ReleaseVersion> {
+        fn literal_text(part: Option<&TagTemplatePart>) -> &str {
+            if let Some(TagTemplatePart::Text(text)) = part { text } else { "" }
         }
-        let at = self.0.iter().position(|part| *part == Part::Version)?;
+        let at = self.0.iter().position(|part| *part == TagTemplatePart::Version)?;
         let before = at.checked_sub(1).and_then(|at| self.0.get(at));
-        Version::parse(tag.strip_prefix(text(before))?.strip_suffix(text(self.0.get(at + 1)))?)
+        ReleaseVersion::parse(
+            tag.strip_prefix(literal_text(before))?.strip_suffix(literal_text(self.0.get(at + 1)))?,
+        )
     }
 
     /// The numbers in the name of a tag without a whole version: 1.4 in `v1.4-slim`, for
     /// `v{major}.{minor}-slim`.
-    pub(super) fn line(&self, tag: &str) -> Option<Version> {
+    pub(super) fn parse_release_line(&self, tag: &str) -> Option<ReleaseVersion> {
         let (mut rest, mut numbers) = (tag, Vec::new());
         for part in &self.0 {
             match part {
-                Part::Text(text) => rest = rest.strip_prefix(text.as_str())?,
-                Part::Number(_) => {
+                TagTemplatePart::Text(text) => rest = rest.strip_prefix(text.as_str())?,
+                TagTemplatePart::Number(_) => {
                     let (number, after) =
                         rest.split_at(rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len()));
                     numbers.push(number);
                     rest = after;
                 }
-                Part::Version => return None,
+                TagTemplatePart::Version => return None,
             }
         }
-        Version::parse(&numbers.join("."))
+        ReleaseVersion::parse(&numbers.join("."))
     }
 
     /// Whether a tag matches the template. A `{version}` has at least three numbers, unless
     /// `allow_short_version` is set.
-    pub(super) fn fits(&self, tag: &str, short: bool) -> bool {
+    pub(super) fn matches(&self, tag: &str, allow_short_version: bool) -> bool {
         let mut rest = tag;
         for (at, part) in self.0.iter().enumerate() {
             match part {
-                Part::Text(text) => match rest.strip_prefix(text.as_str()) {
+                TagTemplatePart::Text(text) => match rest.strip_prefix(text.as_str()) {
                     Some(after) => rest = after,
                     None => return false,
                 },
-                Part::Number(_) => {
+                TagTemplatePart::Number(_) => {
                     let after = rest.trim_start_matches(|c: char| c.is_ascii_digit());
                     if after.len() == rest.len() {
                         return false;
@@ -329,13 +350,13 @@ impl Template {
                     rest = after;
                 }
                 // Only text can follow a version.
-                Part::Version => {
+                TagTemplatePart::Version => {
                     let end = self
                         .0
                         .get(at + 1)
-                        .map_or("", |part| if let Part::Text(text) = part { text } else { "" });
-                    let version = rest.strip_suffix(end).and_then(Version::parse);
-                    return version.is_some_and(|version| short || version.numbers.len() > 2);
+                        .map_or("", |part| if let TagTemplatePart::Text(text) = part { text } else { "" });
+                    let version = rest.strip_suffix(end).and_then(ReleaseVersion::parse);
+                    return version.is_some_and(|version| allow_short_version || version.numbers.len() > 2);
                 }
             }
         }
@@ -344,17 +365,17 @@ impl Template {
 }
 
 /// A tag must begin with a letter, a digit or `_`.
-fn has_invalid_start(parts: &[Part]) -> bool {
-    matches!(parts.first(), Some(Part::Text(text)) if text.starts_with(['.', '-']))
+fn has_invalid_start(parts: &[TagTemplatePart]) -> bool {
+    matches!(parts.first(), Some(TagTemplatePart::Text(text)) if text.starts_with(['.', '-']))
 }
 
-impl fmt::Display for Template {
+impl fmt::Display for TagTemplate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|part| match part {
-            Part::Text(text) => f.write_str(text),
-            Part::Version => f.write_str("{version}"),
-            Part::Number(0) => f.write_str("{major}"),
-            Part::Number(_) => f.write_str("{minor}"),
+            TagTemplatePart::Text(text) => f.write_str(text),
+            TagTemplatePart::Version => f.write_str("{version}"),
+            TagTemplatePart::Number(0) => f.write_str("{major}"),
+            TagTemplatePart::Number(_) => f.write_str("{minor}"),
         })
     }
 }
@@ -375,15 +396,16 @@ mod tests {
             ("1.4.2", "1532 20260105 20260105-amd64 91bcabc 3f6a5c2d-arm64", "2026.01.05"),
             ("2026.03.16", "2026.03.16 2026.03 2026 20260316", "2025 2026.04"),
         ] {
-            let fits =
-                |tag: &str| fits_version_tag(&tag.parse().unwrap(), &[Version::parse(version).unwrap()]);
+            let fits = |tag: &str| {
+                fits_version_tag(&tag.parse().unwrap(), &[ReleaseVersion::parse(version).unwrap()])
+            };
             assert_eq!(fitting.split(' ').find(|tag| !fits(tag)), None, "{version}");
             assert_eq!(other.split(' ').find(|tag| fits(tag)), None, "{version}");
         }
     }
 
-    fn version(text: &str) -> Version {
-        Version::parse(text).unwrap()
+    fn parse_version(text: &str) -> ReleaseVersion {
+        ReleaseVersion::parse(text).unwrap()
     }
 
     #[test]
@@ -403,12 +425,12 @@ mod tests {
         ];
         for (at, one) in rising.iter().enumerate() {
             for (other_at, other) in rising.iter().enumerate() {
-                assert_eq!(version(one).cmp(&version(other)), at.cmp(&other_at), "{one} {other}");
+                assert_eq!(parse_version(one).cmp(&parse_version(other)), at.cmp(&other_at), "{one} {other}");
             }
         }
-        assert_eq!(version("1.4"), version("1.4.0+build.7"));
-        assert_eq!(version("2026.03.16").to_string(), "2026.03.16");
-        assert_eq!(version("1.5.0-rc.1+build").to_string(), "1.5.0-rc.1");
+        assert_eq!(parse_version("1.4"), parse_version("1.4.0+build.7"));
+        assert_eq!(parse_version("2026.03.16").to_string(), "2026.03.16");
+        assert_eq!(parse_version("1.5.0-rc.1+build").to_string(), "1.5.0-rc.1");
         for bad in [
             "",
             "1.",
@@ -423,7 +445,7 @@ mod tests {
             "+1",
             "99999999999999999999",
         ] {
-            assert_eq!(Version::parse(bad), None, "{bad}");
+            assert_eq!(ReleaseVersion::parse(bad), None, "{bad}");
         }
     }
 
@@ -443,11 +465,19 @@ mod tests {
             ("web/v{version}", "refs/tags/web/v1.4.3-rc.1", Some("1.4.3-rc.1")),
             ("@scope/pkg@{version}", "refs/tags/@scope/pkg@1.2.3", Some("1.2.3")),
         ] {
-            let tags = if written.is_empty() { GitTags::default() } else { GitTags::parse(written).unwrap() };
-            assert_eq!(tags.version(git_ref).map(|v| v.to_string()).as_deref(), read, "{written} {git_ref}");
+            let tags = if written.is_empty() {
+                GitTagTemplate::default()
+            } else {
+                GitTagTemplate::parse(written).unwrap()
+            };
+            assert_eq!(
+                tags.parse_version(git_ref).map(|v| v.to_string()).as_deref(),
+                read,
+                "{written} {git_ref}"
+            );
         }
         for bad in ["", "v", "v*", "{version}{version}", "{version} "] {
-            assert_eq!(GitTags::parse(bad), None, "{bad}");
+            assert_eq!(GitTagTemplate::parse(bad), None, "{bad}");
         }
     }
 
@@ -463,10 +493,10 @@ mod tests {
             ("nightly", None),
         ] {
             let git_ref = format!("refs/tags/{tag}");
-            assert_eq!(GitTags::suggestion(&git_ref).as_deref(), line, "{tag}");
+            assert_eq!(GitTagTemplate::suggest_setting(&git_ref).as_deref(), line, "{tag}");
             if let Some(line) = line {
-                let tags = GitTags::parse(line.split('"').nth(1).unwrap()).unwrap();
-                assert!(tags.version(&git_ref).is_some(), "{tag}");
+                let tags = GitTagTemplate::parse(line.split('"').nth(1).unwrap()).unwrap();
+                assert!(tags.parse_version(&git_ref).is_some(), "{tag}");
             }
         }
     }
@@ -485,21 +515,21 @@ mod tests {
             ("{major}", "1", vec!["12"], vec!["1.4", "v1", ""]),
             ("v{major}-slim", "v1-slim", vec!["v2-slim"], vec!["v2"]),
         ] {
-            let read = Template::parse(template).unwrap();
-            assert_eq!(read.to_string(), template);
-            assert_eq!(read.name(&version("1.4.3")).as_deref(), Some(named));
-            assert!(read.fits(named, false), "{template} {named}");
-            let whole = template.contains("{version}").then(|| version("1.4.3"));
-            assert_eq!(read.read(named), whole, "{template}");
+            let parsed = TagTemplate::parse(template).unwrap();
+            assert_eq!(parsed.to_string(), template);
+            assert_eq!(parsed.format_tag(&parse_version("1.4.3")).as_deref(), Some(named));
+            assert!(parsed.matches(named, false), "{template} {named}");
+            let whole = template.contains("{version}").then(|| parse_version("1.4.3"));
+            assert_eq!(parsed.parse_version(named), whole, "{template}");
             for tag in fits {
-                assert!(read.fits(tag, false), "{template} {tag}");
+                assert!(parsed.matches(tag, false), "{template} {tag}");
             }
             for tag in others {
-                assert!(!read.fits(tag, false), "{template} {tag}");
+                assert!(!parsed.matches(tag, false), "{template} {tag}");
             }
         }
-        assert!(Template::parse("{version}").unwrap().fits("1.4", true));
-        assert_eq!(Template::parse("{major}.{minor}").unwrap().name(&version("7")), None);
+        assert!(TagTemplate::parse("{version}").unwrap().matches("1.4", true));
+        assert_eq!(TagTemplate::parse("{major}.{minor}").unwrap().format_tag(&parse_version("7")), None);
         for bad in [
             "latest",
             "{minor}",
@@ -511,7 +541,7 @@ mod tests {
             "{",
             "{version}}",
         ] {
-            assert_eq!(Template::parse(bad), None, "{bad}");
+            assert_eq!(TagTemplate::parse(bad), None, "{bad}");
         }
     }
 
@@ -528,14 +558,16 @@ mod tests {
             ("1", "1.4.3", true),
             ("2", "1.4.3", true),
         ] {
-            assert_eq!(version(tag).may_exceed(&version(other)), newer, "{tag} {other}");
+            assert_eq!(parse_version(tag).may_name_newer_than(&parse_version(other)), newer, "{tag} {other}");
         }
-        let line = |template: &str, tag: &str| Some(Template::parse(template)?.line(tag)?.to_string());
+        let line = |template: &str, tag: &str| {
+            Some(TagTemplate::parse(template)?.parse_release_line(tag)?.to_string())
+        };
         assert_eq!(line("v{major}.{minor}-slim", "v1.4-slim").as_deref(), Some("1.4"));
         for (template, tag) in [("{major}.{minor}", "1"), ("{major}", "x"), ("{version}", "1.4.3")] {
             assert_eq!(line(template, tag), None, "{template} {tag}");
         }
-        let within = |name: &str| Version::within(name).map(|(_, version)| version.to_string());
+        let within = |name: &str| ReleaseVersion::find_in_name(name).map(|(_, version)| version.to_string());
         assert_eq!(within("release-1.5.0").as_deref(), Some("1.5.0"));
         assert_eq!(within("build-17").as_deref(), Some("17"));
         assert_eq!(within("stable"), None);
@@ -543,8 +575,9 @@ mod tests {
 
     #[test]
     fn a_tag_covers_its_version_or_its_line() {
-        let covers =
-            |tag: &str, other: &str| Version::parse(tag).unwrap().covers(&Version::parse(other).unwrap());
+        let covers = |tag: &str, other: &str| {
+            ReleaseVersion::parse(tag).unwrap().equals_or_is_line_of(&ReleaseVersion::parse(other).unwrap())
+        };
         for (tag, other) in [("1.4.2", "1.4.2"), ("1.4", "1.4.2"), ("2026.03", "2026.03"), ("1", "1.4.2")] {
             assert!(covers(tag, other), "{tag} {other}");
         }

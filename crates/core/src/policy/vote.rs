@@ -4,13 +4,14 @@ use std::fmt;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::builder::{Builder, Claims, Credential, Revocation};
-use super::model::{Field, ImageRule, Policy};
-use super::question::Purpose;
+use super::builder::{Builder, BuilderCredential, CommitClaimSource, Revocation};
+use super::model::{ImageRule, OptionalVoteField, Policy};
+use super::question::VerdictPurpose;
 use crate::attestation::source::source;
 use crate::attestation::{
     Attestation, Build, CertificateClaim, Claim, Commit, Provenance, PublicKey, Remarks, Signer, Statement,
 };
+pub use crate::compat::renamed::policy::vote::*;
 use crate::oci::{Digest, Repository, System};
 use crate::reason::Reason;
 use crate::text::shortened;
@@ -26,7 +27,7 @@ const COMMIT_NOT_IN_CERTIFICATE: &str = "only the statement names the commit, no
 
 /// Identifies one build: all its statements have the same repository, source, target, commit and sequence.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Group {
+pub struct VoteGroup {
     /// The release order. It is the first field, because groups sort by it.
     pub sequence: u64,
     /// The commit that was built.
@@ -39,8 +40,8 @@ pub struct Group {
     pub target: Option<String>,
 }
 
-impl Group {
-    pub(super) fn of(statement: &Statement) -> Self {
+impl VoteGroup {
+    pub(super) fn from_statement(statement: &Statement) -> Self {
         Self {
             sequence: statement.build.sequence,
             commit: statement.build.commit.clone(),
@@ -51,8 +52,8 @@ impl Group {
     }
 
     /// The differences to the build that was judged, such as `another commit: `. Empty if there are none.
-    pub(super) fn differs_from(&self, judged: &Self) -> String {
-        let shown =
+    pub(super) fn describe_differences(&self, judged: &Self) -> String {
+        let format_value =
             |text: &Option<String>| text.as_ref().map_or("none".to_owned(), |text| format!("`{text}`"));
         let mut differences = Vec::new();
         if self.commit != judged.commit {
@@ -68,19 +69,19 @@ impl Group {
             [("source", &self.source, &judged.source), ("target", &self.target, &judged.target)]
         {
             if own != theirs {
-                differences.push(format!("{what} ({}, not {})", shown(own), shown(theirs)));
+                differences.push(format!("{what} ({}, not {})", format_value(own), format_value(theirs)));
             }
         }
         if differences.is_empty() { String::new() } else { format!("another {}: ", differences.join(", ")) }
     }
 
     /// Whether a statement is about this build.
-    pub fn is_of(&self, statement: &Statement) -> bool {
-        *self == Self::of(statement)
+    pub fn contains_statement(&self, statement: &Statement) -> bool {
+        *self == Self::from_statement(statement)
     }
 }
 
-impl fmt::Display for Group {
+impl fmt::Display for VoteGroup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "commit {}, sequence {}", self.commit, self.sequence)?;
         if let Some(source) = &self.source {
@@ -100,11 +101,11 @@ impl fmt::Display for Group {
 pub(super) struct BuilderStatement<'a, S> {
     pub builder: &'a Builder,
     pub statement: &'a S,
-    pub bundle: Digest,
+    pub bundle_digest: Digest,
     /// The SHA-256 of the signed statement.
-    pub payload: Digest,
+    pub payload_digest: Digest,
     /// Why the statement does not count, if it does not.
-    pub rejected: Option<(Reason, String)>,
+    pub rejection: Option<(Reason, String)>,
     /// A remark to show if the statement counts.
     pub note: Option<&'static str>,
 }
@@ -122,7 +123,7 @@ pub(super) const PROVENANCE_NOTE: &str = "unbound: it only confirms the manifest
 impl Provenance {
     /// Whether the provenance is about this build, as far as it names one. Fields that it lacks are not
     /// compared; a rule that requires them rejects the provenance.
-    pub(super) fn joins(&self, group: &Group) -> bool {
+    pub(super) fn matches_group(&self, group: &VoteGroup) -> bool {
         let Provenance { name, commit, source_uri, .. } = self;
         (name, commit) == (&group.name, &group.commit)
             && source_uri.as_deref().is_none_or(|named| group.source.as_deref() == Some(&source(named)))
@@ -132,20 +133,20 @@ impl Provenance {
 impl ProvenanceVote<'_> {
     /// Whether the provenance is about this system, for which the index has `manifest`. If it names no
     /// system, the manifest decides.
-    pub(super) fn is_of(&self, system: System, manifest: Option<Digest>) -> bool {
+    pub(super) fn is_about_system(&self, system: System, manifest: Option<Digest>) -> bool {
         self.statement.system.map_or(manifest == Some(self.statement.manifest), |own| own == system)
     }
 
     /// Why the provenance does not count for a system, if it does not.
-    pub(super) fn rejected_for(&self, system: System) -> Option<(Reason, String)> {
-        let eligible = self.builder.builds(system);
+    pub(super) fn rejection_for_system(&self, system: System) -> Option<(Reason, String)> {
+        let is_eligible = self.builder.can_vote_for(system);
         let not_allowed = || (Reason::SystemNotAllowed, format!("the manifest is for {system}"));
-        self.rejected.clone().or_else(|| (!eligible).then(not_allowed))
+        self.rejection.clone().or_else(|| (!is_eligible).then(not_allowed))
     }
 
     /// Whether the provenance counts for the manifest that the index has for a system.
-    pub(super) fn approves(&self, system: System, manifest: Option<Digest>) -> bool {
-        manifest == Some(self.statement.manifest) && self.rejected_for(system).is_none()
+    pub(super) fn approves_manifest(&self, system: System, manifest: Option<Digest>) -> bool {
+        manifest == Some(self.statement.manifest) && self.rejection_for_system(system).is_none()
     }
 }
 
@@ -159,35 +160,35 @@ impl fmt::Display for ProvenanceVote<'_> {
 /// The fields of a statement of any type that the policy checks.
 pub(super) struct StatedFields<'a> {
     /// The predicate type, if it is not quorate's own. The rule must accept it.
-    other_type: Option<&'a str>,
-    name: &'a Repository,
+    foreign_predicate_type: Option<&'a str>,
+    repository: &'a Repository,
     commit: &'a Commit,
     system: Option<System>,
     sequence: Option<u64>,
     source: Option<&'a str>,
     /// Whether statements of this type can name their source.
-    type_names_source: bool,
+    type_has_source: bool,
     git_ref: Option<&'a str>,
     target: Option<&'a str>,
     remarks: Option<&'a Remarks>,
-    builder: &'a str,
+    builder_id: &'a str,
 }
 
 impl<'a> From<&'a Statement> for StatedFields<'a> {
     fn from(statement: &'a Statement) -> Self {
         let build = &statement.build;
         Self {
-            other_type: None,
-            name: &statement.name,
+            foreign_predicate_type: None,
+            repository: &statement.name,
             commit: &build.commit,
             system: Some(build.system),
             sequence: Some(build.sequence),
             source: build.source_uri.as_deref(),
-            type_names_source: true,
+            type_has_source: true,
             git_ref: build.git_ref.as_deref(),
             target: build.target.as_deref(),
             remarks: Some(&build.remarks),
-            builder: &build.builder,
+            builder_id: &build.builder,
         }
     }
 }
@@ -195,31 +196,31 @@ impl<'a> From<&'a Statement> for StatedFields<'a> {
 impl<'a> From<&'a Provenance> for StatedFields<'a> {
     fn from(provenance: &'a Provenance) -> Self {
         Self {
-            other_type: Some(provenance.predicate_type),
-            name: &provenance.name,
+            foreign_predicate_type: Some(provenance.predicate_type),
+            repository: &provenance.name,
             commit: &provenance.commit,
             system: provenance.system,
             sequence: None,
             source: provenance.source_uri.as_deref(),
-            type_names_source: Provenance::names_source(provenance.predicate_type),
+            type_has_source: Provenance::names_source(provenance.predicate_type),
             git_ref: provenance.git_ref.as_deref(),
             target: None,
             remarks: None,
-            builder: &provenance.builder,
+            builder_id: &provenance.builder,
         }
     }
 }
 
 /// Why an attestation is not a vote.
-pub(super) struct NoVote<'a> {
+pub(super) struct NotAVote<'a> {
     pub builder: Option<&'a Builder>,
     pub reason: Reason,
     pub detail: String,
 }
 
 impl Vote<'_> {
-    pub(super) fn group(&self) -> Group {
-        Group::of(self.statement)
+    pub(super) fn group(&self) -> VoteGroup {
+        VoteGroup::from_statement(self.statement)
     }
 }
 
@@ -233,48 +234,49 @@ where
         rule: &ImageRule,
         repository: &Repository,
         now: Timestamp,
-        purpose: Option<&Purpose>,
-    ) -> Result<Self, NoVote<'a>> {
+        purpose: Option<&VerdictPurpose>,
+    ) -> Result<Self, NotAVote<'a>> {
         let statement = attestation.statement();
         let fields = &StatedFields::from(statement);
-        if let Some(other) = fields.other_type.filter(|other| !rule.types.contains(other)) {
+        if let Some(other) = fields.foreign_predicate_type.filter(|other| !rule.types.contains(other)) {
             let detail = format!("the rule does not accept `{other}`");
-            return Err(NoVote { builder: None, reason: Reason::PredicateType, detail });
+            return Err(NotAVote { builder: None, reason: Reason::PredicateType, detail });
         }
         let signer = attestation.signer();
-        let found = policy.builder(signer).and_then(|builder| Some((builder, builder.credential(signer)?)));
+        let found =
+            policy.find_builder(signer).and_then(|builder| Some((builder, builder.find_credential(signer)?)));
         let Some((builder, credential)) = found else {
             let detail = format!("signed with {signer}");
-            return Err(NoVote { builder: None, reason: Reason::SignerUnknown, detail });
+            return Err(NotAVote { builder: None, reason: Reason::SignerUnknown, detail });
         };
         check_subject(fields, rule, repository)
             .and_then(|()| check_revocation(attestation.earliest(), credential))
             .and_then(|()| check_certificate(fields, signer, credential.claims))
-            .and_then(|()| match policy.waiver(attestation.payload(), now) {
+            .and_then(|()| match policy.find_waiver(attestation.payload(), now) {
                 Some(waiver) => Err((Reason::Waived, format!("until {}: {}", waiver.until, waiver.reason))),
                 None => Ok(()),
             })
-            .map_err(|(reason, detail)| NoVote { builder: Some(builder), reason, detail })?;
+            .map_err(|(reason, detail)| NotAVote { builder: Some(builder), reason, detail })?;
         let times = attestation.earliest().zip(attestation.latest());
-        let rejected = check_builder_and_time(times, fields, builder, credential, now)
-            .and_then(|()| check_rule(fields, rule))
-            .and_then(|()| check_age(attestation.earliest(), fields, rule, now, purpose))
+        let rejection = check_builder_and_time(times, fields, builder, credential, now)
+            .and_then(|()| check_ref_and_required_fields(fields, rule))
+            .and_then(|()| check_age_and_sequence(attestation.earliest(), fields, rule, now, purpose))
             .err()
             .map(|(reason, detail)| (reason, shortened(detail)));
         let note = match (signer, credential.claims) {
-            (Signer::Certificate(_), Claims::Workflow) => Some(COMMIT_NOT_IN_CERTIFICATE),
+            (Signer::Certificate(_), CommitClaimSource::Workflow) => Some(COMMIT_NOT_IN_CERTIFICATE),
             _ => None,
         };
         let (bundle, payload) = (attestation.bundle(), attestation.payload());
-        Ok(Self { builder, statement, bundle, payload, rejected, note })
+        Ok(Self { builder, statement, bundle_digest: bundle, payload_digest: payload, rejection, note })
     }
 }
 
-type Checked = Result<(), (Reason, String)>;
+type VoteCheckResult = Result<(), (Reason, String)>;
 
 /// Why a statement that is yet to be signed would not count, as far as this can be known. `key` is the key
 /// that will sign it, if there is one.
-pub fn foreseen(
+pub fn predict_vote_rejection(
     policy: &Policy,
     repository: &Repository,
     build: &Build,
@@ -284,54 +286,54 @@ pub fn foreseen(
     let statement =
         Statement { name: repository.clone(), subject, claim: Claim::Build, build: build.clone() };
     let fields = &StatedFields::from(&statement);
-    let named = policy.builders().iter().find(|builder| builder.goes_by(&build.builder));
+    let named_builder = policy.builders().iter().find(|builder| builder.has_name_or_id(&build.builder));
     let signer = key.map(|key| Signer::from(key.clone()));
-    let builder = match signer.as_ref().map(|signer| policy.builder(signer)) {
+    let builder = match signer.as_ref().map(|signer| policy.find_builder(signer)) {
         Some(None) => {
             let detail = "the policy has no builder with this key".to_owned();
             return Some((Reason::SignerUnknown, detail));
         }
         Some(Some(builder)) => Some(builder),
-        None => named,
+        None => named_builder,
     };
-    let Some(builder) = builder.filter(|builder| builder.goes_by(&build.builder)) else {
+    let Some(builder) = builder.filter(|builder| builder.has_name_or_id(&build.builder)) else {
         let detail = match builder {
             Some(builder) => format!("the key belongs to {:?}, not to {:?}", builder.name, build.builder),
             None => format!("the policy has no builder {:?}", build.builder),
         };
         return Some((Reason::BuilderClaim, detail));
     };
-    if !builder.builds(build.system) {
+    if !builder.can_vote_for(build.system) {
         return Some((
             Reason::SystemNotAllowed,
             format!("{:?} may not vote for {}", builder.name, build.system),
         ));
     }
-    let rules = policy.rules(repository);
-    let checked = rules
-        .iter()
-        .map(|rule| check_subject(fields, rule, repository).and_then(|()| check_rule(fields, rule)));
+    let rules = policy.rules_for_repository(repository);
+    let checked = rules.iter().map(|rule| {
+        check_subject(fields, rule, repository).and_then(|()| check_ref_and_required_fields(fields, rule))
+    });
     // If several rules cover the repository, one that accepts the statement is enough.
-    let (mut first, mut accepted) = (None, rules.is_empty());
+    let (mut first_rejection, mut is_accepted) = (None, rules.is_empty());
     for why in checked {
         match why {
-            Ok(()) => accepted = true,
-            Err(why) => first = first.or(Some(why)),
+            Ok(()) => is_accepted = true,
+            Err(why) => first_rejection = first_rejection.or(Some(why)),
         }
     }
-    first.filter(|_| !accepted)
+    first_rejection.filter(|_| !is_accepted)
 }
 
 /// Checks that a statement is about this image, with a source and target that the rule allows. Otherwise it
 /// is about another build, so it is neither a vote nor a dissent.
-fn check_subject(fields: &StatedFields<'_>, rule: &ImageRule, repository: &Repository) -> Checked {
-    if !rule.speaks_of(fields.name, repository) {
-        return Err((Reason::NameMismatch, format!("the statement is about `{}`", fields.name)));
+fn check_subject(fields: &StatedFields<'_>, rule: &ImageRule, repository: &Repository) -> VoteCheckResult {
+    if !rule.accepts_statement_name(fields.repository, repository) {
+        return Err((Reason::NameMismatch, format!("the statement is about `{}`", fields.repository)));
     }
     match fields.source {
         _ if rule.sources.is_empty() => {}
         // Statements of this type only support full votes, and these name an allowed source.
-        None if !fields.type_names_source => {}
+        None if !fields.type_has_source => {}
         None => return Err((Reason::SourceMissing, "the statement has no `sourceUri`".to_owned())),
         Some(named) if !rule.sources.contains(source(named).as_ref()) => {
             let allowed: Vec<&str> = rule.sources.iter().map(String::as_str).collect();
@@ -349,11 +351,11 @@ fn check_subject(fields: &StatedFields<'_>, rule: &ImageRule, repository: &Repos
 
 /// Checks that a statement has a verified time before the revocation of its credential. If it also has a
 /// later one, it does not count, but it can still be a dissent.
-fn check_revocation(earliest: Option<Timestamp>, credential: &Credential) -> Checked {
+fn check_revocation(earliest: Option<Timestamp>, credential: &BuilderCredential) -> VoteCheckResult {
     match credential.revoked {
         Revocation::Compromised => Err((Reason::KeyCompromised, Reason::KeyCompromised.text().to_owned())),
         Revocation::From(from) if earliest.is_none_or(|earliest| earliest >= from) => {
-            Err((Reason::KeyRevoked, format!("revoked from {from}; {}", verified_time(earliest))))
+            Err((Reason::KeyRevoked, format!("revoked from {from}; {}", describe_verified_time(earliest))))
         }
         _ => Ok(()),
     }
@@ -364,16 +366,16 @@ fn check_builder_and_time(
     times: Option<(Timestamp, Timestamp)>,
     fields: &StatedFields<'_>,
     builder: &Builder,
-    credential: &Credential,
+    credential: &BuilderCredential,
     now: Timestamp,
-) -> Checked {
-    if !builder.goes_by(fields.builder) {
+) -> VoteCheckResult {
+    if !builder.has_name_or_id(fields.builder_id) {
         return Err((
             Reason::BuilderClaim,
-            format!("the `builder.id` of the statement is {:?}", fields.builder),
+            format!("the `builder.id` of the statement is {:?}", fields.builder_id),
         ));
     }
-    if let Some(system) = fields.system.filter(|system| !builder.builds(*system)) {
+    if let Some(system) = fields.system.filter(|system| !builder.can_vote_for(*system)) {
         return Err((Reason::SystemNotAllowed, format!("the statement is for {system}")));
     }
     if let Some((earliest, latest)) = times {
@@ -385,21 +387,21 @@ fn check_builder_and_time(
             ));
         }
         // If there are several verified times, each of them must be valid.
-        if !credential.window.holds(earliest, latest) {
-            return Err((Reason::KeyOutsideWindow, verified_time(Some(earliest))));
+        if !credential.window.contains_range(earliest, latest) {
+            return Err((Reason::KeyOutsideWindow, describe_verified_time(Some(earliest))));
         }
-        if credential.revoked.covers(latest) {
+        if credential.revoked.is_revoked_at(latest) {
             return Err((Reason::KeyRevoked, format!("the last verified time is {latest}")));
         }
-    } else if credential.is_timed() {
-        return Err(no_verified_time());
+    } else if credential.needs_verified_time() {
+        return Err(no_verified_time_reason());
     }
     // A sequence can also be a plain counter, which is far below any Unix time. Without a verified time, the
     // clock is the limit.
     let time = times.map_or(now, |(earliest, _)| earliest).as_second();
     let bound = time.saturating_add(MAX_SEQUENCE_AHEAD.as_secs());
-    let ahead = |sequence: &u64| i64::try_from(*sequence).map_or(true, |sequence| sequence > bound);
-    if let Some(sequence) = fields.sequence.filter(ahead) {
+    let is_ahead = |sequence: &u64| i64::try_from(*sequence).map_or(true, |sequence| sequence > bound);
+    if let Some(sequence) = fields.sequence.filter(is_ahead) {
         return Err((
             Reason::SequenceAhead,
             format!("the sequence is {sequence}, but the verified time is {time}"),
@@ -413,8 +415,12 @@ fn check_builder_and_time(
 ///
 /// If the check fails, the statement cannot even be a dissent: a job for another branch has no vote on this
 /// build.
-fn check_certificate(fields: &StatedFields<'_>, signer: &Signer, claims: Claims) -> Checked {
-    let (Signer::Certificate(identity), Claims::Source) = (signer, claims) else { return Ok(()) };
+fn check_certificate(
+    fields: &StatedFields<'_>,
+    signer: &Signer,
+    claims: CommitClaimSource,
+) -> VoteCheckResult {
+    let (Signer::Certificate(identity), CommitClaimSource::Source) = (signer, claims) else { return Ok(()) };
     for (what, stated, claim) in [
         ("sourceUri", fields.source, CertificateClaim::SourceRepositoryUri),
         ("commit", Some(fields.commit.as_str()), CertificateClaim::SourceRepositoryDigest),
@@ -422,14 +428,14 @@ fn check_certificate(fields: &StatedFields<'_>, signer: &Signer, claims: Claims)
     ] {
         let claimed = identity.claim(claim);
         // A statement has the repository as a Nix source, the certificate as a web address.
-        let same = match claim {
+        let is_same = match claim {
             CertificateClaim::SourceRepositoryUri => stated.map(source) == claimed.map(source),
             _ => stated == claimed,
         };
-        if stated.is_none() || !same {
-            let describe = |of: &str, name: &str, text: Option<&str>| match text {
-                Some(text) => format!("the {of}'s `{name}` is {text:?}"),
-                None => format!("the {of} has no `{name}`"),
+        if stated.is_none() || !is_same {
+            let describe = |document: &str, name: &str, text: Option<&str>| match text {
+                Some(text) => format!("the {document}'s `{name}` is {text:?}"),
+                None => format!("the {document} has no `{name}`"),
             };
             let (stated, claimed) =
                 (describe("statement", what, stated), describe("certificate", claim.as_str(), claimed));
@@ -439,37 +445,37 @@ fn check_certificate(fields: &StatedFields<'_>, signer: &Signer, claims: Claims)
     Ok(())
 }
 
-fn verified_time(time: Option<Timestamp>) -> String {
+fn describe_verified_time(time: Option<Timestamp>) -> String {
     time.map_or("there is no verified time".to_owned(), |time| format!("the verified time is {time}"))
 }
 
 /// The reason if a rule needs a verified time, and the statement has none.
-fn no_verified_time() -> (Reason, String) {
+fn no_verified_time_reason() -> (Reason, String) {
     (Reason::NoVerifiedTime, Reason::NoVerifiedTime.text().to_owned())
 }
 
 /// Checks the git ref and the fields that the rule requires.
-fn check_rule(fields: &StatedFields<'_>, rule: &ImageRule) -> Checked {
+fn check_ref_and_required_fields(fields: &StatedFields<'_>, rule: &ImageRule) -> VoteCheckResult {
     if !rule.allows_ref(fields.git_ref) {
-        let shown = fields.git_ref.map_or("absent".to_owned(), |text| format!("{text:?}"));
+        let stated_ref = fields.git_ref.map_or("absent".to_owned(), |text| format!("{text:?}"));
         let allowed: Vec<&str> = rule.refs.iter().map(String::as_str).collect();
-        let detail = format!("`ref` is {shown}, and the policy allows {}", allowed.join(", "));
+        let detail = format!("`ref` is {stated_ref}, and the policy allows {}", allowed.join(", "));
         return Err((Reason::RefNotAllowed, detail));
     }
     // Statements of other types have none of these fields.
     let has_remark = |of: fn(&Remarks) -> bool| fields.remarks.is_some_and(of);
     for field in &rule.required_fields {
-        let stated = match field {
-            Field::SourceUri => fields.source.is_some(),
-            Field::Ref => fields.git_ref.is_some(),
-            Field::Target => fields.target.is_some(),
-            Field::BuiltAt => has_remark(|remarks| remarks.built_at.is_some()),
-            Field::FlakeLockHash => has_remark(|remarks| remarks.flake_lock_hash.is_some()),
-            Field::ClosureManifest => has_remark(|remarks| remarks.closure_manifest.is_some()),
-            Field::Substituters => has_remark(|remarks| remarks.substituters.is_some()),
-            Field::Invocation => has_remark(|remarks| remarks.invocation.is_some()),
+        let is_stated = match field {
+            OptionalVoteField::SourceUri => fields.source.is_some(),
+            OptionalVoteField::Ref => fields.git_ref.is_some(),
+            OptionalVoteField::Target => fields.target.is_some(),
+            OptionalVoteField::BuiltAt => has_remark(|remarks| remarks.built_at.is_some()),
+            OptionalVoteField::FlakeLockHash => has_remark(|remarks| remarks.flake_lock_hash.is_some()),
+            OptionalVoteField::ClosureManifest => has_remark(|remarks| remarks.closure_manifest.is_some()),
+            OptionalVoteField::Substituters => has_remark(|remarks| remarks.substituters.is_some()),
+            OptionalVoteField::Invocation => has_remark(|remarks| remarks.invocation.is_some()),
         };
-        if !stated {
+        if !is_stated {
             return Err((Reason::FieldMissing, format!("the statement has no `{}`", field.as_str())));
         }
     }
@@ -478,20 +484,20 @@ fn check_rule(fields: &StatedFields<'_>, rule: &ImageRule) -> Checked {
 
 /// Checks the age of a statement. It counts from the earliest verified time, so that a new timestamp cannot
 /// make an old statement younger.
-fn check_age(
+fn check_age_and_sequence(
     time: Option<Timestamp>,
     fields: &StatedFields<'_>,
     rule: &ImageRule,
     now: Timestamp,
-    purpose: Option<&Purpose>,
-) -> Checked {
+    purpose: Option<&VerdictPurpose>,
+) -> VoteCheckResult {
     let max_age = match purpose {
-        Some(Purpose::Verify) => rule.verify_max_age,
-        Some(Purpose::Promote(_)) => rule.max_age,
-        Some(Purpose::Leave(_)) | None => return Ok(()),
+        Some(VerdictPurpose::Verify) => rule.verify_max_age,
+        Some(VerdictPurpose::Promote(_)) => rule.max_age,
+        Some(VerdictPurpose::Leave(_)) | None => return Ok(()),
     };
     if (rule.epoch.is_some() || max_age.is_some()) && time.is_none() {
-        return Err(no_verified_time());
+        return Err(no_verified_time_reason());
     }
     if let Some((time, epoch)) = time.zip(rule.epoch).filter(|(time, epoch)| time < epoch) {
         return Err((Reason::BeforeEpoch, format!("the verified time {time} is before the epoch {epoch}")));
@@ -506,10 +512,10 @@ fn check_age(
     // A statement without a sequence never meets `min_sequence`.
     let sequence = fields.sequence.unwrap_or_default();
     if !rule.allows_sequence(sequence) {
-        let least = rule.min_sequence;
+        let min_sequence = rule.min_sequence;
         return Err((
             Reason::SequenceTooLow,
-            format!("the sequence is {sequence}, and the policy requires at least {least}"),
+            format!("the sequence is {sequence}, and the policy requires at least {min_sequence}"),
         ));
     }
     Ok(())
@@ -517,8 +523,11 @@ fn check_age(
 
 #[cfg(test)]
 mod tests {
-    use super::super::vectors::{Foreign, Pushed, commit, descriptor, index, key, nar_hash, platform};
-    use super::super::{Candidate, Evidence, Expected, decide};
+    use super::super::vectors::{
+        Foreign, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit, sample_key,
+        sample_nar_hash,
+    };
+    use super::super::{Candidate, ImageEvidence, ReleaseExpectations, decide};
     use super::*;
     use crate::attestation::{Build, Claim, Content, Identity, San};
     use crate::oci::media_type;
@@ -532,13 +541,16 @@ mod tests {
              [[builder]]\nname = \"ci\"\noperator = \"CI\"\nissuer = \"https://ci.example\"\nsan = \"{JOB}\"\n\
              claims = \"workflow\"\n[[builder]]\nname = \"garnix\"\noperator = \"Garnix\"\nkey = \"garnix.pub\"\n"
         );
-        let policy = Policy::parse(&text, |_| Ok(key("garnix").to_pem().into_bytes())).unwrap();
-        let image = Pushed::new("app", 1, "linux/amd64");
-        let mut entry = descriptor(media_type::MANIFEST, &image.manifest);
-        entry["platform"] = platform("linux/amd64");
-        let mut candidate =
-            Candidate::read("ghcr.io/acme/app".parse().unwrap(), media_type::INDEX, index(&[entry]));
-        let descriptor = candidate.manifests()[0].clone();
+        let policy = Policy::parse(&text, |_| Ok(sample_key("garnix").to_pem().into_bytes())).unwrap();
+        let image = SamplePlatformImage::new("app", 1, "linux/amd64");
+        let mut entry = descriptor_json(media_type::MANIFEST, &image.manifest);
+        entry["platform"] = platform_json("linux/amd64");
+        let mut candidate = Candidate::from_manifest_bytes(
+            "ghcr.io/acme/app".parse().unwrap(),
+            media_type::INDEX,
+            index_bytes(&[entry]),
+        );
+        let descriptor = candidate.manifest_descriptors()[0].clone();
         candidate.add_manifest(&descriptor, Some(image.manifest.clone()));
         candidate.add_config(&descriptor, Some(&image.config));
         let now: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
@@ -548,9 +560,9 @@ mod tests {
             subject: image.digest(),
             claim: Claim::Build,
             build: Build {
-                commit: commit('a'),
+                commit: sample_commit('a'),
                 system: "x86_64-linux".parse().unwrap(),
-                content: Content { nar_hash: nar_hash("app"), config_digest: image.config_digest() },
+                content: Content { nar_hash: sample_nar_hash("app"), config_digest: image.config_digest() },
                 builder: "garnix".to_owned(),
                 sequence: 1,
                 source_uri: Some("git+https://git.example/app".to_owned()),
@@ -563,11 +575,11 @@ mod tests {
             kind: "https://slsa.dev/provenance/v1",
             name: "ghcr.io/acme/app",
             manifest: image.digest().hex(),
-            commit: commit('a').to_string(),
+            commit: sample_commit('a').to_string(),
             source: "https://git.example/app",
             git_ref: "refs/heads/main",
             system: "x86_64-linux",
-            nar_hash: nar_hash("app").to_string(),
+            nar_hash: sample_nar_hash("app").to_string(),
             builder: "ci",
         }
         .payload();
@@ -577,12 +589,17 @@ mod tests {
             claims: [].into(),
         }));
         let bundle = Digest::of(b"bundle");
-        let evidence = Evidence {
-            attestations: vec![Attestation::unproven(statement, key("garnix").into(), vec![now], bundle)],
+        let evidence = ImageEvidence {
+            attestations: vec![Attestation::unproven(
+                statement,
+                sample_key("garnix").into(),
+                vec![now],
+                bundle,
+            )],
             provenances: vec![Attestation::unproven_provenance(payload.as_bytes(), job, vec![now], bundle)],
-            ..Evidence::default()
+            ..ImageEvidence::default()
         };
-        let verdict = decide(&policy, &candidate, &evidence, now, &Expected::default());
+        let verdict = decide(&policy, &candidate, &evidence, now, &ReleaseExpectations::default());
         assert_eq!(verdict.outcome.as_str(), "met");
         let details = verdict.platforms[0].cells.iter().map(|cell| cell.detail.clone()).collect::<Vec<_>>();
         assert_eq!(details, [Some(format!("{PROVENANCE_NOTE}; {COMMIT_NOT_IN_CERTIFICATE}")), None]);

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use sigstore_crypto::KeyAlgorithm;
 use unicode_security::skeleton;
 
-use super::builder::{Builder, Claims, Domain};
+use super::builder::{Builder, CommitClaimSource, IndependenceDomain};
 use super::model::{ImageRule, Policy};
 use crate::attestation::{CertificateClaim, Matcher, MaySign, Transparency};
+pub use crate::compat::renamed::policy::weak::*;
 use crate::glob::Glob;
 use crate::reason::WeakSpotCode;
 
@@ -27,56 +28,66 @@ impl WeakSpot {
 }
 
 /// Finds the weak spots of `rule`, in a fixed order.
-pub fn weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
+pub fn find_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
     let mut spots = Vec::new();
-    let mut weak = |code, detail: String| spots.push(WeakSpot::new(code, detail));
-    let builders: Vec<&Builder> = policy.builders().iter().filter(|builder| builder.has_voice()).collect();
-    let by_certificate = |builder: &&Builder| builder.credentials.iter().any(|c| c.issuer().is_some());
+    let mut report = |code, detail: String| spots.push(WeakSpot::new(code, detail));
+    let builders: Vec<&Builder> =
+        policy.builders().iter().filter(|builder| builder.has_uncompromised_credential()).collect();
+    let has_certificate = |builder: &&Builder| builder.credentials.iter().any(|c| c.issuer().is_some());
     if rule.run.quorum.get() < 2 {
         let single = "a single builder can approve an image".to_owned();
         let by_job = ": anyone who can start its job, for example by pushing a git tag, can release";
-        weak(
+        report(
             WeakSpotCode::QuorumBelowTwo,
-            single + if builders.iter().any(by_certificate) { by_job } else { "" },
+            single + if builders.iter().any(has_certificate) { by_job } else { "" },
         );
     }
     if rule.voices < 2 {
-        weak(WeakSpotCode::OneVoice, "only one operator can ever agree on some platform".to_owned());
+        report(WeakSpotCode::OneVoice, "only one operator can ever agree on some platform".to_owned());
     }
     if let Some(strictest) = rule.environments.values().max().filter(|most| **most > rule.run.quorum) {
         let run = rule.run.quorum;
-        weak(
+        report(
             WeakSpotCode::VerifyBelowStrictest,
             format!("images run with a quorum of {run}, but an environment requires {strictest}"),
         );
     }
     if rule.sources.is_empty() {
-        weak(WeakSpotCode::NoSources, "builders may agree on a build of any repository".to_owned());
+        report(WeakSpotCode::NoSources, "builders may agree on a build of any repository".to_owned());
     }
     if rule.refs.is_empty() && rule.tag_rules().iter().any(|tag| !tag.feed.refs.is_empty()) {
-        weak(
+        report(
             WeakSpotCode::AnyBranch,
             "only tag rules have `refs`, so the image of any branch can run by its digest".to_owned(),
         );
     }
     if !rule.types.is_empty() {
-        weak(
+        report(
             WeakSpotCode::Unbound,
             "statements count that name a manifest and a commit, but no content".to_owned(),
         );
     }
-    let issuer = builders.iter().all(by_certificate).then_some(Domain::Issuer);
-    for domain in
-        [Domain::Organisation, Domain::Jurisdiction, Domain::Infrastructure].into_iter().chain(issuer)
+    let issuer = builders.iter().all(has_certificate).then_some(IndependenceDomain::Issuer);
+    for domain in [
+        IndependenceDomain::Organisation,
+        IndependenceDomain::Jurisdiction,
+        IndependenceDomain::Infrastructure,
+    ]
+    .into_iter()
+    .chain(issuer)
     {
-        let named: Option<BTreeSet<&str>> = builders.iter().map(|builder| builder.domain(domain)).collect();
+        let named: Option<BTreeSet<&str>> =
+            builders.iter().map(|builder| builder.domain_value(domain)).collect();
         if let Some(one) = named.filter(|named| named.len() == 1).and_then(|named| named.first().copied()) {
-            weak(WeakSpotCode::OneDomain, format!("all builders have the same {}, {one:?}", domain.as_str()));
+            report(
+                WeakSpotCode::OneDomain,
+                format!("all builders have the same {}, {one:?}", domain.as_str()),
+            );
         }
     }
     for domain in rule.distinct_by.iter() {
-        for (one, other) in similar_names(&builders, domain) {
-            weak(
+        for (one, other) in find_similar_names(&builders, domain) {
+            report(
                 WeakSpotCode::Alike,
                 format!(
                     "{one:?} and {other:?} count as two {}s; check that they are not the same",
@@ -85,8 +96,8 @@ pub fn weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
             );
         }
     }
-    for (one, other) in common_repositories(&builders) {
-        weak(
+    for (one, other) in find_shared_workflow_repositories(&builders) {
+        report(
             WeakSpotCode::OneRepository,
             format!(
                 "{one} and {other} count as two, but anyone who can write to their common repository can sign as both"
@@ -101,37 +112,40 @@ pub fn weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
                 MaySign::Key(_) => None,
             })
         {
-            if matcher.san.is_uri() && !requires_id(matcher) {
-                weak(
+            if matcher.san.is_uri() && !requires_stable_id(matcher) {
+                report(
                     WeakSpotCode::NoOwnerId,
                     format!(
                         "{name}: if the repository's owner is renamed, the next owner of the name can sign; add an id to `require`"
                     ),
                 );
             }
-            let elsewhere = claims == Claims::Source && !is_workflow_of(matcher, &rule.sources);
-            if rule.refs.is_empty() && (leaves_ref_open(matcher) || elsewhere && !requires_ref(matcher)) {
-                weak(
+            let is_foreign_workflow =
+                claims == CommitClaimSource::Source && !is_workflow_in_sources(matcher, &rule.sources);
+            if rule.refs.is_empty()
+                && (accepts_any_ref(matcher) || is_foreign_workflow && !requires_ref(matcher))
+            {
+                report(
                     WeakSpotCode::AnyRef,
                     format!("{name}: certificates for more than one ref are accepted"),
                 );
             }
         }
-        weak_monitoring(policy, builder, &mut weak);
+        report_monitoring_gaps(policy, builder, &mut report);
     }
-    spots.extend(weak_logs(policy, rule));
+    spots.extend(find_release_log_weak_spots(policy, rule));
     spots.extend(find_unmatchable_values(rule));
     spots
 }
 
 /// Finds out whether logs show every signature of a builder, so that its owner can monitor them.
-fn weak_monitoring(policy: &Policy, builder: &Builder, weak: &mut impl FnMut(WeakSpotCode, String)) {
+fn report_monitoring_gaps(policy: &Policy, builder: &Builder, report: &mut impl FnMut(WeakSpotCode, String)) {
     let name = &builder.name;
     let trust = policy.trusts().get(&builder.trust);
     if let Some(Transparency::Rekor { witnesses, .. }) = trust.map(|trust| &trust.transparency) {
         // The version of Rekor is only known once there is an entry.
         if builder.credentials.iter().any(|credential| is_ed25519(&credential.may_sign)) {
-            weak(
+            report(
                 WeakSpotCode::RekorV1Only,
                 format!(
                     "{name}: Rekor v2 does not accept its Ed25519 key, so only Rekor v1 can log its votes"
@@ -139,7 +153,7 @@ fn weak_monitoring(policy: &Policy, builder: &Builder, weak: &mut impl FnMut(Wea
             );
         }
         if witnesses.may_part() {
-            weak(
+            report(
                 WeakSpotCode::WitnessesApart,
                 format!(
                     "{name}: {} of {} witnesses are enough, so a log can show two different histories",
@@ -149,7 +163,7 @@ fn weak_monitoring(policy: &Policy, builder: &Builder, weak: &mut impl FnMut(Wea
             );
         }
     } else {
-        weak(
+        report(
             WeakSpotCode::NoLog,
             format!("{name}: its signatures need not be in a log, so they cannot be monitored"),
         );
@@ -158,7 +172,7 @@ fn weak_monitoring(policy: &Policy, builder: &Builder, weak: &mut impl FnMut(Wea
 
 /// Finds the sources, targets and git refs that no vote of a CI job or of `rebuild` can have.
 fn find_unmatchable_values(rule: &ImageRule) -> Vec<WeakSpot> {
-    let feeds = || rule.tag_rules().iter().map(|tag| &tag.feed);
+    let filters = || rule.tag_rules().iter().map(|tag| &tag.feed);
     let sources = rule.sources.iter().map(|source| {
         let why = if source.contains('*') {
             Some("`*` is not a pattern here; list each repository")
@@ -170,7 +184,7 @@ fn find_unmatchable_values(rule: &ImageRule) -> Vec<WeakSpot> {
         };
         ("sources", source.as_str(), why)
     });
-    let targets = rule.targets.iter().chain(feeds().flat_map(|feed| &feed.targets)).map(|target| {
+    let targets = rule.targets.iter().chain(filters().flat_map(|feed| &feed.targets)).map(|target| {
         (
             "targets",
             target.as_str(),
@@ -178,7 +192,7 @@ fn find_unmatchable_values(rule: &ImageRule) -> Vec<WeakSpot> {
         )
     });
     let refs =
-        rule.refs.iter().map(String::as_str).chain(feeds().flat_map(|feed| &feed.refs).map(Glob::as_str));
+        rule.refs.iter().map(String::as_str).chain(filters().flat_map(|feed| &feed.refs).map(Glob::as_str));
     // A short form is checked by its full name.
     let refs = refs.filter(|name| name.starts_with("refs/") || name.starts_with('*')).map(|name| {
         let misspelled = ["refs/head/", "refs/tag/", "refs/branches/", "refs/remotes/", "refs/heads/origin/"];
@@ -198,17 +212,17 @@ fn find_unmatchable_values(rule: &ImageRule) -> Vec<WeakSpot> {
 }
 
 /// Finds the weak spots of the release logs that apply to `rule`.
-fn weak_logs(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
+fn find_release_log_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
     let mut spots = Vec::new();
-    for anchor in policy.anchors().iter().filter(|anchor| anchor.images.meets(rule.pattern())) {
-        let log = anchor.key();
-        if anchor.log.may_part() {
+    for log_rule in policy.release_logs().iter().filter(|log_rule| log_rule.images.overlaps(rule.pattern())) {
+        let log = log_rule.key();
+        if log_rule.log.may_part() {
             let detail = format!(
                 "the log {log}: half of its witnesses or fewer are enough, so it can show two different histories"
             );
             spots.push(WeakSpot::new(WeakSpotCode::WitnessesApart, detail));
         }
-        if anchor.may_be_missed {
+        if log_rule.may_be_missed {
             let detail = format!("the log {log}: images run even if an attacker withholds it");
             spots.push(WeakSpot::new(WeakSpotCode::LogMissed, detail));
         }
@@ -218,17 +232,18 @@ fn weak_logs(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
 
 /// Pairs of names that only differ in case, spaces or punctuation, or that look alike (Unicode Technical
 /// Standard 39).
-fn similar_names<'a>(builders: &[&'a Builder], domain: Domain) -> Vec<(&'a str, &'a str)> {
-    let plain = |name: &str| -> String {
+fn find_similar_names<'a>(builders: &[&'a Builder], domain: IndependenceDomain) -> Vec<(&'a str, &'a str)> {
+    let simplify = |name: &str| -> String {
         let kept = |c: &char| !c.is_whitespace() && !matches!(c, '-' | '_' | '.' | ',');
         name.chars().filter(kept).flat_map(char::to_lowercase).collect()
     };
-    let look = |name: &str| -> String { skeleton(name).collect() };
+    let to_skeleton = |name: &str| -> String { skeleton(name).collect() };
     let mut seen: BTreeMap<String, &str> = BTreeMap::new();
-    let names: BTreeSet<&str> = builders.iter().filter_map(|builder| builder.domain(domain)).collect();
+    let names: BTreeSet<&str> = builders.iter().filter_map(|builder| builder.domain_value(domain)).collect();
     let pairs = names.into_iter().filter_map(|name| {
         // Case changes how a name looks. Both orders are needed, so that `AI` matches `ai` and `Al`.
-        let forms = BTreeSet::from([plain(name), plain(&look(name)), look(&plain(name))]);
+        let forms =
+            BTreeSet::from([simplify(name), simplify(&to_skeleton(name)), to_skeleton(&simplify(name))]);
         let others: Vec<&str> = forms.into_iter().filter_map(|form| seen.insert(form, name)).collect();
         others.first().map(|other| (*other, name))
     });
@@ -236,7 +251,7 @@ fn similar_names<'a>(builders: &[&'a Builder], domain: Domain) -> Vec<(&'a str, 
 }
 
 /// Pairs of builders with different operators, but with workflows in the same repository.
-fn common_repositories<'a>(builders: &[&'a Builder]) -> BTreeSet<(&'a str, &'a str)> {
+fn find_shared_workflow_repositories<'a>(builders: &[&'a Builder]) -> BTreeSet<(&'a str, &'a str)> {
     let mut seen: BTreeMap<(&str, &str), &Builder> = BTreeMap::new();
     let mut pairs = BTreeSet::new();
     for builder in builders {
@@ -253,22 +268,22 @@ fn common_repositories<'a>(builders: &[&'a Builder]) -> BTreeSet<(&'a str, &'a s
     pairs
 }
 
-fn is_ed25519(may_sign: &MaySign) -> bool {
-    matches!(may_sign, MaySign::Key(key) if key.algorithm() == KeyAlgorithm::Ed25519)
+fn is_ed25519(signer: &MaySign) -> bool {
+    matches!(signer, MaySign::Key(key) if key.algorithm() == KeyAlgorithm::Ed25519)
 }
 
 /// Whether `require` contains an id. Unlike a name, an id is never given to another owner.
-fn requires_id(matcher: &Matcher) -> bool {
+fn requires_stable_id(matcher: &Matcher) -> bool {
     [CertificateClaim::SourceRepositoryOwnerIdentifier, CertificateClaim::SourceRepositoryIdentifier]
         .iter()
         .any(|claim| matcher.claims.contains_key(claim))
 }
 
 /// Whether any git ref is accepted: `san` has none after its `@`, and `require` has none.
-fn leaves_ref_open(matcher: &Matcher) -> bool {
+fn accepts_any_ref(matcher: &Matcher) -> bool {
     let pattern = matcher.san.glob();
-    let written = pattern.as_str().rsplit_once('@').is_some_and(|(_, git_ref)| !git_ref.contains('*'));
-    matcher.san.is_uri() && !pattern.is_exact() && !written && !requires_ref(matcher)
+    let has_fixed_ref = pattern.as_str().rsplit_once('@').is_some_and(|(_, git_ref)| !git_ref.contains('*'));
+    matcher.san.is_uri() && !pattern.is_exact() && !has_fixed_ref && !requires_ref(matcher)
 }
 
 fn requires_ref(matcher: &Matcher) -> bool {
@@ -277,11 +292,11 @@ fn requires_ref(matcher: &Matcher) -> bool {
 
 /// Whether the workflow in `san` belongs to one of the sources, if the rule has any. For a reusable workflow,
 /// `san` contains the ref of the workflow, not of the code that was built.
-fn is_workflow_of(matcher: &Matcher, sources: &BTreeSet<String>) -> bool {
+fn is_workflow_in_sources(matcher: &Matcher, sources: &BTreeSet<String>) -> bool {
     let name = matcher.san.glob();
-    let within = |source: &String| {
+    let contains_workflow = |source: &String| {
         let source = source.strip_prefix("git+").unwrap_or(source);
         name.as_str().strip_prefix(source).is_some_and(|rest| rest.starts_with('/'))
     };
-    !matcher.san.is_uri() || sources.is_empty() || sources.iter().any(within)
+    !matcher.san.is_uri() || sources.is_empty() || sources.iter().any(contains_workflow)
 }

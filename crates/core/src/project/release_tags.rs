@@ -1,6 +1,6 @@
 //! The git tags that release a project.
 
-use crate::policy::version::{GitTags, Version};
+use crate::policy::version::{GitTagTemplate, ReleaseVersion};
 
 /// How many of the newest git tags with a version are searched for the usual forms `v1.4.2` and `1.4.2`.
 const MAX_COMPARED_TAGS: usize = 10;
@@ -13,7 +13,7 @@ pub struct ReleaseTags {
     /// Whether a policy must state this, because it would read no version from such tags.
     is_unusual: bool,
     /// The highest version in the existing git tags.
-    highest: Option<Version>,
+    highest: Option<ReleaseVersion>,
 }
 
 impl Default for ReleaseTags {
@@ -33,18 +33,19 @@ impl ReleaseTags {
         let usual = recent.iter().find(|form| matches!(form.prefix.as_str(), "" | "v"));
         let form = usual.or(recent.first()).cloned().unwrap_or_default();
         let versions = tags.iter().filter_map(|tag| tag.strip_prefix(form.prefix.as_str()));
-        let highest = versions.filter(|version| version.contains('.')).filter_map(Version::parse).max();
+        let highest =
+            versions.filter(|version| version.contains('.')).filter_map(ReleaseVersion::parse).max();
         Self { highest, ..form }
     }
 
     fn of_tag(tag: &str) -> Option<Self> {
-        let (at, _) = Version::within(tag)?;
+        let (at, _) = ReleaseVersion::find_in_name(tag)?;
         let (prefix, version) = tag.split_at_checked(at)?;
         // `build-17` and `nightly-20260316` are not releases.
         let has_two_numbers = version.split(['-', '+']).next().is_some_and(|numbers| numbers.contains('.'));
         // The prefix goes into TOML, YAML and patterns.
         let is_plain = prefix.bytes().all(|b| b.is_ascii_alphanumeric() || b"._/@-".contains(&b));
-        let is_unusual = GitTags::default().version(&format!("refs/tags/{tag}")).is_none();
+        let is_unusual = GitTagTemplate::default().parse_version(&format!("refs/tags/{tag}")).is_none();
         (has_two_numbers && is_plain).then(|| Self { prefix: prefix.to_owned(), is_unusual, highest: None })
     }
 

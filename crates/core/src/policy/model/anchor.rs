@@ -11,7 +11,7 @@ use crate::tlog::LogPolicy;
 
 /// A release log. The releases of its images must be in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Anchor {
+pub struct ReleaseLogRule {
     /// The key of the log, and the witnesses that must have cosigned it.
     pub log: LogPolicy,
     /// The maximum age of the cosignatures when the newest release is determined.
@@ -19,32 +19,32 @@ pub struct Anchor {
     /// Whether images may run if the log cannot be reached.
     pub may_be_missed: bool,
     /// The images whose releases must be in the log.
-    pub images: Scope,
+    pub images: RepositoryScope,
     pub(in crate::policy) key: LogKey,
-    pub(in crate::policy) place: Reference,
-    pub(in crate::policy) next: Reference,
+    pub(in crate::policy) reference: Reference,
+    pub(in crate::policy) pending_reference: Reference,
 }
 
-impl Anchor {
+impl ReleaseLogRule {
     /// The name and key of the log.
     pub fn key(&self) -> &LogKey {
         &self.key
     }
 
     /// The tag that stores the log.
-    pub fn place(&self) -> &Reference {
-        &self.place
+    pub fn reference(&self) -> &Reference {
+        &self.reference
     }
 
     /// The tag that stores the next version of the log until witnesses have cosigned it.
-    pub fn next(&self) -> &Reference {
-        &self.next
+    pub fn pending_reference(&self) -> &Reference {
+        &self.pending_reference
     }
 }
 
 /// A contract that must have counted the votes of a release. The contract itself defines the accepted keys.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Contract {
+pub struct ContractRule {
     /// The address of the contract.
     pub address: [u8; 20],
     /// The id of the chain.
@@ -60,35 +60,35 @@ pub struct Contract {
     /// Whether images may run if the endpoints cannot be reached.
     pub may_be_missed: bool,
     /// The images whose releases the contract must have counted.
-    pub images: Scope,
+    pub images: RepositoryScope,
 }
 
 /// The repositories that an `[[anchor]]` applies to. Empty: all.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Scope(pub(in crate::policy) Vec<RepositoryPattern>);
+pub struct RepositoryScope(pub(in crate::policy) Vec<RepositoryPattern>);
 
-impl Scope {
+impl RepositoryScope {
     /// Whether the `[[anchor]]` applies to `repository`.
     pub fn covers(&self, repository: &Repository) -> bool {
         self.0.is_empty() || self.0.iter().any(|images| images.covers(repository))
     }
 
     /// Whether the `[[anchor]]` applies to some repositories of a rule.
-    pub(in crate::policy) fn meets(&self, rule: &RepositoryPattern) -> bool {
-        self.0.is_empty() || self.0.iter().any(|images| overlap(images, rule))
+    pub(in crate::policy) fn overlaps(&self, rule: &RepositoryPattern) -> bool {
+        self.0.is_empty() || self.0.iter().any(|images| patterns_overlap(images, rule))
     }
 
     /// An entry that matches none of the image rules.
-    pub(in crate::policy) fn unused(&self, rules: &[ImageRule]) -> Option<&RepositoryPattern> {
-        self.0.iter().find(|images| !rules.iter().any(|rule| overlap(images, rule.pattern())))
+    pub(in crate::policy) fn find_unused_pattern(&self, rules: &[ImageRule]) -> Option<&RepositoryPattern> {
+        self.0.iter().find(|images| !rules.iter().any(|rule| patterns_overlap(images, rule.pattern())))
     }
 
     /// The entries, as the policy writes them.
-    pub fn written(&self) -> Vec<String> {
+    pub fn to_pattern_strings(&self) -> Vec<String> {
         self.0.iter().map(ToString::to_string).collect()
     }
 }
 
-fn overlap(images: &RepositoryPattern, rule: &RepositoryPattern) -> bool {
+fn patterns_overlap(images: &RepositoryPattern, rule: &RepositoryPattern) -> bool {
     images == rule || images.is_above(rule) || rule.is_above(images)
 }

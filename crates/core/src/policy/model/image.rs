@@ -10,16 +10,16 @@ use crate::attestation::{Commit, Content};
 use crate::nix::NarHash;
 use crate::oci::pattern::RepositoryPattern;
 use crate::oci::{Config, Digest, Platform, Repository, System, Tag};
-use crate::policy::builder::Domains;
-use crate::policy::question::Purpose;
-use crate::policy::tag::Newness;
-use crate::policy::tag::{Bar, Glob, TagKind, TagRule, find_rule};
-use crate::policy::version::{GitTags, Version};
+use crate::policy::builder::IndependenceDomains;
+use crate::policy::question::VerdictPurpose;
+use crate::policy::tag::ReleaseOrder;
+use crate::policy::tag::{Glob, RequiredQuorum, TagKind, TagRule, find_tag_rule};
+use crate::policy::version::{GitTagTemplate, ReleaseVersion};
 
 /// What the votes for one image must have in common.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Agreement {
+pub enum AgreementLevel {
     /// The complete result of the build (its narHash), and the image configuration.
     #[default]
     Build,
@@ -27,7 +27,7 @@ pub enum Agreement {
     Image,
 }
 
-impl Agreement {
+impl AgreementLevel {
     /// The name in a policy and in output.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -37,7 +37,7 @@ impl Agreement {
     }
 
     /// The part of a content that must be equal in all votes.
-    pub fn part(self, content: Content) -> (Digest, Option<NarHash>) {
+    pub fn compared_part(self, content: Content) -> (Digest, Option<NarHash>) {
         (content.config_digest, Some(content.nar_hash).filter(|_| self == Self::Build))
     }
 }
@@ -46,7 +46,7 @@ impl Agreement {
 #[derive(Debug, Clone)]
 pub struct ImageRule {
     pub(in crate::policy) pattern: RepositoryPattern,
-    pub(in crate::policy) names: BTreeSet<Repository>,
+    pub(in crate::policy) accepted_names: BTreeSet<Repository>,
     /// The platforms that every release must have.
     pub required: BTreeMap<Platform, System>,
     /// The platforms that a release may have in addition.
@@ -57,13 +57,13 @@ pub struct ImageRule {
     pub single: bool,
     /// The quorum that an image needs to run. The strictest environment decides, unless the policy sets
     /// `verify`.
-    pub run: Bar,
+    pub run: RequiredQuorum,
     /// The quorum of each environment.
     pub environments: BTreeMap<String, NonZeroU32>,
     /// The domains in which votes must differ, in addition to the operator.
-    pub distinct_by: Domains,
+    pub distinct_by: IndependenceDomains,
     /// What the votes must have in common.
-    pub agree: Agreement,
+    pub agree: AgreementLevel,
     /// Whether every builder of a platform must vote.
     pub hear_all: bool,
     /// How many distinct operators can agree on every required platform.
@@ -75,7 +75,7 @@ pub struct ImageRule {
     /// The git refs that a vote may name. Empty: any.
     pub refs: BTreeSet<String>,
     /// The optional fields that a vote must have.
-    pub required_fields: BTreeSet<Field>,
+    pub required_fields: BTreeSet<OptionalVoteField>,
     /// The maximum age of a vote when tags move.
     pub max_age: Option<SignedDuration>,
     /// The maximum age of a vote when an image is verified.
@@ -88,15 +88,15 @@ pub struct ImageRule {
     /// name the content of an image.
     pub types: BTreeSet<&'static str>,
     /// How the git tags contain the version of a release.
-    pub git_tags: GitTags,
+    pub git_tags: GitTagTemplate,
     /// Releases that must no longer run.
-    pub withdrawn: Vec<Withdrawn>,
-    pub(in crate::policy) tags: Vec<TagRule>,
+    pub withdrawn: Vec<Withdrawal>,
+    pub(in crate::policy) tag_rules: Vec<TagRule>,
 }
 
 /// A release that must no longer run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Withdrawn {
+pub struct Withdrawal {
     /// The configuration digests of its images. Unlike an index, a configuration cannot be changed without
     /// changing the image.
     pub configs: BTreeSet<Digest>,
@@ -109,7 +109,7 @@ pub struct Withdrawn {
 /// An optional field of a vote that a policy can require.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Field {
+pub enum OptionalVoteField {
     /// The repository that was built.
     SourceUri,
     /// The git ref that was built.
@@ -128,7 +128,7 @@ pub enum Field {
     Invocation,
 }
 
-impl Field {
+impl OptionalVoteField {
     /// The name in a statement and in a policy.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -157,13 +157,13 @@ impl ImageRule {
     }
 
     /// Other repository names that statements may contain, such as that of a mirror.
-    pub fn names(&self) -> &BTreeSet<Repository> {
-        &self.names
+    pub fn accepted_names(&self) -> &BTreeSet<Repository> {
+        &self.accepted_names
     }
 
     /// Whether a statement with `name` can be about an image of `repository`.
-    pub fn speaks_of(&self, name: &Repository, repository: &Repository) -> bool {
-        if self.names.is_empty() { name == repository } else { self.names.contains(name) }
+    pub fn accepts_statement_name(&self, name: &Repository, repository: &Repository) -> bool {
+        if self.accepted_names.is_empty() { name == repository } else { self.accepted_names.contains(name) }
     }
 
     /// The required and optional platforms.
@@ -176,9 +176,9 @@ impl ImageRule {
     ///
     /// # Errors
     /// Two platforms of the rule that the configuration matches, if it does not state the variant.
-    pub(in crate::policy) fn platform_of(&self, config: &Config) -> Result<Platform, [&Platform; 2]> {
-        let mut fits = self.platforms().map(|(platform, _)| platform).filter(|p| config.fits(p));
-        match (fits.next(), fits.next()) {
+    pub(in crate::policy) fn platform_for_config(&self, config: &Config) -> Result<Platform, [&Platform; 2]> {
+        let mut matching = self.platforms().map(|(platform, _)| platform).filter(|p| config.fits(p));
+        match (matching.next(), matching.next()) {
             (Some(one), Some(other)) => Err([one, other]),
             (Some(one), None) => Ok(one.clone()),
             (None, _) => Ok(config.platform.clone()),
@@ -186,28 +186,29 @@ impl ImageRule {
     }
 
     /// How the policy lets `tag` move. `None` if the policy does not govern the tag.
-    pub fn tag(&self, tag: &Tag) -> Option<TagKind> {
-        find_rule(&self.tags, |rule| rule, tag).map(|rule| rule.kind)
+    pub fn find_tag_kind(&self, tag: &Tag) -> Option<TagKind> {
+        find_tag_rule(&self.tag_rules, |rule| rule, tag).map(|rule| rule.kind)
     }
 
     /// The position of a release among those that `tag` takes, given its record in a release log. `None` if
     /// the tag does not take the release, or never moves.
-    pub fn newness(
+    pub fn release_order_for(
         &self,
         tag: &Tag,
         (target, git_ref): (Option<&str>, Option<&str>),
         sequence: u64,
         quorum: u32,
-    ) -> Option<Newness> {
-        let rule = find_rule(&self.tags, |rule| rule, tag).filter(|rule| rule.kind != TagKind::Immutable)?;
+    ) -> Option<ReleaseOrder> {
+        let rule = find_tag_rule(&self.tag_rules, |rule| rule, tag)
+            .filter(|rule| rule.kind != TagKind::Immutable)?;
         let is_allowed =
             self.allows_target(target) && self.allows_ref(git_ref) && self.allows_sequence(sequence);
         if !is_allowed || quorum < rule.bar.quorum.get() {
             return None;
         }
-        let feed_matches = rule.feed.takes_target(target) && rule.feed.takes(git_ref);
-        let stated = git_ref.and_then(|git_ref| self.git_tags.version(git_ref));
-        let version = rule.accepted_version(tag, feed_matches, stated.as_slice()).ok()?;
+        let passes_build_filter = rule.feed.accepts_target(target) && rule.feed.accepts_ref(git_ref);
+        let stated = git_ref.and_then(|git_ref| self.git_tags.parse_version(git_ref));
+        let version = rule.accepted_version(tag, passes_build_filter, stated.as_slice()).ok()?;
         Some((version.filter(|_| rule.kind == TagKind::Newest).cloned(), sequence))
     }
 
@@ -228,33 +229,42 @@ impl ImageRule {
     }
 
     /// The version in the name of an immutable `tag`, as far as it has one, and the version in a git ref.
-    pub fn versions_of(&self, tag: &Tag, git_ref: Option<&str>) -> Option<(Version, Option<Version>)> {
-        let rule = find_rule(&self.tags, |rule| rule, tag).filter(|rule| rule.kind == TagKind::Immutable)?;
-        Some((rule.reads(tag)?, git_ref.and_then(|git_ref| self.git_tags.version(git_ref))))
+    pub fn tag_and_ref_versions(
+        &self,
+        tag: &Tag,
+        git_ref: Option<&str>,
+    ) -> Option<(ReleaseVersion, Option<ReleaseVersion>)> {
+        let rule = find_tag_rule(&self.tag_rules, |rule| rule, tag)
+            .filter(|rule| rule.kind == TagKind::Immutable)?;
+        Some((
+            rule.parse_version_in_tag(tag)?,
+            git_ref.and_then(|git_ref| self.git_tags.parse_version(git_ref)),
+        ))
     }
 
     /// The quorum that `purpose` requires. For several tags it is the strictest one. A tag without a rule
     /// needs the quorum for running the image.
-    pub fn bar(&self, purpose: &Purpose) -> &Bar {
-        let of = |tag: &Tag| find_rule(&self.tags, |rule| rule, tag).map_or(&self.run, |rule| &rule.bar);
+    pub fn required_quorum(&self, purpose: &VerdictPurpose) -> &RequiredQuorum {
+        let quorum_of_tag =
+            |tag: &Tag| find_tag_rule(&self.tag_rules, |rule| rule, tag).map_or(&self.run, |rule| &rule.bar);
         match purpose {
-            Purpose::Verify => &self.run,
+            VerdictPurpose::Verify => &self.run,
             // The lowest quorum of all tags. Each tag is checked against its own quorum later.
-            Purpose::Promote(tags) if tags.is_empty() => {
-                self.tags.iter().map(|rule| &rule.bar).min().unwrap_or(&self.run)
+            VerdictPurpose::Promote(tags) if tags.is_empty() => {
+                self.tag_rules.iter().map(|rule| &rule.bar).min().unwrap_or(&self.run)
             }
-            Purpose::Promote(tags) => tags.iter().map(of).max().unwrap_or(&self.run),
-            Purpose::Leave(tag) => of(tag),
+            VerdictPurpose::Promote(tags) => tags.iter().map(quorum_of_tag).max().unwrap_or(&self.run),
+            VerdictPurpose::Leave(tag) => quorum_of_tag(tag),
         }
     }
 
     /// Whether votes need a verified time.
-    pub(in crate::policy) fn is_timed(&self) -> bool {
+    pub(in crate::policy) fn needs_verified_time(&self) -> bool {
         self.max_age.is_some() || self.verify_max_age.is_some() || self.epoch.is_some()
     }
 
     /// The tag rules, in the order of the policy. The first one that matches a tag applies.
     pub fn tag_rules(&self) -> &[TagRule] {
-        &self.tags
+        &self.tag_rules
     }
 }

@@ -12,22 +12,22 @@ use jiff::Timestamp;
 use super::builder::Builder;
 use crate::attestation::{MaySign, Signer, Trust, Trusts};
 use crate::oci::{Digest, Repository, Slot, Tag};
-pub(crate) use anchor::Scope;
-pub use anchor::{Anchor, Contract};
-pub use image::{Agreement, Field, ImageRule, Withdrawn};
-pub use trust::{TrustRule, TrustSource};
+pub(crate) use anchor::RepositoryScope;
+pub use anchor::{ContractRule, ReleaseLogRule};
+pub use image::{AgreementLevel, ImageRule, OptionalVoteField, Withdrawal};
+pub use trust::{TrustRule, TrustedRootSource};
 pub(crate) use withdrawal::{ImageDigests, ReleaseIdentity};
 
 /// A policy: rules for images, and the builders that may vote.
 #[derive(Debug, Clone)]
 pub struct Policy {
     pub(super) digest: Digest,
-    pub(super) images: Vec<ImageRule>,
+    pub(super) image_rules: Vec<ImageRule>,
     pub(super) builders: Vec<Builder>,
     pub(super) trusts: BTreeMap<String, TrustRule>,
     pub(super) waivers: Vec<Waiver>,
-    pub(super) anchors: Vec<Anchor>,
-    pub(super) contracts: Vec<Contract>,
+    pub(super) release_logs: Vec<ReleaseLogRule>,
+    pub(super) contracts: Vec<ContractRule>,
 }
 
 /// Excludes one signed statement from the decision. It counts neither as a vote nor as a dissent.
@@ -53,45 +53,52 @@ impl Policy {
     }
 
     /// The image rules, in the order of the file.
-    pub fn images(&self) -> &[ImageRule] {
-        &self.images
+    pub fn image_rules(&self) -> &[ImageRule] {
+        &self.image_rules
     }
 
     /// The first rule for `repository`.
-    pub fn image(&self, repository: &Repository) -> Option<&ImageRule> {
-        self.rules(repository).into_iter().next()
+    pub fn find_image_rule(&self, repository: &Repository) -> Option<&ImageRule> {
+        self.rules_for_repository(repository).into_iter().next()
     }
 
     /// What the votes for `repository` must have in common, by the strictest of its rules.
-    pub fn agreement(&self, repository: &Repository) -> Agreement {
-        let rules = self.rules(repository);
-        let is_image = !rules.is_empty() && rules.iter().all(|rule| rule.agree == Agreement::Image);
-        if is_image { Agreement::Image } else { Agreement::Build }
+    pub fn agreement(&self, repository: &Repository) -> AgreementLevel {
+        let rules = self.rules_for_repository(repository);
+        let is_image = !rules.is_empty() && rules.iter().all(|rule| rule.agree == AgreementLevel::Image);
+        if is_image { AgreementLevel::Image } else { AgreementLevel::Build }
     }
 
     /// The rules for `repository`, or else those for the longest path above it. Several rules for one
     /// repository have different targets.
-    pub fn rules(&self, repository: &Repository) -> Vec<&ImageRule> {
-        let fits = |rule: &&ImageRule| rule.pattern.covers(repository);
-        let longest = self.images.iter().filter(fits).map(|rule| rule.pattern.weight()).max();
-        self.images.iter().filter(fits).filter(|rule| Some(rule.pattern.weight()) == longest).collect()
+    pub fn rules_for_repository(&self, repository: &Repository) -> Vec<&ImageRule> {
+        let is_matching = |rule: &&ImageRule| rule.pattern.covers(repository);
+        let longest = self.image_rules.iter().filter(is_matching).map(|rule| rule.pattern.weight()).max();
+        self.image_rules
+            .iter()
+            .filter(is_matching)
+            .filter(|rule| Some(rule.pattern.weight()) == longest)
+            .collect()
     }
 
     /// The rules for `repository` that govern at least one of the `tags`, or else all its rules.
-    pub fn rules_for(&self, repository: &Repository, tags: &[Tag]) -> Vec<&ImageRule> {
-        let all = self.rules(repository);
-        let has = |rule: &&ImageRule| tags.iter().any(|tag| rule.tag(tag).is_some());
-        let matching: Vec<&ImageRule> = all.iter().copied().filter(has).collect();
+    pub fn rules_for_tags(&self, repository: &Repository, tags: &[Tag]) -> Vec<&ImageRule> {
+        let all = self.rules_for_repository(repository);
+        let governs_a_tag = |rule: &&ImageRule| tags.iter().any(|tag| rule.find_tag_kind(tag).is_some());
+        let matching: Vec<&ImageRule> = all.iter().copied().filter(governs_a_tag).collect();
         if matching.is_empty() { all } else { matching }
     }
 
     /// The builder that made a signature.
-    pub fn builder(&self, signer: &Signer) -> Option<&Builder> {
-        self.builders.iter().find(|builder| builder.credential(signer).is_some())
+    pub fn find_builder(&self, signer: &Signer) -> Option<&Builder> {
+        self.builders.iter().find(|builder| builder.find_credential(signer).is_some())
     }
 
     /// All keys and certificate identities that may sign for a builder, each with the builder's trust.
-    pub fn may_sign<'a>(&'a self, trusts: &'a Trusts) -> impl Iterator<Item = (&'a MaySign, &'a Trust)> {
+    pub fn accepted_signers<'a>(
+        &'a self,
+        trusts: &'a Trusts,
+    ) -> impl Iterator<Item = (&'a MaySign, &'a Trust)> {
         self.builders
             .iter()
             .filter_map(|builder| Some((builder, trusts.get(&builder.trust)?)))
@@ -109,28 +116,28 @@ impl Policy {
     }
 
     /// The waiver of the statement with this SHA-256, if it has not ended.
-    pub fn waiver(&self, statement: Digest, now: Timestamp) -> Option<&Waiver> {
+    pub fn find_waiver(&self, statement: Digest, now: Timestamp) -> Option<&Waiver> {
         self.waivers.iter().find(|waiver| waiver.statement == statement && now < waiver.until)
     }
 
     /// The release logs that must contain the releases of `repository`.
-    pub fn anchors_of(&self, repository: &Repository) -> Vec<&Anchor> {
-        self.anchors.iter().filter(|anchor| anchor.images.covers(repository)).collect()
+    pub fn release_logs_for(&self, repository: &Repository) -> Vec<&ReleaseLogRule> {
+        self.release_logs.iter().filter(|anchor| anchor.images.covers(repository)).collect()
     }
 
     /// The contracts that must have counted the votes for releases of `repository`.
-    pub fn contracts_of(&self, repository: &Repository) -> Vec<&Contract> {
+    pub fn contracts_for(&self, repository: &Repository) -> Vec<&ContractRule> {
         self.contracts.iter().filter(|contract| contract.images.covers(repository)).collect()
     }
 
     /// Whether releases of `repository` must be in a release log or a contract.
-    pub fn is_anchored(&self, repository: &Repository) -> bool {
-        !self.anchors_of(repository).is_empty() || !self.contracts_of(repository).is_empty()
+    pub fn requires_log_or_contract(&self, repository: &Repository) -> bool {
+        !self.release_logs_for(repository).is_empty() || !self.contracts_for(repository).is_empty()
     }
 
     /// All release logs, in the order of the file.
-    pub fn anchors(&self) -> &[Anchor] {
-        &self.anchors
+    pub fn release_logs(&self) -> &[ReleaseLogRule] {
+        &self.release_logs
     }
 
     /// All waivers, in the order of the file.

@@ -6,7 +6,7 @@ use crate::attestation::{Operators, Transparency};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TrustRule {
     /// The source of the trusted root.
-    pub source: TrustSource,
+    pub source: TrustedRootSource,
     /// The proofs that a signature needs.
     pub transparency: Transparency,
     /// How many operators must run the logs of a signature.
@@ -17,7 +17,7 @@ pub struct TrustRule {
 
 /// The source of a trusted root.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum TrustSource {
+pub enum TrustedRootSource {
     /// The trusted root that the command is given.
     #[default]
     Given,

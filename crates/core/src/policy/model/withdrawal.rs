@@ -1,7 +1,7 @@
 //! Releases that must no longer run.
 
 use super::Policy;
-use super::image::{ImageRule, Withdrawn};
+use super::image::{ImageRule, Withdrawal};
 use crate::attestation::Commit;
 use crate::oci::Digest;
 
@@ -31,7 +31,7 @@ impl Policy {
         rules: &[&ImageRule],
         release: &ReleaseIdentity<'_>,
     ) -> Vec<String> {
-        let by_digest = |digest: &Digest| Some(&self.withdrawal(digest)?.reason);
+        let by_digest = |digest: &Digest| Some(&self.find_withdrawal(digest)?.reason);
         let by_image = |ImageDigests { platform, manifest, config }: &ImageDigests| {
             let parts = [("configuration", config), ("manifest", manifest)];
             parts.into_iter().find_map(|(part, digest)| {
@@ -57,7 +57,7 @@ impl Policy {
     }
 
     /// The `[[image.withdrawn]]` entry with this digest, in any image rule.
-    fn withdrawal(&self, digest: &Digest) -> Option<&Withdrawn> {
-        self.images.iter().flat_map(|rule| &rule.withdrawn).find(|one| one.configs.contains(digest))
+    fn find_withdrawal(&self, digest: &Digest) -> Option<&Withdrawal> {
+        self.image_rules.iter().flat_map(|rule| &rule.withdrawn).find(|one| one.configs.contains(digest))
     }
 }

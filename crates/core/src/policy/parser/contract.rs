@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use jiff::SignedDuration;
 use url::Url;
 
-use super::error::{PolicyError, rule};
-use crate::policy::model::{Contract, Scope};
+use super::error::{PolicyError, table_error};
+use crate::policy::model::{ContractRule, RepositoryScope};
 
 /// The maximum number of RPC addresses.
 const MAX_RPC_ADDRESSES: usize = 16;
 
 /// The fields that only a contract has.
 #[derive(Default)]
-pub(super) struct Fields {
+pub(super) struct RawContractFields {
     pub address: Option<String>,
     pub chain: Option<u64>,
     pub quorum: Option<usize>,
@@ -21,58 +21,64 @@ pub(super) struct Fields {
     pub agree: Option<usize>,
 }
 
-impl Fields {
+impl RawContractFields {
     /// The name of a field that is set, if any.
-    pub(super) fn any(&self) -> Option<&'static str> {
+    pub(super) fn first_set_field(&self) -> Option<&'static str> {
         let Self { address, chain, quorum, rpc, agree } = self;
-        let there = [
+        let fields = [
             ("address", address.is_some()),
             ("chain", chain.is_some()),
             ("quorum", quorum.is_some()),
             ("rpc", rpc.is_some()),
             ("agree", agree.is_some()),
         ];
-        there.into_iter().find_map(|(name, is_there)| is_there.then_some(name))
+        fields.into_iter().find_map(|(name, is_there)| is_there.then_some(name))
     }
 
-    pub(super) fn read(
+    pub(super) fn parse(
         self,
-        place: &str,
+        table: &str,
         max_age: SignedDuration,
         passes_if_unreachable: bool,
-        images: Scope,
-    ) -> Result<Contract, PolicyError> {
+        images: RepositoryScope,
+    ) -> Result<ContractRule, PolicyError> {
         if !cfg!(feature = "anchor-evm") {
             let why =
                 "this build of quorate does not support contracts; build it with `--features anchor-evm`";
-            return Err(rule(place, why));
+            return Err(table_error(table, why));
         }
-        let lacks = |name: &str| rule(place, format!("a contract needs `{name}`"));
-        let rpc = self.rpc.filter(|rpc| !rpc.is_empty()).ok_or_else(|| lacks("rpc"))?;
+        let missing_field_error = |name: &str| table_error(table, format!("a contract needs `{name}`"));
+        let rpc = self.rpc.filter(|rpc| !rpc.is_empty()).ok_or_else(|| missing_field_error("rpc"))?;
         let rpc = rpc.iter().map(|text| {
             let url = Url::parse(text.trim()).ok().filter(|url| matches!(url.scheme(), "https" | "http"));
             // The URL may contain an API key, so the message does not show it.
-            url.ok_or_else(|| rule(place, "rpc: each address must begin with `https://`"))
+            url.ok_or_else(|| table_error(table, "rpc: each address must begin with `https://`"))
         });
         let rpc: Vec<Url> = rpc.collect::<Result<_, _>>()?;
         let distinct: BTreeSet<&str> = rpc.iter().map(|url| url.as_str().trim_end_matches('/')).collect();
         if distinct.len() < rpc.len() || rpc.len() > MAX_RPC_ADDRESSES {
-            return Err(rule(place, format!("rpc: list at most {MAX_RPC_ADDRESSES} addresses, each once")));
+            return Err(table_error(
+                table,
+                format!("rpc: list at most {MAX_RPC_ADDRESSES} addresses, each once"),
+            ));
         }
         let agree = self.agree.unwrap_or(rpc.len() / 2 + 1);
         if agree == 0 || agree > rpc.len() {
-            return Err(rule(
-                place,
+            return Err(table_error(
+                table,
                 format!(
                     "agree: it is {agree}, but must be between 1 and the number of addresses in `rpc`, {}",
                     rpc.len()
                 ),
             ));
         }
-        let quorum = self.quorum.filter(|quorum| *quorum > 0).ok_or_else(|| lacks("quorum"))?;
-        Ok(Contract {
-            address: address(place, &self.address.ok_or_else(|| lacks("address"))?)?,
-            chain: self.chain.ok_or_else(|| lacks("chain"))?,
+        let quorum = self.quorum.filter(|quorum| *quorum > 0).ok_or_else(|| missing_field_error("quorum"))?;
+        Ok(ContractRule {
+            address: parse_contract_address(
+                table,
+                &self.address.ok_or_else(|| missing_field_error("address"))?,
+            )?,
+            chain: self.chain.ok_or_else(|| missing_field_error("chain"))?,
             quorum,
             rpc,
             agree,
@@ -83,8 +89,8 @@ impl Fields {
     }
 }
 
-fn address(place: &str, text: &str) -> Result<[u8; 20], PolicyError> {
+fn parse_contract_address(table: &str, text: &str) -> Result<[u8; 20], PolicyError> {
     let hex = text.strip_prefix("0x").unwrap_or(text).to_ascii_lowercase();
-    let read = data_encoding::HEXLOWER.decode(hex.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
-    read.ok_or_else(|| rule(place, format!("address: {text:?} is not `0x` and 40 hex digits")))
+    let decoded = data_encoding::HEXLOWER.decode(hex.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
+    decoded.ok_or_else(|| table_error(table, format!("address: {text:?} is not `0x` and 40 hex digits")))
 }

@@ -21,51 +21,51 @@ pub enum PolicyError {
 }
 
 /// The line that contains the byte at `offset`. The first line is 1.
-pub(crate) fn line_of(text: &str, at: usize) -> Option<usize> {
-    text.get(..at).map(|before| before.matches('\n').count() + 1)
+pub(crate) fn line_at_offset(text: &str, offset: usize) -> Option<usize> {
+    text.get(..offset).map(|before| before.matches('\n').count() + 1)
 }
 
-pub(crate) fn rule(place: &str, why: impl Into<String>) -> PolicyError {
-    PolicyError::Rule { line: None, place: place.to_owned(), why: why.into() }
+pub(crate) fn table_error(table: &str, why: impl Into<String>) -> PolicyError {
+    PolicyError::Rule { line: None, place: table.to_owned(), why: why.into() }
 }
 
 impl PolicyError {
     /// Adds the line of the table to the error.
-    pub(crate) fn on(self, at: Option<usize>) -> Self {
+    pub(crate) fn with_line(self, line: Option<usize>) -> Self {
         match self {
-            Self::Rule { place, why, .. } => Self::Rule { line: at, place, why },
+            Self::Rule { place, why, .. } => Self::Rule { line, place, why },
             toml @ Self::Toml(_) => toml,
         }
     }
 
     /// Moves the line of the error from its table to the field that its message begins with, if the table has the field.
-    pub(super) fn point_at_field(self, policy: &str) -> Self {
-        let Self::Rule { line: Some(table), why, .. } = &self else { return self };
+    pub(super) fn point_at_field(self, policy_text: &str) -> Self {
+        let Self::Rule { line: Some(table_line), why, .. } = &self else { return self };
         let field = why.trim_start_matches('`').split([':', '`', ' ']).next().unwrap_or_default();
-        let lines = (1..).zip(policy.lines().map(str::trim_start)).skip(*table);
+        let lines = (1..).zip(policy_text.lines().map(str::trim_start)).skip(*table_line);
         let mut lines = lines.take_while(|(_, line)| !line.starts_with('['));
         let found = lines.find(|(_, line)| line.split_once('=').is_some_and(|(key, _)| key.trim() == field));
-        let line = found.map_or(*table, |(number, _)| number);
-        self.on(Some(line))
+        let line = found.map_or(*table_line, |(number, _)| number);
+        self.with_line(Some(line))
     }
 }
 
 /// Checks a name for output: it must be short, printable and not empty.
-pub(super) fn name(place: &str, what: &str, name: &str) -> Result<(), PolicyError> {
-    text(place, what, name, 100)
+pub(super) fn check_name(table: &str, field: &str, name: &str) -> Result<(), PolicyError> {
+    check_text(table, field, name, 100)
 }
 
 /// Checks the sources, targets or git refs of a rule. They can be as long as in a vote.
-pub(super) fn check_vote_values(place: &str, field: &str, values: &[String]) -> Result<(), PolicyError> {
-    values.iter().try_for_each(|value| text(place, field, value, 1024))
+pub(super) fn check_vote_values(table: &str, field: &str, values: &[String]) -> Result<(), PolicyError> {
+    values.iter().try_for_each(|value| check_text(table, field, value, 1024))
 }
 
 /// Checks a text for output: it must be printable, not empty, and have at most `max_bytes`.
-pub(crate) fn text(place: &str, what: &str, text: &str, max_bytes: usize) -> Result<(), PolicyError> {
+pub(crate) fn check_text(table: &str, field: &str, text: &str, max_bytes: usize) -> Result<(), PolicyError> {
     if text.trim() != text || text.is_empty() || text.len() > max_bytes || text.chars().any(is_hidden) {
-        return Err(rule(
-            place,
-            format!("`{what}` must have 1 to {max_bytes} printable characters, without spaces at the ends"),
+        return Err(table_error(
+            table,
+            format!("`{field}` must have 1 to {max_bytes} printable characters, without spaces at the ends"),
         ));
     }
     Ok(())

@@ -4,12 +4,12 @@
 ///
 /// A short form never stands for both a branch and a tag, because a project may protect only one of them. It also stays
 /// in the list, for votes that state a short form.
-pub(super) fn add_full_names(written: &[String]) -> Vec<String> {
-    written.iter().cloned().chain(written.iter().filter_map(|short| expand_short_form(short))).collect()
+pub(super) fn add_full_ref_names(patterns: &[String]) -> Vec<String> {
+    patterns.iter().cloned().chain(patterns.iter().filter_map(|short| expand_short_ref(short))).collect()
 }
 
 /// A name that begins like a version is a tag, and any other name is a branch.
-fn expand_short_form(name: &str) -> Option<String> {
+fn expand_short_ref(name: &str) -> Option<String> {
     if name.starts_with("refs/") || name.starts_with('*') {
         return None;
     }
@@ -40,7 +40,7 @@ mod tests {
             ("refs/tags/v*", None),
             ("*", None),
         ] {
-            assert_eq!(expand_short_form(short).as_deref(), full, "{short}");
+            assert_eq!(expand_short_ref(short).as_deref(), full, "{short}");
         }
     }
 }

@@ -5,22 +5,22 @@ use std::num::NonZeroU32;
 
 use serde::Deserialize;
 
-use super::error::{PolicyError, check_vote_values, name, rule};
-use super::git_refs::add_full_names;
-use super::tag::{self, FileTag, FileWithdrawn};
+use super::error::{PolicyError, check_name, check_vote_values, table_error};
+use super::git_refs::add_full_ref_names;
+use super::tag::{self, RawTagRule, RawWithdrawal};
 use crate::attestation::Provenance;
 use crate::attestation::source::source;
 use crate::oci::pattern::RepositoryPattern;
 use crate::oci::{Platform, System};
-use crate::policy::builder::{Builder, Domain, Domains};
-use crate::policy::distinct_builders::{MAX_BUILDERS_COMPARED, max_distinct};
-use crate::policy::model::{Agreement, Field, ImageRule};
-use crate::policy::moment::{Age, Moment};
-use crate::policy::tag::{Bar, default_rules};
+use crate::policy::builder::{Builder, IndependenceDomain, IndependenceDomains};
+use crate::policy::distinct_builders::{MAX_BUILDERS_COMPARED, count_distinct_builders};
+use crate::policy::model::{AgreementLevel, ImageRule, OptionalVoteField};
+use crate::policy::tag::{RequiredQuorum, default_tag_rules};
+use crate::policy::time_values::{PolicyDuration, PolicyTimestamp};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct FileImage {
+pub(super) struct RawImageRule {
     pub(super) repository: String,
     platforms: Vec<String>,
     #[serde(default)]
@@ -33,9 +33,9 @@ pub(super) struct FileImage {
     environments: Option<BTreeMap<String, NonZeroU32>>,
     verify: Option<String>,
     #[serde(default)]
-    distinct_by: Domains,
+    distinct_by: IndependenceDomains,
     #[serde(default)]
-    agree: Agreement,
+    agree: AgreementLevel,
     #[serde(default)]
     hear_all: bool,
     #[serde(default)]
@@ -45,12 +45,12 @@ pub(super) struct FileImage {
     #[serde(default)]
     refs: Vec<String>,
     #[serde(default)]
-    required_fields: BTreeSet<Field>,
+    required_fields: BTreeSet<OptionalVoteField>,
     #[serde(default)]
     names: Vec<String>,
-    max_age: Option<Age>,
-    verify_max_age: Option<Age>,
-    epoch: Option<Moment>,
+    max_age: Option<PolicyDuration>,
+    verify_max_age: Option<PolicyDuration>,
+    epoch: Option<PolicyTimestamp>,
     #[serde(default)]
     min_sequence: u64,
     #[serde(default)]
@@ -58,55 +58,60 @@ pub(super) struct FileImage {
     #[serde(default)]
     unbound: bool,
     git_tags: Option<String>,
-    tag: Option<Vec<FileTag>>,
+    tag: Option<Vec<RawTagRule>>,
     #[serde(default)]
-    withdrawn: Vec<FileWithdrawn>,
+    withdrawn: Vec<RawWithdrawal>,
 }
 
 /// How many distinct operators can agree on a platform. Fails if the quorum is higher.
-fn max_votes(
-    place: &str,
+fn count_possible_votes(
+    table: &str,
     platform: &Platform,
     system: System,
-    distinct_by: &Domains,
+    distinct_by: &IndependenceDomains,
     quorum: NonZeroU32,
     builders: &[Builder],
 ) -> Result<usize, PolicyError> {
-    let eligible = || builders.iter().filter(|builder| builder.has_voice() && builder.builds(system));
+    let eligible = || {
+        builders
+            .iter()
+            .filter(|builder| builder.has_uncompromised_credential() && builder.can_vote_for(system))
+    };
     for (builder, domain) in eligible().flat_map(|one| distinct_by.iter().map(move |domain| (one, domain))) {
-        if builder.domain(domain).is_none() {
+        if builder.domain_value(domain).is_none() {
             let (by, name) = (domain.as_str(), &builder.name);
-            let lacks = match domain {
-                Domain::Issuer => "has several issuers".to_owned(),
+            let problem = match domain {
+                IndependenceDomain::Issuer => "has several issuers".to_owned(),
                 _ => format!("names no {by}"),
             };
-            return Err(rule(place, format!("distinct_by: {by}, but [[builder]] {name:?} {lacks}")));
+            return Err(table_error(table, format!("distinct_by: {by}, but [[builder]] {name:?} {problem}")));
         }
     }
     if distinct_by.iter().count() > 2 && eligible().count() > MAX_BUILDERS_COMPARED {
-        return Err(rule(
-            place,
+        return Err(table_error(
+            table,
             format!(
                 "distinct_by: several domains are only supported for up to {MAX_BUILDERS_COMPARED} builders"
             ),
         ));
     }
-    let possible = max_distinct(eligible(), distinct_by);
+    let possible = count_distinct_builders(eligible(), distinct_by);
     if possible < quorum.get() as usize {
         let s = if possible == 1 { "" } else { "s" };
-        let apart = distinct_by.besides().map(|also| format!(" that differ in operator and {also}"));
-        let apart = apart.unwrap_or_default();
-        return Err(rule(
-            place,
-            format!("quorum = {quorum}, but {platform} has builders of {possible} operator{s}{apart}"),
+        let distinctness =
+            distinct_by.describe_extra_domains().map(|also| format!(" that differ in operator and {also}"));
+        let distinctness = distinctness.unwrap_or_default();
+        return Err(table_error(
+            table,
+            format!("quorum = {quorum}, but {platform} has builders of {possible} operator{s}{distinctness}"),
         ));
     }
     Ok(possible)
 }
 
 /// Parses platforms, each with the Nix system that builds for it. `seen` has the platforms of earlier lists.
-fn platforms(
-    place: &str,
+fn parse_platforms(
+    table: &str,
     field: &str,
     list: &[String],
     seen: &mut BTreeSet<Platform>,
@@ -114,109 +119,131 @@ fn platforms(
     let mut map = BTreeMap::new();
     let mut spellings = BTreeSet::new();
     for text in list {
-        let platform = Platform::called(text).map_err(|error| rule(place, format!("{field}: {error}")))?;
+        let platform =
+            Platform::called(text).map_err(|error| table_error(table, format!("{field}: {error}")))?;
         let system = System::for_platform(&platform)
-            .ok_or_else(|| rule(place, format!("{field}: no Nix system builds for {platform}")))?;
+            .ok_or_else(|| table_error(table, format!("{field}: no Nix system builds for {platform}")))?;
         // Two names of a platform in one list are one entry. A repeated name is a copy that was not edited.
         let is_other_name = spellings.insert(text) && map.contains_key(&platform);
         if !seen.insert(platform.clone()) && !is_other_name {
-            return Err(rule(place, format!("{field}: {platform} is listed twice")));
+            return Err(table_error(table, format!("{field}: {platform} is listed twice")));
         }
         map.insert(platform, system);
     }
     Ok(map)
 }
 
-impl FileImage {
+impl RawImageRule {
     /// `earlier_rules` has the earlier rules of the policy. If several rules are for one repository, only the first
     /// one gets the default tag rules.
-    pub(super) fn read(
+    pub(super) fn parse(
         self,
-        place: &str,
+        table: &str,
         builders: &[Builder],
-        before: &[ImageRule],
+        earlier_rules: &[ImageRule],
     ) -> Result<ImageRule, PolicyError> {
-        let types = self.types(place)?;
-        let pattern = RepositoryPattern::parse(&self.repository).map_err(|why| rule(place, why))?;
+        let types = self.parse_predicate_types(table)?;
+        let pattern = RepositoryPattern::parse(&self.repository).map_err(|why| table_error(table, why))?;
         let names = self
             .names
             .iter()
             .map(|name| {
-                name.parse()
-                    .map_err(|e: crate::oci::reference::ReferenceError| rule(place, format!("names: {e}")))
+                name.parse().map_err(|e: crate::oci::reference::ReferenceError| {
+                    table_error(table, format!("names: {e}"))
+                })
             })
             .collect::<Result<_, _>>()?;
         if matches!(pattern, RepositoryPattern::Below(_)) && !self.names.is_empty() {
-            return Err(rule(place, "names: only allowed for a single repository, not for a path with `*`"));
+            return Err(table_error(
+                table,
+                "names: only allowed for a single repository, not for a path with `*`",
+            ));
         }
         let mut seen = BTreeSet::new();
-        let required = platforms(place, "platforms", &self.platforms, &mut seen)?;
-        let mut optional = platforms(place, "optional", &self.optional, &mut seen)?;
+        let required = parse_platforms(table, "platforms", &self.platforms, &mut seen)?;
+        let mut optional = parse_platforms(table, "optional", &self.optional, &mut seen)?;
         let mut since = BTreeMap::new();
         for (text, sequence) in &self.since {
-            let named = platforms(place, "since", std::slice::from_ref(text), &mut seen)?;
+            let named = parse_platforms(table, "since", std::slice::from_ref(text), &mut seen)?;
             since.extend(named.keys().map(|platform| (platform.clone(), *sequence)));
             optional.extend(named);
         }
         if required.is_empty() {
-            return Err(rule(place, "platforms: at least one platform must be required"));
+            return Err(table_error(table, "platforms: at least one platform must be required"));
         }
         let (strictest, environments) = match (self.quorum, self.environments) {
-            (Some(quorum), None) => (Bar { quorum, environment: None }, BTreeMap::new()),
+            (Some(quorum), None) => (RequiredQuorum { quorum, environment: None }, BTreeMap::new()),
             (None, Some(environments)) if !environments.is_empty() => {
-                environments.keys().try_for_each(|text| name(place, "environments", text))?;
+                environments.keys().try_for_each(|text| check_name(table, "environments", text))?;
                 let strictest = environments.iter().max_by_key(|(_, quorum)| **quorum);
-                let bar =
-                    strictest.map(|(name, quorum)| Bar { quorum: *quorum, environment: Some(name.clone()) });
-                (bar.ok_or_else(|| rule(place, "environments: there is none"))?, environments)
+                let bar = strictest.map(|(name, quorum)| RequiredQuorum {
+                    quorum: *quorum,
+                    environment: Some(name.clone()),
+                });
+                (bar.ok_or_else(|| table_error(table, "environments: there is none"))?, environments)
             }
             _ => {
-                return Err(rule(
-                    place,
+                return Err(table_error(
+                    table,
                     "there must be either `quorum`, or `environments` with at least one",
                 ));
             }
         };
-        let bar = |what: &str, environment: Option<String>| match environment {
+        let quorum_for = |field: &str, environment: Option<String>| match environment {
             None => Ok(strictest.clone()),
             Some(name) => environments
                 .get(&name)
-                .map(|quorum| Bar { quorum: *quorum, environment: Some(name.clone()) })
-                .ok_or_else(|| rule(place, format!("{what}: {name:?} is not one of its environments"))),
+                .map(|quorum| RequiredQuorum { quorum: *quorum, environment: Some(name.clone()) })
+                .ok_or_else(|| {
+                    table_error(table, format!("{field}: {name:?} is not one of its environments"))
+                }),
         };
-        let run = bar("verify", self.verify)?;
-        let mut fewest = usize::MAX;
+        let verify_quorum = quorum_for("verify", self.verify)?;
+        let mut fewest_possible_votes = usize::MAX;
         for (platform, system) in required.iter().chain(&optional) {
-            let possible =
-                max_votes(place, platform, *system, &self.distinct_by, strictest.quorum, builders)?;
+            let possible = count_possible_votes(
+                table,
+                platform,
+                *system,
+                &self.distinct_by,
+                strictest.quorum,
+                builders,
+            )?;
             if required.contains_key(platform) {
-                fewest = fewest.min(possible);
+                fewest_possible_votes = fewest_possible_votes.min(possible);
             }
         }
         for (what, list) in [("sources", &self.sources), ("targets", &self.targets), ("refs", &self.refs)] {
-            check_vote_values(place, what, list)?;
+            check_vote_values(table, what, list)?;
         }
-        let refs = add_full_names(&self.refs);
-        let git_tags = tag::git_tags(place, self.git_tags.as_deref())?;
-        let withdrawn = self.withdrawn.into_iter().map(|one| one.read(place)).collect::<Result<_, _>>()?;
+        let refs = add_full_ref_names(&self.refs);
+        let git_tags = tag::parse_git_tag_template(table, self.git_tags.as_deref())?;
+        let withdrawn = self.withdrawn.into_iter().map(|one| one.parse(table)).collect::<Result<_, _>>()?;
         let tags = match self.tag {
-            None if before.iter().any(|other| other.pattern == pattern) => Vec::new(),
-            None => default_rules(&strictest, &git_tags),
-            Some(tags) => tag::rules(place, tags, |name| bar("tag", name), &git_tags, &self.targets, &refs)?,
+            None if earlier_rules.iter().any(|other| other.pattern == pattern) => Vec::new(),
+            None => default_tag_rules(&strictest, &git_tags),
+            Some(tags) => tag::parse_tag_rules(
+                table,
+                tags,
+                |name| quorum_for("tag", name),
+                &git_tags,
+                &self.targets,
+                &refs,
+            )?,
         };
         Ok(ImageRule {
             pattern,
-            names,
+            accepted_names: names,
             required,
             optional,
             since,
             single: self.single,
-            run,
+            run: verify_quorum,
             environments,
             distinct_by: self.distinct_by,
             agree: self.agree,
             hear_all: self.hear_all,
-            voices: fewest,
+            voices: fewest_possible_votes,
             sources: self.sources.iter().map(|named| source(named).into_owned()).collect(),
             targets: self.targets.into_iter().collect(),
             refs: refs.into_iter().collect(),
@@ -228,39 +255,39 @@ impl FileImage {
             types,
             git_tags,
             withdrawn,
-            tags,
+            tag_rules: tags,
         })
     }
 }
 
-impl FileImage {
+impl RawImageRule {
     /// Reads `types`: the accepted predicate types of other tools. These statements have neither content nor
     /// sequence, so rules that need one of them are refused.
-    fn types(&self, place: &str) -> Result<BTreeSet<&'static str>, PolicyError> {
-        let known = |text: &String| {
+    fn parse_predicate_types(&self, table: &str) -> Result<BTreeSet<&'static str>, PolicyError> {
+        let find_supported = |text: &String| {
             let known = Provenance::TYPES.iter().find(|known| *known == text);
             known.copied().ok_or_else(|| {
                 let all = Provenance::TYPES.join(", ");
-                rule(place, format!("types: {text:?} is not supported; supported are {all}"))
+                table_error(table, format!("types: {text:?} is not supported; supported are {all}"))
             })
         };
-        let types = self.types.iter().map(known).collect::<Result<BTreeSet<_>, _>>()?;
-        let sourced = types.iter().all(|kind| Provenance::names_source(kind));
-        let whole = self.hear_all || self.min_sequence > 0 || !self.since.is_empty();
+        let types = self.types.iter().map(find_supported).collect::<Result<BTreeSet<_>, _>>()?;
+        let all_have_source = types.iter().all(|kind| Provenance::names_source(kind));
+        let needs_full_votes = self.hear_all || self.min_sequence > 0 || !self.since.is_empty();
         let why = match (types.is_empty(), self.unbound) {
             (true, true) => "unbound: it has no effect without `types`",
             (false, false) => {
                 "types: these statements have no `configDigest`, so they only count with `unbound = true`"
             }
-            (false, true) if whole => {
+            (false, true) if needs_full_votes => {
                 "unbound: with `hear_all`, `min_sequence` or `since` every vote must name its content and sequence"
             }
-            (false, true) if !sourced && self.sources.is_empty() => {
+            (false, true) if !all_have_source && self.sources.is_empty() => {
                 "types: a statement of nix-seed names no source, so `sources` must list those that count"
             }
             (true, false) | (false, true) => return Ok(types),
         };
-        Err(rule(place, why))
+        Err(table_error(table, why))
     }
 }
 
@@ -269,7 +296,7 @@ mod tests {
     use crate::policy::{Policy, PolicyError};
 
     /// A policy with two builders, and further lines in its rule.
-    fn parse(lines: &str) -> Result<Policy, PolicyError> {
+    fn parse_with_rule_lines(lines: &str) -> Result<Policy, PolicyError> {
         let builder = |name: &str| {
             format!("[[builder]]\nname = \"{name}\"\noperator = \"{name}\"\nkey = \"{name}.pub\"\n")
         };
@@ -280,15 +307,15 @@ mod tests {
             builder("b")
         );
         Policy::parse(&text, |path| {
-            Ok(crate::policy::vectors::key(path.trim_end_matches(".pub")).to_pem().into_bytes())
+            Ok(crate::policy::vectors::sample_key(path.trim_end_matches(".pub")).to_pem().into_bytes())
         })
     }
 
-    const SLSA: &str = "types = [\"https://slsa.dev/provenance/v1\"]";
+    const SLSA_TYPES_LINE: &str = "types = [\"https://slsa.dev/provenance/v1\"]";
 
     #[test]
     fn misleading_rules_are_refused() {
-        let unbound = |more: &str| format!("{SLSA}\nunbound = true\n{more}");
+        let unbound = |more: &str| format!("{SLSA_TYPES_LINE}\nunbound = true\n{more}");
         let tag = |line: &str| format!("[[image.tag]]\nname = \"latest\"\nrule = \"forward\"\n{line}");
         let heads = "refs = [\"refs/heads/main\", \"refs/heads/next\"]";
         for good in [
@@ -302,16 +329,16 @@ mod tests {
             format!("{}\n{}", tag("").replace("latest", "v*"), tag("").replace("latest", "*")),
             format!("{heads}\n{}", tag("refs = [\"refs/heads/n*\"]")),
         ] {
-            assert!(parse(&good).is_ok(), "{good}");
+            assert!(parse_with_rule_lines(&good).is_ok(), "{good}");
         }
-        for (bad, says) in [
+        for (bad, expected_message) in [
             ("since = { \"linux/amd64\" = 5 }".to_owned(), "twice"),
             ("since = { \"linux/arm64\" = 5, \"linux/arm64/v8\" = 6 }".to_owned(), "twice"),
             ("since = { \"plan9/amd64\" = 5 }".to_owned(), "no Nix system"),
             ("since = { \"linux/arm64\" = -5 }".to_owned(), "since"),
             ("since = [\"linux/arm64\"]".to_owned(), "since"),
             ("single = \"yes\"".to_owned(), "single"),
-            (SLSA.to_owned(), "unbound = true"),
+            (SLSA_TYPES_LINE.to_owned(), "unbound = true"),
             ("unbound = true".to_owned(), "without `types`"),
             (unbound("").replace("v1", "v0.2"), "is not supported"),
             (unbound("").replace("slsa.dev/provenance", "quorate.dev/predicates/build"), "is not supported"),
@@ -333,8 +360,8 @@ mod tests {
             (format!("{heads}\n{}", tag("refs = [\"refs/tags/v*\"]")), "`refs` of the image allows none"),
             (format!("{heads}\n{}", tag("versions = \"^1\"")), "`refs` of the image allows none"),
         ] {
-            let error = parse(&bad).map(|_| ()).unwrap_err().to_string();
-            assert!(error.contains(says), "{says:?} is not in {error:?}");
+            let error = parse_with_rule_lines(&bad).map(|_| ()).unwrap_err().to_string();
+            assert!(error.contains(expected_message), "{expected_message:?} is not in {error:?}");
         }
     }
 }

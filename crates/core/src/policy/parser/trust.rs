@@ -5,9 +5,9 @@ use std::num::NonZeroUsize;
 
 use serde::Deserialize;
 
-use super::error::{PolicyError, rule, text};
+use super::error::{PolicyError, check_text, table_error};
 use crate::attestation::{Operators, Transparency, Witness, Witnesses};
-use crate::policy::model::{TrustRule, TrustSource};
+use crate::policy::model::{TrustRule, TrustedRootSource};
 
 /// The maximum number of logs that a signature must be in.
 const MAX_LOGS: usize = 8;
@@ -16,12 +16,12 @@ const MAX_NAME_BYTES: usize = 200;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct FileTrust {
+pub(super) struct RawTrust {
     trusted_root: Option<String>,
     tuf: Option<String>,
     tuf_root: Option<String>,
     #[serde(default)]
-    transparency: FileTransparency,
+    transparency: RawTransparency,
     logs: Option<NonZeroUsize>,
     operators: Option<NonZeroUsize>,
     log_operators: Option<BTreeMap<String, String>>,
@@ -31,7 +31,7 @@ pub(super) struct FileTrust {
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum FileTransparency {
+enum RawTransparency {
     #[default]
     Rekor,
     #[serde(rename = "rekor-v2")]
@@ -40,25 +40,25 @@ enum FileTransparency {
     None,
 }
 
-impl FileTrust {
+impl RawTrust {
     /// `read_file` returns the content of a file that the policy names.
-    pub(super) fn read(
+    pub(super) fn parse(
         self,
-        place: &str,
-        mut read: impl FnMut(&str) -> Result<Vec<u8>, String>,
+        table: &str,
+        mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
     ) -> Result<TrustRule, PolicyError> {
-        let mut file = |path: &str| read(path).map_err(|why| rule(place, why));
+        let mut load = |path: &str| read_file(path).map_err(|why| table_error(table, why));
         let source = match (self.trusted_root, self.tuf.as_deref(), self.tuf_root) {
-            (None, None, None) => TrustSource::Given,
-            (Some(path), None, None) => TrustSource::Json(file(&path)?),
-            (None, Some("public-good"), None) => TrustSource::PublicGood,
-            (None, Some("staging"), None) => TrustSource::Staging,
+            (None, None, None) => TrustedRootSource::Given,
+            (Some(path), None, None) => TrustedRootSource::Json(load(&path)?),
+            (None, Some("public-good"), None) => TrustedRootSource::PublicGood,
+            (None, Some("staging"), None) => TrustedRootSource::Staging,
             (None, Some(url), Some(path)) if url.starts_with("https://") || url.starts_with("http://") => {
-                TrustSource::Tuf { url: url.to_owned(), root: file(&path)? }
+                TrustedRootSource::Tuf { url: url.to_owned(), root: load(&path)? }
             }
             _ => {
-                return Err(rule(
-                    place,
+                return Err(table_error(
+                    table,
                     "set only one of `trusted_root`, `tuf = \"public-good\"`, `tuf = \"staging\"`, and `tuf` with an \
                      address and `tuf_root`",
                 ));
@@ -72,66 +72,73 @@ impl FileTrust {
             .map(|_| "logs")
             .or(has_operators.then_some("operators"))
             .or(has_witnesses.then_some("witnesses"));
-        let only_v2 = matches!(self.transparency, FileTransparency::RekorV2);
+        let only_v2 = matches!(self.transparency, RawTransparency::RekorV2);
         let transparency = match (self.transparency, rekor_field) {
-            (FileTransparency::Rekor | FileTransparency::RekorV2, _) => {
+            (RawTransparency::Rekor | RawTransparency::RekorV2, _) => {
                 // That many operators have at least as many logs.
                 let logs = self.logs.max(self.operators).unwrap_or(NonZeroUsize::MIN);
                 if logs.get() > MAX_LOGS {
-                    return Err(rule(place, format!("logs: a bundle has at most {MAX_LOGS} log entries")));
+                    return Err(table_error(
+                        table,
+                        format!("logs: a bundle has at most {MAX_LOGS} log entries"),
+                    ));
                 }
-                let witnesses = witnesses(self.witnesses, keys).map_err(|why| rule(place, why))?;
+                let witnesses =
+                    parse_witness_quorum(self.witnesses, keys).map_err(|why| table_error(table, why))?;
                 Transparency::Rekor { logs, witnesses }
             }
             (_, Some(field)) => {
-                return Err(rule(
-                    place,
+                return Err(table_error(
+                    table,
                     format!("{field}: only allowed with `transparency = \"rekor\"` or `\"rekor-v2\"`"),
                 ));
             }
-            (FileTransparency::Timestamp, None) => Transparency::Timestamp,
-            (FileTransparency::None, None) => Transparency::None,
+            (RawTransparency::Timestamp, None) => Transparency::Timestamp,
+            (RawTransparency::None, None) => Transparency::None,
         };
-        let operators = operators(place, self.operators, self.log_operators)?;
+        let operators = parse_log_operators(table, self.operators, self.log_operators)?;
         Ok(TrustRule { source, transparency, operators, only_v2 })
     }
 }
 
-fn operators(
-    place: &str,
-    wanted: Option<NonZeroUsize>,
-    named: Option<BTreeMap<String, String>>,
+fn parse_log_operators(
+    table: &str,
+    required_count: Option<NonZeroUsize>,
+    operator_by_log: Option<BTreeMap<String, String>>,
 ) -> Result<Operators, PolicyError> {
-    let wanted = match (wanted, &named) {
+    let required_count = match (required_count, &operator_by_log) {
         (None, None) => return Ok(Operators::default()),
         // A policy that names operators expects that they count.
         (None, Some(_)) => {
-            return Err(rule(
-                place,
+            return Err(table_error(
+                table,
                 "`log_operators` has no effect without `operators`, the number of operators that is required",
             ));
         }
         (Some(wanted), _) => wanted.get(),
     };
-    if wanted > MAX_LOGS {
-        return Err(rule(place, format!("operators: a bundle has at most {MAX_LOGS} log entries")));
+    if required_count > MAX_LOGS {
+        return Err(table_error(table, format!("operators: a bundle has at most {MAX_LOGS} log entries")));
     }
-    let named = named.unwrap_or_default();
-    for (log, operator) in &named {
-        text(place, "log_operators", log, MAX_NAME_BYTES)?;
-        text(place, "log_operators", operator, MAX_NAME_BYTES)?;
+    let operator_by_log = operator_by_log.unwrap_or_default();
+    for (log, operator) in &operator_by_log {
+        check_text(table, "log_operators", log, MAX_NAME_BYTES)?;
+        check_text(table, "log_operators", operator, MAX_NAME_BYTES)?;
     }
-    Ok(Operators::new(wanted, named))
+    Ok(Operators::new(required_count, operator_by_log))
 }
 
-fn witnesses(wanted: Option<NonZeroUsize>, keys: Option<&[String]>) -> Result<Witnesses, String> {
-    match (wanted, keys) {
+fn parse_witness_quorum(
+    required_count: Option<NonZeroUsize>,
+    keys: Option<&[String]>,
+) -> Result<Witnesses, String> {
+    match (required_count, keys) {
         (None, None) => Ok(Witnesses::default()),
         (None, _) | (_, None) => Err("`witnesses` and `witness_keys` must be set together".to_owned()),
-        (Some(wanted), Some(keys)) => {
+        (Some(required_count), Some(keys)) => {
             let known = keys.iter().map(|key| key.parse::<Witness>());
             let known = known.collect::<Result<_, _>>().map_err(|error| format!("witness_keys: {error}"))?;
-            Witnesses::new(wanted, known).map_err(|error| format!("witnesses: {error}"))
+            Witnesses::new(required_count, known).map_err(|error| format!("witnesses: {error}"))
         }
     }
 }

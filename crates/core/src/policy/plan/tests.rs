@@ -3,21 +3,21 @@
 use serde::Deserialize;
 
 use super::*;
-use crate::policy::promotion::{CommitHints, UnapprovedCommit, decide_promotion};
+use crate::policy::promotion::{CommitHints, UnapprovedCommitAction, decide_promotion};
 use crate::policy::samples::{SampleImage, sample_policy, sample_time};
-use crate::policy::vectors::commit;
-use crate::policy::{Expected, Purpose};
+use crate::policy::vectors::sample_commit;
+use crate::policy::{ReleaseExpectations, VerdictPurpose};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Vectors {
+struct PromotionVectors {
     rules: BTreeMap<String, String>,
-    case: Vec<Case>,
+    case: Vec<PromotionCase>,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, default)]
-struct Case {
+struct PromotionCase {
     why: String,
     rules: String,
     withdrawn: Option<char>,
@@ -35,7 +35,7 @@ struct Case {
 
 #[test]
 fn every_promotion_has_the_expected_plan() {
-    let vectors: Vectors =
+    let vectors: PromotionVectors =
         toml::from_str(include_str!("../../../../../tests/vectors/promotions.toml")).unwrap();
     let mut failures = Vec::new();
     for case in &vectors.case {
@@ -51,51 +51,63 @@ fn every_promotion_has_the_expected_plan() {
 }
 
 /// The result of a case, and the step of each tag.
-fn plan_case(case: &Case, rules: &str) -> (String, BTreeMap<String, String>) {
+fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, String>) {
     let withdrawal = case.withdrawn.map(|digit| {
-        let (commit, config) = (commit(digit), Digest::of(b"another build"));
+        let (commit, config) = (sample_commit(digit), Digest::of(b"another build"));
         format!("[[image.withdrawn]]\nconfigs = [\"{config}\"]\ncommit = \"{commit}\"\nreason = \"bad\"\n")
     });
     let policy = sample_policy(&format!("{rules}\n{}", withdrawal.unwrap_or_default()), "");
     let image = |name: &str| SampleImage::new(name, &case.images[name]);
     let has_option = |option: &str| case.options.iter().any(|given| given == option);
 
-    let named: Vec<Tag> = case.tags.iter().map(|tag| tag.parse().unwrap()).collect();
-    let purpose = Purpose::Promote(named.clone());
-    let expected = Expected { purpose, commit: case.expect_commit.map(commit), ..Expected::default() };
+    let requested_tags: Vec<Tag> = case.tags.iter().map(|tag| tag.parse().unwrap()).collect();
+    let purpose = VerdictPurpose::Promote(requested_tags.clone());
+    let expected = ReleaseExpectations {
+        purpose,
+        commit: case.expect_commit.map(sample_commit),
+        ..ReleaseExpectations::default()
+    };
     let candidate_tag = case.candidate.as_ref().map(|tag| tag.parse().unwrap());
-    let hints = CommitHints { candidate_tag, checkout: case.checkout.map(commit) };
-    let unapproved = if has_option("wait") { UnapprovedCommit::Await } else { UnapprovedCommit::Ignore };
-    let verdict = decide_promotion(&image("new").question(&policy, &expected), &hints, unapproved);
+    let hints = CommitHints { candidate_tag, checked_out_commit: case.checkout.map(sample_commit) };
+    let unapproved =
+        if has_option("wait") { UnapprovedCommitAction::Await } else { UnapprovedCommitAction::Ignore };
+    let verdict = decide_promotion(&image("new").to_decision_input(&policy, &expected), &hints, unapproved);
     let Some(approval) = verdict.approval() else {
-        let result = if verdict.is_within_reach() { "waits" } else { verdict.outcome.as_str() };
+        let result = if verdict.can_still_reach_quorum() { "waits" } else { verdict.outcome.as_str() };
         return (result.to_owned(), BTreeMap::new());
     };
 
     let read_tag = |tag: &Tag| {
         let before = match case.now.get(tag.as_str()).map(String::as_str) {
-            None => Before::Absent,
-            Some("new") => Before::Same,
+            None => CurrentTagTarget::Absent,
+            Some("new") => CurrentTagTarget::Same,
             Some(name) => {
                 let SampleImage { candidate, evidence } = image(name);
-                Before::find(&policy, &candidate, &evidence, sample_time(), tag).0
+                CurrentTagTarget::judge_tagged_image(&policy, &candidate, &evidence, sample_time(), tag).0
             }
         };
-        CurrentTag { tag: tag.clone(), kind: policy.images()[0].tag(tag).unwrap(), before }
+        CurrentTag {
+            tag: tag.clone(),
+            kind: policy.image_rules()[0].find_tag_kind(tag).unwrap(),
+            target: before,
+        }
     };
     let current: Vec<_> =
-        if named.is_empty() { approval.tags() } else { named.clone() }.iter().map(read_tag).collect();
-    let options = TagOptions {
-        are_tags_named: !named.is_empty(),
+        if requested_tags.is_empty() { approval.release_tags() } else { requested_tags.clone() }
+            .iter()
+            .map(read_tag)
+            .collect();
+    let options = TagMoveOptions {
+        are_tags_named: !requested_tags.is_empty(),
         allow_rollback: has_option("rollback"),
-        adopt: Vec::from_iter(has_option("adopt").then(|| image("old").candidate.digest())),
-        ..TagOptions::default()
+        adopted_digests: Vec::from_iter(has_option("adopt").then(|| image("old").candidate.digest())),
+        ..TagMoveOptions::default()
     };
     let search = |CurrentTag { tag, .. }: &CurrentTag| match case.newer.get(tag.as_str()).map(String::as_str)
     {
-        None => Some((tag.clone(), SearchResult::NoNewerRelease)),
+        None => Some((tag.clone(), NewerReleaseResult::NoNewerRelease)),
         Some("unknown") => None,
-        Some(newer) => Some((tag.clone(), SearchResult::NewerRelease(newer.parse().unwrap()))),
+        Some(newer) => Some((tag.clone(), NewerReleaseResult::NewerRelease(newer.parse().unwrap()))),
     };
     let plan = plan_tags(approval, &current, &current.iter().filter_map(search).collect(), &options);
     let steps =
@@ -110,7 +122,7 @@ fn describe_step(step: &TagStep) -> String {
         TagStep::Write(how) => format!("{how:?}").to_lowercase(),
         TagStep::WriteNewer(how, newer) => format!("{how:?} with {newer}").to_lowercase(),
         TagStep::Skip(refusal) => format!("skip {}", refusal.reason),
-        TagStep::Unsettled => "unsettled".to_owned(),
+        TagStep::SearchIncomplete => "unsettled".to_owned(),
         TagStep::Refuse(refusal) => format!("refuse {}", refusal.reason),
     }
 }

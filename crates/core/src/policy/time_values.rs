@@ -7,14 +7,14 @@ use toml::Value;
 /// A date and time with its offset from UTC, as TOML writes it, or in quotes.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(try_from = "Value")]
-pub(crate) struct Moment(pub(crate) Timestamp);
+pub(crate) struct PolicyTimestamp(pub(crate) Timestamp);
 
 /// A duration: a whole number above 0 and one of `s`, `m`, `h`, `d`, `w`. A day has 24 hours.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(try_from = "String")]
-pub(crate) struct Age(pub(crate) SignedDuration);
+pub(crate) struct PolicyDuration(pub(crate) SignedDuration);
 
-impl TryFrom<Value> for Moment {
+impl TryFrom<Value> for PolicyTimestamp {
     type Error = String;
 
     fn try_from(value: Value) -> Result<Self, String> {
@@ -25,11 +25,11 @@ impl TryFrom<Value> for Moment {
     }
 }
 
-impl TryFrom<String> for Age {
+impl TryFrom<String> for PolicyDuration {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        let unit = match text.bytes().last() {
+        let unit_seconds = match text.bytes().last() {
             Some(b's') => 1,
             Some(b'm') => 60,
             Some(b'h') => 3_600,
@@ -38,8 +38,9 @@ impl TryFrom<String> for Age {
             _ => 0,
         };
         let number = text.get(..text.len().saturating_sub(1)).unwrap_or_default();
-        let digits = !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit());
-        let seconds = number.parse::<i64>().ok().filter(|_| digits).and_then(|n| n.checked_mul(unit));
+        let has_only_digits = !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit());
+        let seconds =
+            number.parse::<i64>().ok().filter(|_| has_only_digits).and_then(|n| n.checked_mul(unit_seconds));
         match seconds {
             Some(seconds @ 1..) => Ok(Self(SignedDuration::from_secs(seconds))),
             _ => Err(format!("`{text}` is not a duration above 0, such as 12h, 7d or 4w")),
@@ -55,7 +56,7 @@ mod tests {
     fn moments_may_have_quotes_and_need_an_offset() {
         #[derive(Deserialize)]
         struct WithUntil {
-            until: Moment,
+            until: PolicyTimestamp,
         }
         let until =
             |text: &str| toml::from_str::<WithUntil>(&format!("until = {text}")).map(|file| file.until.0);
@@ -74,7 +75,7 @@ mod tests {
 
     #[test]
     fn durations_have_one_unit() {
-        let seconds = |text: &str| Age::try_from(text.to_owned()).map(|age| age.0.as_secs());
+        let seconds = |text: &str| PolicyDuration::try_from(text.to_owned()).map(|age| age.0.as_secs());
         assert_eq!(seconds("90s"), Ok(90));
         assert_eq!(seconds("7d"), Ok(7 * 24 * 3_600));
         assert_eq!(seconds("2w"), Ok(14 * 24 * 3_600));
