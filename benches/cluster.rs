@@ -16,7 +16,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use hyper::{Method, StatusCode};
-use quorate::attestation::Trust;
+use quorate::attestation::SigstoreTrust;
 use quorate::edge::kept::Folder;
 use quorate::edge::registry::{Options, Registry};
 use quorate::edge::server::Asked;
@@ -88,7 +88,7 @@ fn known(env: &TestEnv, image: &str) {
     runtime.block_on(async {
         let path = env.path("quorate.toml");
         let policy = quorate::edge::files::policy(&path).unwrap();
-        let trust = Trust::from_json(&fs::read(env.path("root.json")).unwrap()).unwrap();
+        let trust = SigstoreTrust::from_json(&fs::read(env.path("root.json")).unwrap()).unwrap();
         let trusts = [("default".to_owned(), trust)].into_iter().collect();
         let rules = Rules { policy, cluster: None, trusts, evidence_from: Vec::new() };
         let folder = Folder::open(&env.path("known")).unwrap();

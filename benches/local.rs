@@ -14,9 +14,10 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use quorate::attestation::provider::RING;
-use quorate::attestation::verify::verify;
+use quorate::attestation::verify::verify_attestation;
 use quorate::attestation::{
-    Build, Bundle, Claim, Content, MaySign, PublicKey, Remarks, Statement, Transparency, Trust, envelope,
+    AcceptedSigner, BuildContent, BuildPredicate, BuildRemarks, Bundle, PublicKey, SigstoreTrust, Statement,
+    StatementClaim, TransparencyRequirement, envelope,
 };
 use quorate::edge::image::tree::nar_hash;
 use quorate::edge::sigstore::signer::KeyPair;
@@ -95,9 +96,9 @@ fn bundle() {
     let read = |name: &str| std::fs::read(fuzz.join(name)).unwrap();
     let bytes = read("seeds/bundle/genuine.json");
     let key = PublicKey::from_pem(&String::from_utf8(read("data/builder.pub")).unwrap()).unwrap();
-    let key = MaySign::Key(key);
-    let trust = Trust::from_json(&read("data/trusted_root.json")).unwrap();
-    let whole = || verify(&Bundle::parse(&bytes).unwrap(), [(&key, &trust)]).unwrap();
+    let key = AcceptedSigner::Key(key);
+    let trust = SigstoreTrust::from_json(&read("data/trusted_root.json")).unwrap();
+    let whole = || verify_attestation(&Bundle::parse(&bytes).unwrap(), [(&key, &trust)]).unwrap();
 
     *WITNESS.0.lock().unwrap() = Some(Vec::new());
     whole();
@@ -108,7 +109,7 @@ fn bundle() {
         }
     };
     let parsed = Bundle::parse(&bytes).unwrap();
-    let verified = || drop(black_box(verify(&parsed, [(&key, &trust)]).unwrap()));
+    let verified = || drop(black_box(verify_attestation(&parsed, [(&key, &trust)]).unwrap()));
     row(&format!("one vote in memory, verified; its {} signatures", checks.len()), 200, verified, alone);
     row("the same, parsed first", 200, || drop(black_box(whole())), alone);
 }
@@ -168,30 +169,42 @@ fn decision(votes: u32) {
     let policy = Policy::parse(&policy, |_| Err("inline".to_owned())).unwrap();
     let root =
         std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/data/trusted_root.json")).unwrap();
-    let trust = Trust::new(&root, Transparency::None).unwrap();
+    let trust = SigstoreTrust::new(&root, TransparencyRequirement::None).unwrap();
     let statement = |n: u32| Statement {
         name: repository.clone(),
         subject: manifest.digest(),
-        claim: Claim::Build,
-        build: Build {
+        claim: StatementClaim::Build,
+        build: BuildPredicate {
             commit: "a".repeat(40).parse().unwrap(),
             system: "x86_64-linux".parse().unwrap(),
-            content: Content { nar_hash: NarHash::from_bytes([1; 32]), config_digest: Digest::of(config) },
+            content: BuildContent {
+                nar_hash: NarHash::from_bytes([1; 32]),
+                config_digest: Digest::of(config),
+            },
             builder: format!("b{}", n % BUILDERS),
             sequence: 1,
             source_uri: None,
             // Each run is another statement.
             git_ref: Some(format!("refs/heads/run-{n}")),
             target: None,
-            remarks: Remarks::default(),
+            remarks: BuildRemarks::default(),
         },
     };
     let attestations = (0..votes).map(|n| {
         let (key, payload) = (&keys[(n % BUILDERS) as usize], statement(n).to_payload().unwrap());
-        let signature = key.sign(&envelope::pae(&payload)).unwrap();
-        let bundle = Bundle::keyed(envelope::seal(payload, signature), key.public(), vec![], vec![]);
-        let may_sign = MaySign::Key(key.public().clone());
-        verify(&Bundle::parse(bundle.to_json().unwrap().as_bytes()).unwrap(), [(&may_sign, &trust)]).unwrap()
+        let signature = key.sign(&envelope::pre_auth_encoding(&payload)).unwrap();
+        let bundle = Bundle::from_key_signature(
+            envelope::build_envelope(payload, signature),
+            key.public(),
+            vec![],
+            vec![],
+        );
+        let may_sign = AcceptedSigner::Key(key.public().clone());
+        verify_attestation(
+            &Bundle::parse(bundle.to_json().unwrap().as_bytes()).unwrap(),
+            [(&may_sign, &trust)],
+        )
+        .unwrap()
     });
     let evidence = ImageEvidence { attestations: attestations.collect(), ..ImageEvidence::default() };
     let now = jiff::Timestamp::now();

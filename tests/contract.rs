@@ -286,7 +286,7 @@ fn counted(tools: &Path) {
             let pkcs8 = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, &random).unwrap();
             let pair =
                 EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, pkcs8.as_ref(), &random).unwrap();
-            let public = PublicKey::from_point(pair.public_key().as_ref()).unwrap();
+            let public = PublicKey::from_p256_point(pair.public_key().as_ref()).unwrap();
             (pair, public)
         })
         .collect();

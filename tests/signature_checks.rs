@@ -10,8 +10,8 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate::attestation::provider::RING;
-use quorate::attestation::verify::verify;
-use quorate::attestation::{Bundle, MaySign, PublicKey, Trust};
+use quorate::attestation::verify::verify_attestation;
+use quorate::attestation::{AcceptedSigner, Bundle, PublicKey, SigstoreTrust};
 use quorate::reason::Reason;
 use serde_json::{Value, json};
 use sigstore_crypto::{CryptoProvider, HashContext, Result, SigningScheme};
@@ -56,7 +56,8 @@ fn entries_and_timestamps_add_and_do_not_multiply() {
     let read = |name: &str| fs::read(fuzz.join(name)).unwrap();
     let genuine: Value = serde_json::from_slice(&read("seeds/bundle/genuine.json")).unwrap();
     let key = PublicKey::from_pem(&String::from_utf8(read("data/builder.pub")).unwrap()).unwrap();
-    let (key, trust) = (MaySign::Key(key), Trust::from_json(&read("data/trusted_root.json")).unwrap());
+    let (key, trust) =
+        (AcceptedSigner::Key(key), SigstoreTrust::from_json(&read("data/trusted_root.json")).unwrap());
 
     let sized = |entries: usize, stamps: usize| {
         let mut bundle = genuine.clone();
@@ -69,7 +70,7 @@ fn entries_and_timestamps_add_and_do_not_multiply() {
     let checks = |bundle: &Value, expected: Option<Reason>| {
         CHECKED.set(0);
         let bundle = Bundle::parse(&serde_json::to_vec(bundle).unwrap()).unwrap();
-        let judged = verify(&bundle, [(&key, &trust)]);
+        let judged = verify_attestation(&bundle, [(&key, &trust)]);
         assert_eq!(judged.err().map(|rejection| rejection.reason), expected);
         CHECKED.get()
     };

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use futures_util::{StreamExt as _, stream};
-use quorate::attestation::{Build, Bundle, Claim, Content, Remarks, Statement, envelope};
+use quorate::attestation::{
+    BuildContent, BuildPredicate, BuildRemarks, Bundle, Statement, StatementClaim, envelope,
+};
 use quorate::edge::registry::Registry;
 use quorate::edge::sigstore::signer::KeyPair;
 use quorate::nix::NarHash;
@@ -94,22 +96,27 @@ impl Voters {
         let statement = Statement {
             name: self.repository.clone(),
             subject: child.digest,
-            claim: Claim::Build,
-            build: Build {
+            claim: StatementClaim::Build,
+            build: BuildPredicate {
                 commit: COMMIT.parse().unwrap(),
                 system,
-                content: Content { nar_hash: NarHash::from_bytes([1; 32]), config_digest: config },
+                content: BuildContent { nar_hash: NarHash::from_bytes([1; 32]), config_digest: config },
                 builder: builder.clone(),
                 sequence: u64::from(number),
                 source_uri: None,
                 git_ref: None,
                 target: None,
-                remarks: Remarks::default(),
+                remarks: BuildRemarks::default(),
             },
         };
         let payload = statement.to_payload().unwrap();
-        let signature = key.sign(&envelope::pae(&payload)).unwrap();
-        let bundle = Bundle::keyed(envelope::seal(payload, signature), key.public(), vec![], vec![]);
+        let signature = key.sign(&envelope::pre_auth_encoding(&payload)).unwrap();
+        let bundle = Bundle::from_key_signature(
+            envelope::build_envelope(payload, signature),
+            key.public(),
+            vec![],
+            vec![],
+        );
         let (bundle, slot) = (bundle.to_json().unwrap(), builder.parse().unwrap());
         let (child, none) = (Descriptor { platform: None, ..child.clone() }, BTreeMap::new());
         registry.attach(true, &self.repository, &child, &slot, bundle.as_bytes(), none).await.unwrap();

@@ -57,7 +57,7 @@ impl LogCache {
         anchor: &ReleaseLogRule,
         limits: Limits,
     ) -> Result<Arc<Log>, LogProblem> {
-        let cached = lock(&self.0).entry(anchor.key().line()).or_default().clone();
+        let cached = lock(&self.0).entry(anchor.key().to_verifier_key()).or_default().clone();
         let (old, read) = {
             let mut cached_now = lock(&cached);
             let old = cached_now.log.clone().filter(|(_, at)| at.elapsed() < limits.max_age_in_outage);
@@ -241,7 +241,7 @@ mod tests {
         ] {
             let logs = LogCache::default();
             let known = Cached { log: Some((Arc::default(), Instant::now())), ..Cached::default() };
-            lock(&logs.0).insert(anchor.key().line(), Arc::new(Mutex::new(known)));
+            lock(&logs.0).insert(anchor.key().to_verifier_key(), Arc::new(Mutex::new(known)));
             bed.fault(fault.clone());
             // The first answer has no influence on the second.
             for _ in 0..2 {

@@ -1,6 +1,6 @@
 //! The settings of a cluster, which the webhook and nodes share.
 
-use crate::attestation::Trusts;
+use crate::attestation::NamedTrusts;
 use crate::cluster::Cluster;
 use crate::oci::Repository;
 use crate::policy::Policy;
@@ -13,7 +13,7 @@ pub struct Rules {
     /// The `cluster.toml`, if there is one.
     pub cluster: Option<Cluster>,
     /// The trusted roots of the policy.
-    pub trusts: Trusts,
+    pub trusts: NamedTrusts,
     /// Repositories in which votes are read, too.
     pub evidence_from: Vec<Repository>,
 }

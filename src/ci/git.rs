@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
 
 /// A `git` process that takes longer is killed.
@@ -23,7 +23,7 @@ const LIST_CHANGES: [&str; 4] =
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Checkout {
     /// The commit that is checked out.
-    pub head: Commit,
+    pub head: CommitHash,
     /// Whether tracked files differ from the commit.
     pub changed: bool,
     /// The current branch as a full ref; `None` if no branch is checked out.
@@ -46,7 +46,9 @@ pub async fn checkout() -> Result<Option<Checkout>, String> {
         return Err(status.failure());
     }
     Ok(Some(Checkout {
-        head: head.parse().map_err(|error: crate::attestation::predicate::CommitError| error.to_string())?,
+        head: head
+            .parse()
+            .map_err(|error: crate::attestation::predicate::CommitHashError| error.to_string())?,
         changed: !status.text.is_empty(),
         git_ref: optional_line(&["symbolic-ref", "--quiet", "HEAD"]).await?,
         origin: origin().await?,
@@ -54,7 +56,7 @@ pub async fn checkout() -> Result<Option<Checkout>, String> {
 }
 
 /// The commit that is checked out in the current folder, if git reports one.
-pub(crate) async fn find_head_commit() -> Option<Commit> {
+pub(crate) async fn find_head_commit() -> Option<CommitHash> {
     line(&["rev-parse", "--verify", "HEAD^{commit}"]).await.ok()?.parse().ok()
 }
 
@@ -101,12 +103,12 @@ pub(crate) async fn published(folder: &Path) -> Option<(String, String)> {
 }
 
 /// The commit that a tag without an annotation names in another repository.
-pub(crate) async fn remote_tag(url: &str, tag: &str) -> Option<Commit> {
+pub(crate) async fn remote_tag(url: &str, tag: &str) -> Option<CommitHash> {
     line(&["ls-remote", "--", url, &format!("refs/tags/{tag}")]).await.ok()?.split('\t').next()?.parse().ok()
 }
 
 /// The only line that matches `pattern` in a file of another repository.
-pub(crate) async fn remote_line(url: &str, commit: &Commit, file: &str, pattern: &str) -> Option<String> {
+pub(crate) async fn remote_line(url: &str, commit: &CommitHash, file: &str, pattern: &str) -> Option<String> {
     let folder = tempfile::tempdir().ok()?;
     let repository = format!("--git-dir={}", folder.path().to_str()?);
     run_git(&[&repository, "init", "--quiet", "--bare"]).await.ok()?;
@@ -144,7 +146,7 @@ async fn is_in_checkout() -> Result<bool, String> {
 ///
 /// # Errors
 /// The reason as text, when `git` fails.
-pub async fn committed(commit: &Commit) -> Result<Option<u64>, String> {
+pub async fn committed(commit: &CommitHash) -> Result<Option<u64>, String> {
     let commit = format!("{commit}^{{commit}}");
     let Some(output) =
         try_run_git(&["show", "--no-patch", "--format=%ct", "--end-of-options", &commit]).await?

@@ -4,7 +4,7 @@
 //! built. Otherwise a job that rebuilds a foreign commit would record its own repository.
 
 use super::git::{self, Checkout};
-use crate::attestation::{Commit, source_uri};
+use crate::attestation::{CommitHash, to_source_uri};
 use crate::error::Error;
 use crate::text::in_line;
 
@@ -12,7 +12,7 @@ use crate::text::in_line;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Given {
     /// The commit that was built.
-    pub commit: Option<Commit>,
+    pub commit: Option<CommitHash>,
     /// The release order.
     pub sequence: Option<u64>,
     /// The repository that was built.
@@ -25,7 +25,7 @@ pub struct Given {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
     /// The commit that was built.
-    pub commit: Commit,
+    pub commit: CommitHash,
     /// The release order.
     pub sequence: u64,
     /// The repository that was built.
@@ -40,7 +40,7 @@ pub struct Origin {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Job {
     system: &'static str,
-    commit: Option<Commit>,
+    commit: Option<CommitHash>,
     source_uri: Option<String>,
     git_ref: Option<String>,
 }
@@ -114,7 +114,7 @@ pub async fn complete(given: Given, infer: bool) -> Result<Origin, Error> {
         Some(value)
     };
     let of_job = |field: fn(&Job) -> &Option<String>| job.as_ref().and_then(|job| field(job).clone());
-    let origin = checkout.as_ref().and_then(|c| c.origin.as_deref()).and_then(source_uri);
+    let origin = checkout.as_ref().and_then(|c| c.origin.as_deref()).and_then(to_source_uri);
     let source_uri = found("source", given.source_uri, of_job(|job| &job.source_uri), origin);
     let checked_out = checkout.and_then(|checkout| checkout.git_ref);
     let git_ref = found("ref", given.git_ref, of_job(|job| &job.git_ref), checked_out);
@@ -122,7 +122,7 @@ pub async fn complete(given: Given, infer: bool) -> Result<Origin, Error> {
 }
 
 /// The commit that was built. The job and the checkout must agree, and the checkout must not have changes.
-async fn agreed(job: Option<&Job>, checkout: Option<&Checkout>) -> Result<(Commit, String), Error> {
+async fn agreed(job: Option<&Job>, checkout: Option<&Checkout>) -> Result<(CommitHash, String), Error> {
     let of_job = job.and_then(|job| job.commit.as_ref().map(|commit| (commit, job.system)));
     match (of_job, checkout) {
         (Some((commit, system)), Some(checkout)) if *commit != checkout.head => Err(Error::request(format!(
@@ -202,7 +202,7 @@ fn job(variable: impl Fn(&str) -> Option<String>) -> Option<Job> {
     Some(Job {
         system,
         commit: variable(commit).and_then(|commit| commit.parse().ok()),
-        source_uri: repository.as_deref().and_then(source_uri),
+        source_uri: repository.as_deref().and_then(to_source_uri),
         git_ref: git_ref.filter(|name| name.starts_with("refs/")),
     })
 }

@@ -322,7 +322,7 @@ fn key(log: &str, file: &Path, passphrase: &str) -> Result<Finished, Error> {
     };
     let name = log.split('#').next().unwrap_or_default();
     let named = name.parse::<crate::oci::Repository>().ok().and_then(|_| LogKey::new(log, pair.public()));
-    let line = named.map(|key| key.line()).ok_or_else(|| {
+    let line = named.map(|key| key.to_verifier_key()).ok_or_else(|| {
         Error::request(format!("`{log}` is not a valid name of a log"))
             .hint("use the repository of the log, such as `ghcr.io/acme/app`")
     })?;

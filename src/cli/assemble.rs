@@ -13,7 +13,7 @@ use super::help::HelpPage;
 use super::session::{OutputFormat, Session};
 use super::timeouts;
 use super::typed::{AnyPlatform, List, members, named, plain};
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::error::{Error, Kind};
 use crate::files;
 use crate::files::build_outputs;
@@ -105,7 +105,7 @@ pub(super) struct Arguments {
     platforms: Vec<List<AnyPlatform>>,
     /// Accept only images of this commit (label or annotation `org.opencontainers.image.revision`)
     #[arg(long, value_name = "COMMIT", env = "QUORATE_ASSEMBLE_COMMIT")]
-    commit: Option<Commit>,
+    commit: Option<CommitHash>,
     /// Policy file. Its platforms are required, and its release tags are refused
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,

@@ -14,7 +14,7 @@ use super::signing::{PASSPHRASE, SigningArguments};
 use super::timeouts;
 use super::trust::TrustArguments;
 use super::typed::named;
-use crate::attestation::{MaySign, PublicKey, Trusts};
+use crate::attestation::{AcceptedSigner, NamedTrusts, PublicKey};
 use crate::ci;
 use crate::error::Error;
 use crate::files;
@@ -230,15 +230,15 @@ impl Arguments {
         self.announce(registry, store)?;
         let trusts = match &policy {
             Some(policy) => self.trust.load_for(policy, registry, session).await?,
-            None => Trusts::only(self.trust.load(registry, session).await?),
+            None => NamedTrusts::from_default_trust(self.trust.load(registry, session).await?),
         };
-        let key = key.map(MaySign::Key);
+        let key = key.map(AcceptedSigner::Key);
         let may_sign = match (&policy, &key) {
             (Some(policy), key) => policy
                 .accepted_signers(&trusts)
                 .filter(|(may, _)| key.as_ref().is_none_or(|key| *may == key))
                 .collect(),
-            (None, key) => key.iter().zip(trusts.get(Trusts::DEFAULT)).collect(),
+            (None, key) => key.iter().zip(trusts.get(NamedTrusts::DEFAULT)).collect(),
         };
         let request = Signed {
             image: self.image.clone(),

@@ -8,7 +8,7 @@ use clap::builder::BoolishValueParser;
 use jiff::Timestamp;
 
 use super::option_files::shown;
-use crate::attestation::{Build, Commit, Content, Remarks};
+use crate::attestation::{BuildContent, BuildPredicate, BuildRemarks, CommitHash};
 use crate::ci::origin::{self, Given, Origin};
 use crate::error::Error;
 use crate::files;
@@ -35,7 +35,7 @@ pub(super) struct BuildArguments {
     ///
     /// The default needs a checkout without changes, at the commit of the CI job.
     #[arg(long, value_name = "COMMIT", env = "QUORATE_COMMIT")]
-    pub(super) commit: Option<Commit>,
+    pub(super) commit: Option<CommitHash>,
     /// Order of the release [default: committer time of the commit]
     #[arg(long, value_name = "N", allow_negative_numbers = true, env = "QUORATE_SEQUENCE")]
     pub(super) sequence: Option<u64>,
@@ -129,7 +129,7 @@ struct SystemBuild<'a> {
 
 impl BuildArguments {
     /// The only build, with computed values for missing options.
-    pub(super) async fn build(&self, registry: &Registry, printer: Printer) -> Result<Build, Error> {
+    pub(super) async fn build(&self, registry: &Registry, printer: Printer) -> Result<BuildPredicate, Error> {
         let mut builds = self.builds(self.builder.as_deref(), registry, printer).await?;
         match (builds.pop(), builds.is_empty()) {
             (Some(build), true) => Ok(build),
@@ -143,7 +143,7 @@ impl BuildArguments {
         builder: Option<&str>,
         registry: &Registry,
         printer: Printer,
-    ) -> Result<Vec<Build>, Error> {
+    ) -> Result<Vec<BuildPredicate>, Error> {
         self.placed(registry, printer).await?.builds_of(builder, registry, printer).await
     }
 
@@ -175,7 +175,7 @@ impl BuildArguments {
         builder: Option<&str>,
         registry: &Registry,
         printer: Printer,
-    ) -> Result<Vec<Build>, Error> {
+    ) -> Result<Vec<BuildPredicate>, Error> {
         let systems = self.systems();
         let (Some(builder), false) = (builder, systems.is_empty()) else {
             let options = [("`--builder`", builder.is_none()), ("`--system`", systems.is_empty())];
@@ -203,8 +203,8 @@ impl BuildArguments {
         for system in systems {
             let options = self.of_system(system)?;
             let config_digest = options.config_digest(registry).await?;
-            let content = Content { config_digest, nar_hash: options.nar_hash(config_digest)? };
-            let build = Build {
+            let content = BuildContent { config_digest, nar_hash: options.nar_hash(config_digest)? };
+            let build = BuildPredicate {
                 commit: commit.clone(),
                 system,
                 content,
@@ -245,14 +245,14 @@ impl BuildArguments {
     }
 
     /// The optional fields of the vote for one system.
-    fn remarks(&self, system: System) -> Result<Remarks, Error> {
+    fn remarks(&self, system: System) -> Result<BuildRemarks, Error> {
         let digest = |path: &PathBuf| match files::read(path) {
             Ok(bytes) => Ok(Digest::of(&bytes).to_string()),
             Err(error) => Err(Error::request(format!("cannot read `{}`", shown(path))).because(error)),
         };
         let closure = self.of("--closure-manifest", &self.closure_manifest, system)?;
         let caches = |list: &String| list.split_whitespace().map(str::to_owned).collect();
-        Ok(Remarks {
+        Ok(BuildRemarks {
             built_at: self.built_at,
             flake_lock_hash: self.flake_lock.as_ref().map(digest).transpose()?,
             closure_manifest: closure.map(digest).transpose()?,

@@ -18,7 +18,7 @@ use super::session::Session;
 use super::signing::secure;
 use super::timeouts;
 use super::typed::{List, NAMES, PATHS, list_of, members, named, parse_path, time};
-use crate::attestation::Observed;
+use crate::attestation::MonitoredLog;
 use crate::error::Error;
 use crate::files;
 use crate::http::service::Service;
@@ -107,7 +107,7 @@ impl Arguments {
         let policy = self.rules.policy_at_hand(session)?;
         let registry = session.registry(timeouts::MONITOR)?;
         let trusts = self.rules.trust.load_for(&policy, &registry, session).await?;
-        let (logs, _) = trusts.logs();
+        let (logs, _) = trusts.monitored_logs();
         if logs.is_empty() {
             return Err(Error::request("the policy requires no log entries, so there is nothing to monitor")
                 .hint("use `transparency = \"rekor\"` in the policy"));
@@ -115,7 +115,7 @@ impl Arguments {
         if let Some((name, _)) =
             members(&self.log_url).iter().find(|(name, _)| logs.iter().all(|log| log.name() != name))
         {
-            let known: Vec<&str> = logs.iter().map(Observed::name).collect();
+            let known: Vec<&str> = logs.iter().map(MonitoredLog::name).collect();
             return Err(Error::request(format!("`--log-url`: the policy has no log `{name}`"))
                 .hint(format!("use one of: {}", known.join(", "))));
         }
@@ -173,11 +173,12 @@ impl Arguments {
     }
 
     /// The given checkpoints. Each must belong to a log of the policy.
-    fn checkpoints(&self, logs: &[Observed<'_>]) -> Result<Vec<String>, Error> {
+    fn checkpoints(&self, logs: &[MonitoredLog<'_>]) -> Result<Vec<String>, Error> {
         let mut all = Vec::new();
         for path in &members(&self.checkpoint) {
             for given in gossip::checkpoints(&text(path)?).map_err(|why| refused(path, &why))? {
-                let why: Vec<String> = logs.iter().filter_map(|log| log.head(&given).err()).collect();
+                let why: Vec<String> =
+                    logs.iter().filter_map(|log| log.verify_checkpoint(&given).err()).collect();
                 if why.len() == logs.len() {
                     return Err(refused(
                         path,

@@ -19,7 +19,7 @@ pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), Error> {
 
 /// The public key in a file that an option names.
 pub(super) fn public_key(path: &Path) -> Result<PublicKey, Error> {
-    PublicKey::from_text(&pem::text(read(path)?).unwrap_or_default())
+    PublicKey::from_text(&pem::decode_key_file(read(path)?).unwrap_or_default())
         .map_err(|error| Error::request(format!("`{}` is not a public key", shown(path))).because(error))
 }
 

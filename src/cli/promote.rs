@@ -19,7 +19,7 @@ use super::session::Session;
 use super::signing::{PASSPHRASE, SigningArguments};
 use super::timeouts;
 use super::typed::{List, members, named, parse_keys, time, web_address};
-use crate::attestation::{Trust, Verifier};
+use crate::attestation::{SigstoreTrust, VerifierId};
 use crate::ci::git;
 use crate::error::Error;
 use crate::http::service::Service;
@@ -98,7 +98,7 @@ pub(super) struct Arguments {
     record: bool,
     /// With `--record`: URI of the verifier in the record
     #[arg(long, value_name = "URI", env = "QUORATE_VERIFIER_ID", default_value_t)]
-    verifier_id: Verifier,
+    verifier_id: VerifierId,
     /// With `--record`: private key that signs the record. It must not be the key of a builder
     ///
     /// A file, `env:NAME`, or `program:PATH` for a signing program. Without a key, the identity of the CI job signs.
@@ -255,7 +255,7 @@ impl Arguments {
         policy: &Policy,
         services: &'a Services,
         service: &'a Service,
-        trust: &'a Trust,
+        trust: &'a SigstoreTrust,
     ) -> Result<Recording<'a>, Error> {
         let (key, passphrase) = (self.key.as_ref(), &self.key_passphrase_env);
         let hand = self.signing.hand(key, "QUORATE_PROMOTE_KEY", passphrase, services).await?;

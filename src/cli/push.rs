@@ -11,7 +11,7 @@ use super::help::HelpPage;
 use super::session::Session;
 use super::timeouts;
 use super::typed::{List, members, plain};
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::error::Error;
 use crate::files;
 use crate::image::built::Built;
@@ -57,7 +57,7 @@ pub(super) struct Arguments {
     tags: Vec<List<Tag>>,
     /// Add the tag `git-<commit>`
     #[arg(long, value_name = "COMMIT", env = "QUORATE_TAG_COMMIT")]
-    tag_commit: Option<Commit>,
+    tag_commit: Option<CommitHash>,
     /// Text before the commit in the tag
     #[arg(long, value_name = "TEXT", default_value = "git-", env = "QUORATE_COMMIT_PREFIX")]
     commit_prefix: String,

@@ -10,7 +10,7 @@ use super::option_files::shown;
 use super::session::Session;
 use super::trust::TrustArguments;
 use super::typed::{List, NAMES, list_of, members, named};
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::error::Error;
 use crate::files;
 use crate::limits::MAX_EVIDENCE_REPOSITORIES;
@@ -48,7 +48,7 @@ pub(super) struct Judgement {
     environment: Option<String>,
     /// Accept only an image of this commit
     #[arg(long, value_name = "COMMIT", default_value = ANY, env = "QUORATE_EXPECT_COMMIT")]
-    pub(super) expect_commit: Wanted<Commit>,
+    pub(super) expect_commit: Wanted<CommitHash>,
 }
 
 /// The value of an option that requires nothing.

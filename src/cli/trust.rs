@@ -9,7 +9,7 @@ use url::Url;
 
 use super::session::Session;
 use super::signing::{SigningArguments, secure};
-use crate::attestation::{Transparency, Trust, Trusts};
+use crate::attestation::{NamedTrusts, SigstoreTrust, TransparencyRequirement};
 use crate::error::Error;
 use crate::files;
 use crate::oci::Digest;
@@ -96,7 +96,7 @@ impl TrustArguments {
 
     /// These options for signing a vote: a policy may accept only Rekor v2.
     pub(super) fn for_votes_under(&self, policy: Option<&Policy>) -> Self {
-        let rule = policy.and_then(|policy| policy.trusts().get(Trusts::DEFAULT));
+        let rule = policy.and_then(|policy| policy.trusts().get(NamedTrusts::DEFAULT));
         Self { only_v2: rule.is_some_and(|rule| rule.only_v2), ..self.clone() }
     }
 
@@ -152,7 +152,7 @@ impl TrustArguments {
         policy: &Policy,
         registry: &Registry,
         session: &Session,
-    ) -> Result<Trusts, Error> {
+    ) -> Result<NamedTrusts, Error> {
         Ok(self.load_with_roots(policy, registry, session).await?.0)
     }
 
@@ -162,7 +162,7 @@ impl TrustArguments {
         policy: &Policy,
         registry: &Registry,
         session: &Session,
-    ) -> Result<(Trusts, Vec<(String, Vec<u8>)>), Error> {
+    ) -> Result<(NamedTrusts, Vec<(String, Vec<u8>)>), Error> {
         let note = |text: &str| session.note(text);
         let (mut named, mut files) = (Vec::new(), Vec::new());
         for ((name, rule), source) in policy.trusts().iter().zip(self.list_sources(policy, session)?) {
@@ -174,9 +174,9 @@ impl TrustArguments {
     }
 
     /// The trust of the options.
-    pub(super) async fn load(&self, registry: &Registry, session: &Session) -> Result<Trust, Error> {
+    pub(super) async fn load(&self, registry: &Registry, session: &Session) -> Result<SigstoreTrust, Error> {
         let note = |text: &str| session.note(text);
-        self.roots(registry).load(&self.source(session)?, Transparency::default(), note).await
+        self.roots(registry).load(&self.source(session)?, TransparencyRequirement::default(), note).await
     }
 
     /// The trust of the options, and the signing services. They come from the TUF repository unless `signing` names them.
@@ -185,7 +185,7 @@ impl TrustArguments {
         signing: &SigningArguments,
         registry: &Registry,
         session: &Session,
-    ) -> Result<(Trust, Services), Error> {
+    ) -> Result<(SigstoreTrust, Services), Error> {
         let (trust, published) = if signing.names_services() {
             (self.load(registry, session).await?, None)
         } else {

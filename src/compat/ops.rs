@@ -9,7 +9,7 @@ pub(crate) mod root {
 }
 
 pub(crate) mod pack {
-    use crate::attestation::Trusts;
+    use crate::attestation::NamedTrusts;
     use crate::error::Error;
     use crate::ops::pack::{Request, pack_image};
     use crate::policy::Policy;
@@ -24,7 +24,7 @@ pub(crate) mod pack {
     pub async fn run(
         registry: &Registry,
         policy: &Policy,
-        trusts: &Trusts,
+        trusts: &NamedTrusts,
         request: &Request,
         keep: impl FnOnce(&[u8]) -> Result<(), Error>,
     ) -> Result<Report, Error> {
@@ -33,7 +33,7 @@ pub(crate) mod pack {
 }
 
 pub(crate) mod verify {
-    use crate::attestation::Trusts;
+    use crate::attestation::NamedTrusts;
     use crate::error::Error;
     use crate::ops::log_check::Logs;
     use crate::ops::verify::{Request, verify_current};
@@ -48,7 +48,7 @@ pub(crate) mod verify {
     pub async fn run(
         registry: &Registry,
         policy: &Policy,
-        trusts: &Trusts,
+        trusts: &NamedTrusts,
         request: &Request,
     ) -> Result<Verified, Error> {
         verify_current(registry, policy, trusts, request, &Logs::default()).await

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use tempfile::NamedTempFile;
 
-use crate::attestation::{Rejection, bundle};
+use crate::attestation::{BundleRejection, bundle};
 use crate::cluster::{Cluster, Mode};
 use crate::error::Error;
 use crate::limits::{MAX_VOTE_FILES, MAX_VOTE_FILES_BYTES};
@@ -132,7 +132,7 @@ fn parsed(path: &Path, more: &str, mut seen: impl FnMut(&str, &[u8])) -> Result<
 fn policy_hint(message: &str) -> &'static str {
     if message.contains("invalid type: map, expected a sequence") {
         "a table that can be repeated has two brackets: `[[image]]`, `[[builder]]`, `[[image.tag]]`"
-    } else if message.contains("expected struct FileKey") {
+    } else if message.contains("expected struct RawBuilderKey") {
         "`keys` is a list of tables, such as `keys = [{ key = \"a.pub\" }]`; for one key, use `key = \"a.pub\"`"
     } else {
         "correct the policy, then check it with `quorate policy check`"
@@ -173,7 +173,7 @@ pub struct Bundles {
     /// The content of the bundles. Nothing in it is verified.
     pub bundles: Vec<Arc<[u8]>>,
     /// Files that are larger than a bundle may be.
-    pub skipped: Vec<Rejection>,
+    pub skipped: Vec<BundleRejection>,
 }
 
 /// Reads bundles from files, and from all `.json` files of folders.
@@ -201,7 +201,7 @@ pub fn bundles(paths: &[PathBuf]) -> Result<Bundles, Error> {
         let bytes = read(&file).map_err(|error| cannot(&file, error))?;
         if bytes.len() > bundle::MAX_BYTES {
             let why = format!("`{}` has {} bytes", file.display(), bytes.len());
-            found.skipped.push(Rejection::of_bytes(&bytes, (Reason::BundleTooLarge, why)));
+            found.skipped.push(BundleRejection::from_unreadable_bytes(&bytes, (Reason::BundleTooLarge, why)));
             continue;
         }
         bytes_read += bytes.len();

@@ -15,7 +15,7 @@ use super::log_check::{LogProblem, Logs, Online, check_logs, names, read, read_p
 use super::log_writer::{LogWriteError, WitnessConflict, Writer, index_of};
 use crate::anchor::log::{Held, Log, proven, seen};
 use crate::anchor::{Names, Release};
-use crate::attestation::Trusts;
+use crate::attestation::NamedTrusts;
 use crate::clock;
 use crate::error::{Error, Kind};
 use crate::oci::media_type::LOG_PROOF;
@@ -49,7 +49,7 @@ struct Written {
 
 impl Anchoring {
     fn key(&self, anchor: &ReleaseLogRule) -> Option<&KeyPair> {
-        self.keys.iter().find(|pair| Some(pair.public()) == anchor.key().key().ed25519())
+        self.keys.iter().find(|pair| Some(pair.public()) == anchor.key().key().as_ed25519())
     }
 
     /// Whether a key for one of these logs was given.
@@ -342,7 +342,7 @@ async fn attach(
 pub async fn submit(
     registry: &Registry,
     policy: &Policy,
-    trusts: &Trusts,
+    trusts: &NamedTrusts,
     (image, evidence_from): (&Reference, &[Repository]),
     anchoring: &Anchoring,
 ) -> Result<(Verdict, Report), Error> {
@@ -458,7 +458,7 @@ fn shown(policy: &Policy, anchor: &ReleaseLogRule, log: &Log) -> Shown {
     };
     let head = log.last();
     let witnesses = anchor.log.witnesses().iter().map(|known| {
-        let at = head.and_then(|head| known.witness.seen(head.checkpoint()));
+        let at = head.and_then(|head| known.witness.cosigned_at(head.checkpoint()));
         (known.witness.to_string(), at)
     });
     let seen = head.and_then(|head| seen(head, anchor).ok());

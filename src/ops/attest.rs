@@ -10,10 +10,11 @@ use super::sign::{BundleTarget, Signing, attach, legacy};
 use crate::anchor::release::part_of;
 use crate::anchor::vote;
 use crate::attestation::bundle::Bundle;
-use crate::attestation::envelope::pae;
-use crate::attestation::verify::verify;
+use crate::attestation::envelope::pre_auth_encoding;
+use crate::attestation::verify::verify_attestation;
 use crate::attestation::{
-    Attestation, Build, Claim, Content, MaySign, PublicKey, Remarks, Sealed, Statement, Trust,
+    AcceptedSigner, Attestation, BuildContent, BuildPredicate, BuildRemarks, PublicKey, RawBundle,
+    SigstoreTrust, Statement, StatementClaim,
 };
 use crate::error::Error;
 use crate::files;
@@ -37,7 +38,7 @@ pub struct Request {
     /// An index with an image for each build, or the manifest of one platform.
     pub image: Reference,
     /// The builds, one for each system.
-    pub builds: Vec<Build>,
+    pub builds: Vec<BuildPredicate>,
     /// The repository in which votes are stored. It may differ from the repository of the image.
     pub store: Repository,
     /// The slot of the votes in registries without the referrers API.
@@ -70,7 +71,7 @@ pub struct Signed<'a> {
     /// The repository in which votes are stored. It may differ from the repository of the image.
     pub store: Repository,
     /// The accepted signers, each with its trust settings.
-    pub may_sign: Vec<(&'a MaySign, &'a Trust)>,
+    pub may_sign: Vec<(&'a AcceptedSigner, &'a SigstoreTrust)>,
     /// The policy, which names the slot of the builder.
     pub policy: Option<&'a Policy>,
     /// Replaces the slot from the policy. Without both, the slot is named after the builder.
@@ -161,7 +162,7 @@ async fn sign_and_store_vote(
     registry: &Registry,
     signing: &Signing<'_>,
     request: &Request,
-    may_sign: &MaySign,
+    may_sign: &AcceptedSigner,
     prepared: &Ready,
 ) -> Result<Report, Error> {
     let mut statement = prepared.statement.clone();
@@ -177,7 +178,7 @@ async fn sign_and_store_vote(
             .to_payload()
             .map_err(|error| Error::undecided("cannot write the statement").because(error))?,
     };
-    let digests = (Digest::of(&payload), Digest::of(&pae(&payload)));
+    let digests = (Digest::of(&payload), Digest::of(&pre_auth_encoding(&payload)));
     let finish = async {
         let signed_before = earlier_run.map(|(bundle, _)| bundle);
         let signed = signing.sign(Ok(payload), &pending, signed_before, verified).await;
@@ -216,7 +217,7 @@ async fn prepare(
     registry: &Registry,
     image: &RawManifest,
     request: &Request,
-    build: &Build,
+    build: &BuildPredicate,
     cache: &LayerCache,
 ) -> Result<Preparation, Error> {
     let repository = &request.image.repository;
@@ -232,9 +233,9 @@ async fn prepare(
     )
     .await;
     let claim = match (compared?, request.record_dissent) {
-        (None, false) => Claim::Build,
+        (None, false) => StatementClaim::Build,
         (Some(difference), false) => return Ok(Preparation::Differs(difference)),
-        (Some(_), true) => Claim::Dissent { disputes: subject.digest },
+        (Some(_), true) => StatementClaim::Dissent { disputes: subject.digest },
         (None, true) => {
             return Err(Error::request("there is nothing to dissent from: the image matches the build")
                 .hint("leave out `--record-dissent` to attest it"));
@@ -243,8 +244,8 @@ async fn prepare(
     let mut statement = Statement {
         name: repository.clone(),
         subject: match claim {
-            Claim::Build => subject.digest,
-            Claim::Dissent { .. } => build.content.config_digest,
+            StatementClaim::Build => subject.digest,
+            StatementClaim::Dissent { .. } => build.content.config_digest,
         },
         claim,
         build: build.clone(),
@@ -269,7 +270,7 @@ pub async fn attach_signed(
             .hint("fix the cause, or sign a new statement with `quorate attest`")
     };
     let bundle = Bundle::parse(&request.bundle).map_err(|(reason, detail)| refused(reason, detail))?;
-    let attestation = verify(&bundle, request.may_sign.iter().copied())
+    let attestation = verify_attestation(&bundle, request.may_sign.iter().copied())
         .map_err(|rejection| refused(rejection.reason, rejection.detail))?;
     let (statement, signer) = (attestation.statement(), attestation.signer());
     let (repository, store) = (&request.image.repository, &request.store);
@@ -286,8 +287,8 @@ pub async fn attach_signed(
     };
     let image = resolve(registry, &request.image).await?;
     let (subject, manifest) = child(registry, &request.image, &image, statement.build.system).await?;
-    if statement.manifest() != subject.digest {
-        let (about, system) = (statement.manifest(), statement.build.system);
+    if statement.manifest_digest() != subject.digest {
+        let (about, system) = (statement.manifest_digest(), statement.build.system);
         let detail =
             format!("it is for {about}, and `{}` has {} for {system}", request.image, subject.digest);
         let refused = refused(Reason::OtherManifest, detail);
@@ -300,9 +301,9 @@ pub async fn attach_signed(
     let difference =
         compare(registry, repository, &statement.build, &manifest, &LayerCache::default()).await?;
     match (difference, &statement.claim) {
-        (None, Claim::Build) | (Some(_), Claim::Dissent { .. }) => {}
-        (Some(difference), Claim::Build) => return Ok(Report::Differs(difference)),
-        (None, Claim::Dissent { .. }) => {
+        (None, StatementClaim::Build) | (Some(_), StatementClaim::Dissent { .. }) => {}
+        (Some(difference), StatementClaim::Build) => return Ok(Report::Differs(difference)),
+        (None, StatementClaim::Dissent { .. }) => {
             let detail = "it disputes an image that matches the build".to_owned();
             return Err(refused(Reason::NothingDisputed, detail)
                 .hint("sign a statement that approves the image: `quorate attest`"));
@@ -310,8 +311,8 @@ pub async fn attach_signed(
     }
     let found =
         registry.collect(store, subject.digest, std::slice::from_ref(&slot), &PREDICATE_TYPES).await?;
-    let same = MaySign::from(signer);
-    let own = request.may_sign.iter().filter(|(may_sign, _)| may_sign.is(signer));
+    let same = AcceptedSigner::from(signer);
+    let own = request.may_sign.iter().filter(|(may_sign, _)| may_sign.accepts(signer));
     let own: Vec<_> = own.map(|(_, trust)| (&same, *trust)).collect();
     let mut ready = Ready { statement: statement.clone(), subject, found };
     let agree = request.policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository));
@@ -356,7 +357,7 @@ impl Ready {
     /// attached: the image must not be approved without it.
     fn check_room(&self) -> Result<(), Error> {
         let attached = self.found.bundles.len() + self.found.skipped.len();
-        if self.statement.claim != Claim::Build || attached < MAX_ATTESTATIONS {
+        if self.statement.claim != StatementClaim::Build || attached < MAX_ATTESTATIONS {
             return Ok(());
         }
         let image = self.subject.digest;
@@ -372,7 +373,7 @@ impl Ready {
         registry: &Registry,
         store: &Repository,
         slot: &Slot,
-        signer: (&[(&MaySign, &Trust)], AgreementLevel),
+        signer: (&[(&AcceptedSigner, &SigstoreTrust)], AgreementLevel),
         warn: Option<&impl Fn(&str)>,
     ) -> Result<(), Error> {
         let Earlier::Nothing { first } = earlier(&self.found, signer, &self.statement) else { return Ok(()) };
@@ -400,19 +401,25 @@ impl Ready {
     ) -> Result<Attached, Error> {
         let has_referrers_api = self.found.by_api;
         let target = BundleTarget { repository: store, subject: &self.subject, slot, has_referrers_api };
-        attach(registry, target, bundle, attestation.statement().predicate_type(), attestation.earliest())
-            .await
+        attach(
+            registry,
+            target,
+            bundle,
+            attestation.statement().predicate_type(),
+            attestation.earliest_time(),
+        )
+        .await
     }
 }
 
 /// The attestation in a bundle, and its index in the transparency log.
 fn verified(
     bundle: &[u8],
-    signer: &MaySign,
-    trust: &Trust,
+    signer: &AcceptedSigner,
+    trust: &SigstoreTrust,
 ) -> Result<(Attestation, Option<u64>), (Reason, String)> {
     let bundle = Bundle::parse(bundle)?;
-    let attestation = verify(&bundle, [(signer, trust)]).map_err(|r| (r.reason, r.detail))?;
+    let attestation = verify_attestation(&bundle, [(signer, trust)]).map_err(|r| (r.reason, r.detail))?;
     Ok((attestation, bundle.log_index()))
 }
 
@@ -473,11 +480,11 @@ pub(super) async fn child(
 async fn compare(
     registry: &Registry,
     repository: &Repository,
-    build: &Build,
+    build: &BuildPredicate,
     manifest: &Manifest,
     cache: &LayerCache,
 ) -> Result<Option<Difference>, Error> {
-    let Content { config_digest, .. } = build.content;
+    let BuildContent { config_digest, .. } = build.content;
     let differs = |what: Mismatch, detail| {
         Ok(Some(Difference { reason: what.code(), manifest: manifest.digest(), detail, hint: what.hint() }))
     };
@@ -546,7 +553,7 @@ type SignedBefore = (sigstore_types::Bundle, Vec<u8>);
 /// from this file or from `--bundle-out`. A finished bundle has `logs` log entries.
 fn unattached(
     request: &Request,
-    may_sign: &MaySign,
+    may_sign: &AcceptedSigner,
     ready: &Ready,
     logs: usize,
 ) -> (Pending, Option<SignedBefore>) {
@@ -557,7 +564,7 @@ fn unattached(
         // A run that was killed may have attached it.
         let is_new = !ready.found.bundles.contains(&bytes);
         Bundle::parse(&bytes).ok().filter(|bundle| is_new && without_run(bundle.statement()) == expected)?;
-        let payload = Sealed::parse(&bytes).ok()?.payload().to_vec();
+        let payload = RawBundle::parse(&bytes).ok()?.payload().to_vec();
         let inner: sigstore_types::Bundle = serde_json::from_slice(&bytes).ok()?;
         Some((inner, payload))
     };
@@ -579,12 +586,12 @@ enum Earlier {
     /// An equal statement, in this bundle.
     Same(Box<Attested>, Vec<u8>),
     /// Another result of the same build.
-    Contradicts(Digest, Content),
+    Contradicts(Digest, BuildContent),
 }
 
 fn earlier(
     found: &Collected,
-    (signer, agree): (&[(&MaySign, &Trust)], AgreementLevel),
+    (signer, agree): (&[(&AcceptedSigner, &SigstoreTrust)], AgreementLevel),
     statement: &Statement,
 ) -> Earlier {
     // Parts of the result that builders need not agree on are ignored.
@@ -601,7 +608,7 @@ fn earlier(
         Earlier::Nothing { first: found.bundles.is_empty() && !found.others.iter().any(is_bundle) };
     for bytes in &found.bundles {
         let Ok(bundle) = Bundle::parse(bytes) else { continue };
-        let Ok(attestation) = verify(&bundle, signer.iter().copied()) else { continue };
+        let Ok(attestation) = verify_attestation(&bundle, signer.iter().copied()) else { continue };
         let said = attestation.statement();
         if comparable(said) == comparable(statement) {
             let same = attested(&attestation, bundle.log_index(), None);
@@ -609,20 +616,25 @@ fn earlier(
         }
         let build = |s: &Statement| {
             let mut build = s.build.clone();
-            build.remarks = Remarks::default();
+            build.remarks = BuildRemarks::default();
             build.content = now;
             (s.name.clone(), build)
         };
         if agree.compared_part(said.build.content) != agree.compared_part(now)
             && build(said) == build(statement)
         {
-            contradicts = Earlier::Contradicts(attestation.bundle(), said.build.content);
+            contradicts = Earlier::Contradicts(attestation.bundle_digest(), said.build.content);
         }
     }
     contradicts
 }
 
-fn contradiction(statement: &Statement, manifest: Digest, bundle: Digest, before: Content) -> Difference {
+fn contradiction(
+    statement: &Statement,
+    manifest: Digest,
+    bundle: Digest,
+    before: BuildContent,
+) -> Difference {
     let now = statement.build.content;
     Difference {
         reason: Mismatch::Equivocation.code(),
@@ -640,11 +652,11 @@ fn attested(attestation: &Attestation, log_index: Option<u64>, attached: Option<
     Attested {
         statement: attestation.statement().clone(),
         signer: attestation.signer().clone(),
-        payload: attestation.payload(),
-        message: attestation.message(),
-        bundle: attestation.bundle(),
+        payload: attestation.payload_digest(),
+        message: attestation.message_digest(),
+        bundle: attestation.bundle_digest(),
         log_index,
-        time: attestation.earliest(),
+        time: attestation.earliest_time(),
         attached,
     }
 }

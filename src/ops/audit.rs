@@ -8,7 +8,7 @@ use futures_util::stream::{self, StreamExt as _};
 use super::answer::{failed, judged, unjudged};
 use super::parent_index::{is_part, parent_indexes};
 use super::verify::{self, several};
-use crate::attestation::Trusts;
+use crate::attestation::NamedTrusts;
 use crate::clock;
 use crate::cluster::{Answer, Cluster, Running, Standing, Use, Workload, standing};
 use crate::error::{Error, Kind};
@@ -31,7 +31,7 @@ pub struct Rules<'a> {
     /// The `cluster.toml`, if there is one.
     pub cluster: Option<&'a Cluster>,
     /// The trusted roots of the policy.
-    pub trusts: &'a Trusts,
+    pub trusts: &'a NamedTrusts,
 }
 
 /// An image to check: its name in an object, and the running image if there is one.

@@ -7,8 +7,8 @@ use futures_util::future::{join_all, try_join_all};
 
 use super::context::Context;
 use super::gather::{Proof, prove};
-use crate::attestation::envelope::pae;
-use crate::attestation::{Bundle, Provenance, Sealed};
+use crate::attestation::envelope::pre_auth_encoding;
+use crate::attestation::{Bundle, Provenance, RawBundle};
 use crate::clock;
 use crate::error::Error;
 use crate::limits::MAX_CHILDREN;
@@ -174,16 +174,19 @@ fn match_bundles(
 ) {
     let evidence = LazyCell::new(|| verified(context, bundles));
     for bytes in bundles {
-        let Ok(sealed) = Sealed::parse(bytes) else { continue };
+        let Ok(sealed) = RawBundle::parse(bytes) else { continue };
         let payload = sealed.payload();
-        let names = [Signed::Message(Digest::of(&pae(payload))), Signed::Statement(Digest::of(payload))];
+        let names = [
+            Signed::Message(Digest::of(&pre_auth_encoding(payload))),
+            Signed::Statement(Digest::of(payload)),
+        ];
         let Some(builder) = open.iter().find(|open| names.contains(&open.signed)).map(|open| &open.builder)
         else {
             continue;
         };
         let statement = statement_in(bytes, payload, context.policy);
         let about = match &statement {
-            Some(AnyStatement::Build(statement)) => statement.manifest(),
+            Some(AnyStatement::Build(statement)) => statement.manifest_digest(),
             Some(AnyStatement::Other(provenance)) => provenance.manifest,
             None => image,
         };

@@ -8,7 +8,7 @@ use futures_util::future::{join_all, try_join, try_join_all};
 use quorate_core::unread_votes::{self, UnreadVotes};
 
 use super::gather::{Gathered, assess, children, content, predicate_types, withheld};
-use crate::attestation::{Rejection, Trusts};
+use crate::attestation::{BundleRejection, NamedTrusts};
 use crate::clock;
 use crate::error::Error;
 use crate::oci::pack::Parts;
@@ -24,7 +24,7 @@ const ORIGIN_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct Context<'a> {
     pub(crate) registry: Registry,
     pub(crate) policy: &'a Policy,
-    pub(crate) trusts: &'a Trusts,
+    pub(crate) trusts: &'a NamedTrusts,
     /// Further repositories from which votes are read.
     pub(crate) evidence_from: &'a [Repository],
     vote_tags: ReadVoteTags,
@@ -70,7 +70,7 @@ impl<'a> Context<'a> {
     pub(crate) fn new(
         registry: &Registry,
         policy: &'a Policy,
-        trusts: &'a Trusts,
+        trusts: &'a NamedTrusts,
         evidence_from: &'a [Repository],
     ) -> Self {
         let vote_tags = ReadVoteTags::IfVotesAreMissing;
@@ -130,7 +130,7 @@ impl<'a> Context<'a> {
         &self,
         location: Location<'_>,
         image: RawManifest,
-    ) -> Result<(Parts, Vec<Rejection>), Error> {
+    ) -> Result<(Parts, Vec<BundleRejection>), Error> {
         let mut parts = Parts::of(&image.media_type, image.bytes);
         let children = children(&parts, self.policy, location.judged_as);
         let store = Store::Repository(location.stored_in.clone());
@@ -166,7 +166,7 @@ impl<'a> Context<'a> {
         &self,
         location: Location<'_>,
         parts: &mut Parts,
-        skipped: &[Rejection],
+        skipped: &[BundleRejection],
         kept: BTreeMap<Digest, Arc<[u8]>>,
         expected: &ReleaseExpectations,
     ) -> Result<Judged, Error> {
@@ -207,7 +207,7 @@ impl<'a> Context<'a> {
         &self,
         location: Location<'_>,
         parts: &Parts,
-        skipped: &[Rejection],
+        skipped: &[BundleRejection],
         expected: &ReleaseExpectations,
     ) -> Judged {
         let gathered = assess(location.judged_as, parts, skipped.to_vec(), self.policy, self.trusts);
@@ -220,7 +220,7 @@ impl<'a> Context<'a> {
         &self,
         location: Location<'_>,
         parts: &mut Parts,
-        skipped: &[Rejection],
+        skipped: &[BundleRejection],
         expected: &ReleaseExpectations,
     ) -> Result<Judged, Error> {
         if let Some(error) = withheld(self.policy, location.judged_as, skipped) {
@@ -341,8 +341,8 @@ fn lacks_votes(verdict: &Verdict) -> bool {
 }
 
 /// Attached artifacts that cannot be votes, as a verdict lists them.
-fn to_rejections(skipped: Vec<Skipped>, manifest: Option<Digest>) -> impl Iterator<Item = Rejection> {
-    skipped.into_iter().map(move |Skipped { digest, reason, detail }| Rejection {
+fn to_rejections(skipped: Vec<Skipped>, manifest: Option<Digest>) -> impl Iterator<Item = BundleRejection> {
+    skipped.into_iter().map(move |Skipped { digest, reason, detail }| BundleRejection {
         bundle: digest,
         reason,
         detail,

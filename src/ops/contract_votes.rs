@@ -10,7 +10,7 @@ use crate::anchor::check::{LogProblem, names};
 use crate::anchor::contract::{self, Creation, Proven};
 use crate::anchor::release::part_of;
 use crate::anchor::{Names, Release, vote};
-use crate::attestation::{PublicKey, Signer, Trusts};
+use crate::attestation::{NamedTrusts, PublicKey, Signer};
 use crate::error::Error;
 use crate::ethereum::{Settled, operators, shown};
 use crate::http::service::Service;
@@ -141,7 +141,7 @@ pub struct Call {
 pub async fn calls(
     registry: &Registry,
     policy: &Policy,
-    trusts: &Trusts,
+    trusts: &NamedTrusts,
     (image, evidence_from): (&Reference, &[Repository]),
 ) -> Result<(Verdict, Vec<Call>), Error> {
     let repository = &image.repository;
@@ -259,7 +259,7 @@ fn votes(policy: &Policy, verdict: &Verdict, gathered: &Gathered) -> BTreeMap<Di
 pub fn creation(policy: &Policy, quorum: usize) -> Result<(Creation, Vec<String>), Error> {
     let (mut keys, mut without): (Vec<(&str, &PublicKey)>, Vec<String>) = Default::default();
     for builder in policy.builders() {
-        let own = builder.unrevoked_keys().filter(|key| key.p256().is_some());
+        let own = builder.unrevoked_keys().filter(|key| key.p256_coordinates().is_some());
         let before = keys.len();
         keys.extend(own.map(|key| (builder.operator.as_str(), key)));
         if keys.len() == before {

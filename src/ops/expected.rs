@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::error::Error;
 use crate::oci::Repository;
 use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, Verdict, VerdictPurpose};
@@ -13,7 +13,7 @@ pub(crate) fn expected(
     policy: &Policy,
     repository: &Repository,
     raised: Option<&RequiredQuorum>,
-    commit: Option<Commit>,
+    commit: Option<CommitHash>,
     purpose: VerdictPurpose,
 ) -> Result<ReleaseExpectations, Error> {
     let quorum = raised.map(|bar| bar.quorum);

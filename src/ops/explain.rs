@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::difference::{ComparedImage, Comparison, Layers, unknown};
-use crate::attestation::Claim;
+use crate::attestation::StatementClaim;
 use crate::error::Error;
 use crate::image::contents;
 use crate::oci::difference::{Cause, Difference};
@@ -88,7 +88,7 @@ fn other_results<'a>(
             continue;
         }
         let theirs = statement.build.content.config_digest;
-        let approved = (statement.claim == Claim::Build).then_some(statement.subject);
+        let approved = (statement.claim == StatementClaim::Build).then_some(statement.subject);
         let manifest = approved.filter(|manifest| Some(*manifest) != row.digest);
         let agreed = row.cells.iter().find(|cell| cell.status == crate::policy::VoteStatus::Counted);
         let is_other_path = agreed

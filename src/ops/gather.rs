@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use futures_util::future::try_join_all;
 pub(crate) use quorate_core::gather::{Gathered, Proof, Proven, assess, children, prove};
 
-use crate::attestation::Rejection;
+use crate::attestation::BundleRejection;
 use crate::attestation::predicate::{BUILD_V1, DISSENT_V1};
 use crate::error::Error;
 use crate::image::images::{self, absent};
@@ -24,7 +24,7 @@ pub(crate) async fn resolve(registry: &Registry, reference: &Reference) -> Resul
 }
 
 /// The error if the policy requires the votes of all builders, and the registry lists a bundle but does not return it.
-pub(crate) fn withheld(policy: &Policy, place: &Repository, skipped: &[Rejection]) -> Option<Error> {
+pub(crate) fn withheld(policy: &Policy, place: &Repository, skipped: &[BundleRejection]) -> Option<Error> {
     if !policy.rules_for_repository(place).iter().any(|rule| rule.hear_all) {
         return None;
     }

@@ -6,7 +6,7 @@ use futures_util::future::{try_join, try_join_all, try_join3};
 use tokio::sync::OnceCell;
 
 use super::gather::{PREDICATE_TYPES, predicate_types, prove, resolve};
-use crate::attestation::{Bundle, Rejection, Trusts};
+use crate::attestation::{Bundle, BundleRejection, NamedTrusts};
 use crate::error::Error;
 use crate::limits::MAX_CHILDREN;
 use crate::oci::attachment::list_cosign_tags;
@@ -28,7 +28,7 @@ pub struct Request {
     /// Names the builders. It also names the slots of their votes in registries without the referrers API.
     pub policy: Option<Policy>,
     /// The trusted keys and authorities. Statements are verified only if there is a policy, too.
-    pub trusts: Option<Trusts>,
+    pub trusts: Option<NamedTrusts>,
 }
 
 /// Reads an image, its votes and other attached artifacts.
@@ -82,7 +82,7 @@ pub async fn run(registry: &Registry, request: &Request) -> Result<Inspected, Er
 struct Inspection<'a> {
     registry: &'a Registry,
     repository: &'a Repository,
-    judge: Option<(&'a Policy, &'a Trusts)>,
+    judge: Option<(&'a Policy, &'a NamedTrusts)>,
     /// The slots of votes, if the registry has no referrers API.
     slots: OnceCell<Vec<Slot>>,
 }
@@ -234,7 +234,7 @@ impl Inspection<'_> {
     }
 
     fn evidence(&self, collected: Collected) -> Vec<Seen> {
-        let rejected = |rejection: Rejection, statement| Seen {
+        let rejected = |rejection: BundleRejection, statement| Seen {
             bundle: rejection.bundle,
             statement,
             standing: Standing::Rejected { reason: rejection.reason, detail: rejection.detail },
@@ -247,7 +247,7 @@ impl Inspection<'_> {
                 let statement = read.as_ref().ok().map(|bundle| bundle.statement().clone());
                 let bundle = Digest::of(bytes);
                 match (self.judge, read) {
-                    (None, Err(why)) => rejected(Rejection::of_bytes(bytes, why), None),
+                    (None, Err(why)) => rejected(BundleRejection::from_unreadable_bytes(bytes, why), None),
                     (None, Ok(_)) => Seen { bundle, statement, standing: Standing::Unverified },
                     (Some((policy, trusts)), _) => match prove(bytes, policy, trusts) {
                         Err(rejection) => rejected(*rejection, statement),

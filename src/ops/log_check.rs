@@ -254,7 +254,7 @@ impl ReleaseLogSource for Online<'_> {
     async fn log(&self, anchor: &ReleaseLogRule, _: bool) -> Result<Arc<Log>, LogProblem> {
         let cell = {
             let mut logs = self.logs.0.lock().unwrap_or_else(PoisonError::into_inner);
-            logs.entry(anchor.key().line()).or_default().clone()
+            logs.entry(anchor.key().to_verifier_key()).or_default().clone()
         };
         // The rest of the time is for the proofs that are attached to the image.
         let time = self.context.registry.time_left() / 2;

@@ -2,7 +2,7 @@
 //! index may be incomplete.
 
 use crate::attestation::signer::SanPattern;
-use crate::attestation::{Identity, MaySign, San};
+use crate::attestation::{AcceptedSigner, CertificateIdentity, SubjectAlternativeName};
 use crate::error::Error;
 use crate::monitor::entry::{self, By};
 use crate::monitor::state::EntryId;
@@ -39,13 +39,13 @@ pub(super) async fn search(
     for may_sign in policy.builders().iter().flat_map(|builder| &builder.credentials).map(|one| &one.may_sign)
     {
         let ids = match may_sign {
-            MaySign::Key(key) => reader.with_key(key).await?,
-            MaySign::Certificate(matcher) => {
+            AcceptedSigner::Key(key) => reader.with_key(key).await?,
+            AcceptedSigner::Certificate(matcher) => {
                 let name = exact(&matcher.san).ok_or_else(|| {
                     cannot(&format!("the index has no patterns, such as `{}`", matcher.san.glob().as_str()))
                 })?;
                 let ids = reader.with_name(&name).await?;
-                if ids.is_empty() && matches!(name, San::Uri(_)) && !knows_uris {
+                if ids.is_empty() && matches!(name, SubjectAlternativeName::Uri(_)) && !knows_uris {
                     knows_uris = indexes_uris(reader, shown, from).await?;
                     if !knows_uris {
                         return Err(cannot("this version of Rekor does not find the names of CI jobs"));
@@ -83,11 +83,11 @@ fn cannot(why: &str) -> Error {
 }
 
 /// The only name that a pattern matches; `None` if it matches several.
-fn exact(pattern: &SanPattern) -> Option<San> {
+fn exact(pattern: &SanPattern) -> Option<SubjectAlternativeName> {
     let text = pattern.glob().as_str();
     (!text.contains('*')).then(|| match pattern {
-        SanPattern::Email(_) => San::Email(text.to_owned()),
-        SanPattern::Uri(_) => San::Uri(text.to_owned()),
+        SanPattern::Email(_) => SubjectAlternativeName::Email(text.to_owned()),
+        SanPattern::Uri(_) => SubjectAlternativeName::Uri(text.to_owned()),
     })
 }
 
@@ -106,7 +106,9 @@ async fn indexes_uris(reader: &Reader, shown: &Shown, before: u64) -> Result<boo
             let by = entry::read(&entry).map(|(_, by)| by).unwrap_or_default();
             for certificate in by {
                 let By::Certificate(certificate) = certificate else { continue };
-                if let Ok(Identity { san: name @ San::Uri(_), .. }) = Identity::from_der(&certificate) {
+                if let Ok(CertificateIdentity { san: name @ SubjectAlternativeName::Uri(_), .. }) =
+                    CertificateIdentity::from_der(&certificate)
+                {
                     return Ok(!reader.with_name(&name).await?.is_empty());
                 }
             }

@@ -175,7 +175,7 @@ impl<'a> Writer<'a> {
     fn sign(&self, log: &Log) -> Result<Note, Error> {
         let key = self.anchor.key();
         let body = log.body(key);
-        Note::parse(&key.note(&body, &self.pair.sign(body.as_bytes())?)).ok_or_else(|| {
+        Note::parse(&key.format_signed_note(&body, &self.pair.sign(body.as_bytes())?)).ok_or_else(|| {
             Error::request(format!("the name of the log `{key}` is not valid in a checkpoint"))
         })
     }

@@ -15,8 +15,8 @@ use url::Url;
 use super::audit_signatures;
 use super::context::Context;
 use super::log_search::search;
-use crate::attestation::observed::is_frozen;
-use crate::attestation::{Head, MaySign, Observed, Trusts};
+use crate::attestation::observed::is_frozen_checkpoint;
+use crate::attestation::{AcceptedSigner, MonitoredLog, NamedTrusts, TreeHead};
 use crate::clock;
 use crate::error::Error;
 use crate::files;
@@ -81,12 +81,12 @@ pub struct Request {
 pub async fn run(
     registry: &Registry,
     policy: &Policy,
-    trusts: &Trusts,
+    trusts: &NamedTrusts,
     also: &[Repository],
     request: &Request,
 ) -> (State, Round) {
     let context = &Context::new(registry, policy, trusts, also);
-    let (observed, unknown) = context.trusts.logs();
+    let (observed, unknown) = context.trusts.monitored_logs();
     let service = Service::with_client(registry.http());
     let watch = Arc::new(Watch::new(context.policy));
     let before = request.state.clone().unwrap_or_default();
@@ -103,9 +103,9 @@ pub async fn run(
         .collect();
     let mut skipped_as_v1 = Vec::new();
     for log in &observed {
-        let is_over = log.until().is_some_and(|until| until < begun);
+        let is_over = log.valid_until().is_some_and(|until| until < begun);
         // Entries after the key's expiry do not count, and earlier entries were already read.
-        if log.until().is_some_and(|until| until < last) || is_done(log, &state) {
+        if log.valid_until().is_some_and(|until| until < last) || is_done(log, &state) {
             continue;
         }
         let shares_key = observed.iter().any(|other| other.id() == log.id() && other.name() != log.name());
@@ -115,9 +115,9 @@ pub async fn run(
             Ok(Some(read)) => logs.extend(read),
             Ok(None) => skipped_as_v1.push(log.name()),
             // The key of a new log is published before the log starts (rekor-tiles, `SHARDING.md`).
-            Err(_) if log.since().is_some_and(|since| since > begun) => {}
+            Err(_) if log.valid_from().is_some_and(|since| since > begun) => {}
             // The log was switched off.
-            Err(_) if log.until().is_some_and(|until| begun.duration_since(until) > GONE_AFTER) => {}
+            Err(_) if log.valid_until().is_some_and(|until| begun.duration_since(until) > GONE_AFTER) => {}
             Err(error) => logs.push(Log::unread(log.name(), &error)),
         }
     }
@@ -169,11 +169,12 @@ pub async fn run(
 }
 
 /// Whether a log is frozen and read to its end.
-fn is_done(log: &Observed<'_>, state: &State) -> bool {
+fn is_done(log: &MonitoredLog<'_>, state: &State) -> bool {
     let id = log.id();
-    let mut known = state.trees.iter().filter(|tree| tree.log == id && log.may_have(&tree.origin)).peekable();
+    let mut known =
+        state.trees.iter().filter(|tree| tree.log == id && log.is_possible_origin(&tree.origin)).peekable();
     let is_read = |tree: &Tree| tree.head().is_some_and(|(size, _)| size == tree.frontier.size());
-    known.peek().is_some() && known.all(|tree| is_frozen(&tree.checkpoint) && is_read(tree))
+    known.peek().is_some() && known.all(|tree| is_frozen_checkpoint(&tree.checkpoint) && is_read(tree))
 }
 
 /// Removes the signatures that are accounted for from `open`. Returns their number, and the errors of the
@@ -203,15 +204,15 @@ fn is_revoked(policy: &Policy, open: &Open) -> bool {
     let mut credentials = of.flat_map(|builder| &builder.credentials);
     credentials.any(|known| {
         let revoked = match known.may_sign {
-            MaySign::Key(_) => known.revoked == Revocation::Compromised,
-            MaySign::Certificate(_) => known.revoked.is_revoked_at(open.since),
+            AcceptedSigner::Key(_) => known.revoked == Revocation::Compromised,
+            AcceptedSigner::Certificate(_) => known.revoked.is_revoked_at(open.since),
         };
         revoked && known.may_sign.to_string() == open.signer
     })
 }
 
 struct LogScan<'a> {
-    log: &'a Observed<'a>,
+    log: &'a MonitoredLog<'a>,
     watch: &'a Arc<Watch>,
     context: &'a Context<'a>,
     request: &'a Request,
@@ -246,7 +247,7 @@ impl LogScan<'_> {
             })?,
         };
         let reader = Reader::find(service, &address, given.is_some(), !self.log.is_v2()).await;
-        if self.log.only_v2() && !self.log.is_v2() {
+        if self.log.requires_v2() && !self.log.is_v2() {
             // The entries count only in a Rekor v2. The log is one if it was read as one before, or responds as one now.
             let is_v2 =
                 |tree: &Tree| tree.log == self.log.id() && !tree.origin.bytes().all(|b| b.is_ascii_digit());
@@ -263,11 +264,12 @@ impl LogScan<'_> {
             for shown in reader.trees().await? {
                 // Witnesses do not cosign the last checkpoint of a frozen log. It is accepted if it has no new entries, or
                 // if the key of the log has ended.
-                let is_last = |head: &Head| {
+                let is_last = |head: &TreeHead| {
                     let known = state.tree(&self.log.id(), &head.origin).and_then(Tree::head);
-                    is_frozen(&shown.checkpoint) && (self.is_over || known == Some((head.size, head.root)))
+                    is_frozen_checkpoint(&shown.checkpoint)
+                        && (self.is_over || known == Some((head.size, head.root)))
                 };
-                let head = match self.log.head_unless(&shown.checkpoint, is_last) {
+                let head = match self.log.verify_checkpoint_with_known_heads(&shown.checkpoint, is_last) {
                     Ok(head) => head,
                     // Trees that ended may have had another key.
                     Err(_) if !shown.grows => continue,
@@ -287,7 +289,7 @@ impl LogScan<'_> {
             // A log must keep listing its inactive shards.
             let id = self.log.id();
             let known = state.trees.iter().filter(|tree| {
-                let is_its_own = tree.log == id && self.log.may_have(&tree.origin);
+                let is_its_own = tree.log == id && self.log.is_possible_origin(&tree.origin);
                 is_its_own && !origins.contains(&tree.origin) && (reader.is_v2() || !self.shares_key)
             });
             logs.extend(known.map(|tree| Log {
@@ -310,7 +312,7 @@ impl LogScan<'_> {
         &self,
         reader: &Reader,
         shown: &Shown,
-        head: Head,
+        head: TreeHead,
         state: &mut State,
     ) -> Result<Log, Error> {
         let untouched = state.clone();
@@ -337,7 +339,7 @@ impl LogScan<'_> {
             return Ok(Log { from: shown.before + size, ..broken(Broken::Shrunk, &before.checkpoint) });
         }
         for given in &self.request.checkpoints {
-            let Ok(other) = self.log.head(given) else { continue };
+            let Ok(other) = self.log.verify_checkpoint(given) else { continue };
             if other.origin == head.origin && !self.is_consistent(reader, shown, &other, &head).await? {
                 let how = if other.size > head.size { Broken::Shrunk } else { Broken::Split };
                 return Ok(Log { from: shown.before + other.size, ..broken(how, given) });
@@ -352,7 +354,7 @@ impl LogScan<'_> {
             }
         };
         if !reader.is_v2() && head.size - from > MAX_NEW_V1 {
-            let last = last.map(|(size, root)| Head { origin: head.origin.clone(), size, root });
+            let last = last.map(|(size, root)| TreeHead { origin: head.origin.clone(), size, root });
             if let Some(earlier_head) = last
                 && !self.grew(reader, &earlier_head, &head).await?
             {
@@ -412,7 +414,7 @@ impl LogScan<'_> {
         &self,
         reader: &Reader,
         shown: &Shown,
-        head: &Head,
+        head: &TreeHead,
         from: u64,
         state: &mut State,
     ) -> Result<(), Error> {
@@ -430,7 +432,7 @@ impl LogScan<'_> {
     }
 
     /// Updates the position in a tree.
-    fn read_to(&self, state: &mut State, head: &Head, frontier: Frontier, checkpoint: &str) {
+    fn read_to(&self, state: &mut State, head: &TreeHead, frontier: Frontier, checkpoint: &str) {
         let (log, origin) = (self.log.id(), head.origin.clone());
         state.trees.retain(|old| (&old.log, &old.origin) != (&log, &origin));
         state.trees.push(Tree { log, origin, frontier, checkpoint: checkpoint.to_owned() });
@@ -441,7 +443,7 @@ impl LogScan<'_> {
         &self,
         reader: &Reader,
         shown: &Shown,
-        head: &Head,
+        head: &TreeHead,
         part: &Frontier,
     ) -> Result<bool, Error> {
         let Some(last) = part.size().checked_sub(1) else { return Ok(true) };
@@ -449,7 +451,7 @@ impl LogScan<'_> {
         let root = match &found.checkpoint {
             None => head.root,
             Some(checkpoint) => {
-                let signed = self.log.head(checkpoint).ok();
+                let signed = self.log.verify_checkpoint(checkpoint).ok();
                 let signed =
                     signed.filter(|signed| (&signed.origin, signed.size) == (&head.origin, found.size));
                 signed
@@ -469,7 +471,7 @@ impl LogScan<'_> {
     }
 
     /// Whether the log proves that its tree `to` contains all entries of `from`. Only for a Rekor v1.
-    async fn grew(&self, reader: &Reader, from: &Head, to: &Head) -> Result<bool, Error> {
+    async fn grew(&self, reader: &Reader, from: &TreeHead, to: &TreeHead) -> Result<bool, Error> {
         if from.size == 0 || from.size == to.size {
             return Ok(from.size == 0 || from.root == to.root);
         }
@@ -484,7 +486,7 @@ impl LogScan<'_> {
     fn is_new(&self, state: &State) -> bool {
         let grew = state.trees.iter().any(|tree| tree.log == self.log.id());
         let is_recent = |since: Timestamp| self.since.duration_since(since) < NEW_LOG_PERIOD;
-        grew || self.request.state.is_some() && self.log.since().is_some_and(is_recent)
+        grew || self.request.state.is_some() && self.log.valid_from().is_some_and(is_recent)
     }
 
     /// Whether the tree `head` is consistent with the tree `other`, which another monitor received.
@@ -492,8 +494,8 @@ impl LogScan<'_> {
         &self,
         reader: &Reader,
         shown: &Shown,
-        other: &Head,
-        head: &Head,
+        other: &TreeHead,
+        head: &TreeHead,
     ) -> Result<bool, Error> {
         if other.size > head.size {
             return Ok(false);
@@ -543,7 +545,7 @@ impl LogScan<'_> {
             let index = before + index;
             let since = match &found.certificate {
                 None => clock::now(),
-                Some(certificate) => match self.context.trusts.issued(certificate) {
+                Some(certificate) => match self.context.trusts.verify_certificate_start(certificate) {
                     Some(since) => since,
                     None => continue,
                 },
@@ -566,7 +568,7 @@ impl LogScan<'_> {
 fn read_in_part(
     log: impl Fn(u64, Progress) -> Log,
     tree: &Frontier,
-    head: &Head,
+    head: &TreeHead,
     cause: Option<Error>,
 ) -> Log {
     let error = Error::undecided(format!("only {} of {} entries were read", tree.size(), head.size));

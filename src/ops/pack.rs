@@ -7,7 +7,7 @@ use super::context::Context;
 use super::expected::{expected, not_lowered};
 use super::gather::{prove, resolve};
 use super::log_check::{LogCheck, Logs, Online, check_logs};
-use crate::attestation::{Commit, Trusts};
+use crate::attestation::{CommitHash, NamedTrusts};
 pub use crate::compat::ops::pack::*;
 use crate::error::Error;
 use crate::oci::media_type::LOG_PROOF;
@@ -29,7 +29,7 @@ pub struct Request {
     /// Stricter requirements than those of the policy.
     pub raised: Option<RequiredQuorum>,
     /// The commit that the image must be built from.
-    pub commit: Option<Commit>,
+    pub commit: Option<CommitHash>,
     /// Whether to attach the offline bundle to the image.
     pub attach: bool,
 }
@@ -42,7 +42,7 @@ pub struct Request {
 pub(crate) async fn pack_image(
     registry: &Registry,
     policy: &Policy,
-    trusts: &Trusts,
+    trusts: &NamedTrusts,
     request: &Request,
     keep: impl FnOnce(&[u8]) -> Result<(), Error>,
     note: impl FnOnce(Note),

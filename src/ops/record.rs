@@ -8,8 +8,8 @@ use super::attest::slot_of;
 use super::context::Context;
 use super::sign::{BundleTarget, Signing, attach, legacy};
 use crate::attestation::summary::SUMMARY_V1;
-use crate::attestation::verify::prove;
-use crate::attestation::{MaySign, Sealed, Summary, Trust, Verifier};
+use crate::attestation::verify::verify_signature;
+use crate::attestation::{AcceptedSigner, RawBundle, SigstoreTrust, VerificationSummary, VerifierId};
 use crate::clock;
 use crate::error::{Error, Kind};
 use crate::oci::{Descriptor, Digest};
@@ -27,7 +27,7 @@ pub struct Recording<'a> {
     /// The signer, and the services that log and timestamp the signature.
     pub signing: Signing<'a>,
     /// The verifier that the record names.
-    pub verifier: Verifier,
+    pub verifier: VerifierId,
 }
 
 /// Signs and attaches the record, unless the same signer has attached an equal one before.
@@ -64,7 +64,7 @@ pub(super) async fn record(
                 .bundles
                 .iter()
                 .filter_map(|bytes| VerifiedRecord::read(bytes, &signer, signing.trust).ok());
-            read.find(|record| record.summary.says_what(&summary))
+            read.find(|record| record.summary.equals_ignoring_time(&summary))
         };
         let before = match equal_record(&collected) {
             None => {
@@ -100,8 +100,8 @@ pub(super) async fn record(
 ///
 /// # Errors
 /// If the signer can be a builder of the policy.
-pub fn gate(policy: &Policy, signer: &MaySign) -> Result<(), Error> {
-    let is = |builder: &&Builder| builder.credentials.iter().any(|own| own.may_sign.meets(signer));
+pub fn gate(policy: &Policy, signer: &AcceptedSigner) -> Result<(), Error> {
+    let is = |builder: &&Builder| builder.credentials.iter().any(|own| own.may_sign.overlaps(signer));
     match policy.builders().iter().find(is) {
         None => Ok(()),
         Some(builder) => {
@@ -113,7 +113,7 @@ pub fn gate(policy: &Policy, signer: &MaySign) -> Result<(), Error> {
 
 /// A verified record.
 struct VerifiedRecord {
-    summary: Summary,
+    summary: VerificationSummary,
     bundle: Digest,
     /// The earliest verified time, if the trust settings require one.
     time: Option<Timestamp>,
@@ -121,10 +121,10 @@ struct VerifiedRecord {
 }
 
 impl VerifiedRecord {
-    fn read(bundle: &[u8], signer: &MaySign, trust: &Trust) -> Result<Self, (Reason, String)> {
-        let sealed = Sealed::parse(bundle)?;
-        let summary = Summary::parse(sealed.payload())?;
-        let proven = prove(&sealed, [(signer, trust)]).map_err(|r| (r.reason, r.detail))?;
+    fn read(bundle: &[u8], signer: &AcceptedSigner, trust: &SigstoreTrust) -> Result<Self, (Reason, String)> {
+        let sealed = RawBundle::parse(bundle)?;
+        let summary = VerificationSummary::parse(sealed.payload())?;
+        let proven = verify_signature(&sealed, [(signer, trust)]).map_err(|r| (r.reason, r.detail))?;
         let time = proven.times().first().copied();
         Ok(Self { summary, bundle: sealed.digest(), time, log_index: sealed.log_index() })
     }

@@ -8,9 +8,9 @@ use jiff::{SignedDuration, Timestamp};
 use sigstore_types::{DsseEnvelope, SignatureContent, TransparencyLogEntry};
 
 use crate::attestation::bundle::Bundle;
-use crate::attestation::envelope::{pae, seal};
-use crate::attestation::verify::before_log;
-use crate::attestation::{MaySign, PublicKey, Signer, Trust};
+use crate::attestation::envelope::{build_envelope, pre_auth_encoding};
+use crate::attestation::verify::check_before_logging;
+use crate::attestation::{AcceptedSigner, PublicKey, Signer, SigstoreTrust};
 use crate::clock;
 use crate::error::Error;
 use crate::http::service::Service;
@@ -40,7 +40,7 @@ pub struct Signing<'a> {
     /// The HTTP client for the services.
     pub service: &'a Service,
     /// The trusted root that verifies the complete bundle.
-    pub trust: &'a Trust,
+    pub trust: &'a SigstoreTrust,
 }
 
 /// The signing method.
@@ -79,7 +79,7 @@ impl Signing<'_> {
             Hand::Program(program) => Ok(SigningKey::Program(program)),
             Hand::Keyless(keyless) => {
                 let certified = keyless.certified(self.service, spent).await?;
-                if self.trust.wants_sct() && !certified.is_logged {
+                if self.trust.requires_sct() && !certified.is_logged {
                     return Err(Error::undecided(
                         "the Fulcio does not log its certificates, but the trusted root requires it",
                     )
@@ -100,21 +100,25 @@ impl Signing<'_> {
         payload: Result<Vec<u8>, serde_json::Error>,
         pending: &Pending,
         mut began: Option<sigstore_types::Bundle>,
-        read: impl Fn(&[u8], &MaySign, &Trust) -> Result<T, (Reason, String)>,
+        read: impl Fn(&[u8], &AcceptedSigner, &SigstoreTrust) -> Result<T, (Reason, String)>,
     ) -> Result<(T, Vec<u8>), Error> {
         let payload =
             payload.map_err(|error| Error::undecided("cannot write the statement").because(error))?;
-        let message = pae(&payload);
+        let message = pre_auth_encoding(&payload);
         let (mut spent, mut why) = (None, String::new());
         for _ in 0..MAX_SIGNING_ATTEMPTS {
             let key = self.signing_key(spent.as_ref()).await?;
             let is_old = began.is_some();
             let bundle = match began.take() {
                 Some(bundle) => bundle,
-                None => self.stamped(&key, seal(payload.clone(), key.sign(&message).await?)).await?,
+                None => {
+                    self.stamped(&key, build_envelope(payload.clone(), key.sign(&message).await?)).await?
+                }
             };
             // Do not log a bundle that verifiers would refuse anyway.
-            let verified = if let Err(why) = before_log(&written(&bundle)?, &key.may_sign(), self.trust) {
+            let verified = if let Err(why) =
+                check_before_logging(&written(&bundle)?, &key.may_sign(), self.trust)
+            {
                 Err(why)
             } else {
                 let Some(bundle) = self.logged(&key, bundle, pending).await? else {
@@ -153,11 +157,18 @@ impl Signing<'_> {
         let tsas = self.services.tsas.iter().map(|tsa| tsa::stamp(self.service, tsa, signature));
         let timestamps = try_join_all(tsas).await?;
         Ok(match key {
-            SigningKey::Key(pair) => Bundle::keyed(envelope, pair.public(), Vec::new(), timestamps),
-            SigningKey::Program(program) => Bundle::keyed(envelope, program.public(), Vec::new(), timestamps),
-            SigningKey::Certified(certified) => {
-                Bundle::certified(envelope, certified.certificate.clone(), Vec::new(), timestamps)
+            SigningKey::Key(pair) => {
+                Bundle::from_key_signature(envelope, pair.public(), Vec::new(), timestamps)
             }
+            SigningKey::Program(program) => {
+                Bundle::from_key_signature(envelope, program.public(), Vec::new(), timestamps)
+            }
+            SigningKey::Certified(certified) => Bundle::from_certificate_signature(
+                envelope,
+                certified.certificate.clone(),
+                Vec::new(),
+                timestamps,
+            ),
         })
     }
 
@@ -210,7 +221,9 @@ impl Signing<'_> {
             return Ok(Some(entry.clone()));
         }
         // Some logs cannot be read at the URL for new entries.
-        Ok(log::find(self.service, &log.url, index, |checkpoint| self.trust.id_of(checkpoint)).await.ok())
+        Ok(log::find(self.service, &log.url, index, |checkpoint| self.trust.find_log_id(checkpoint))
+            .await
+            .ok())
     }
 
     /// Waits until the clock of this machine reaches the times of the log entries, if it is less than a minute behind. The
@@ -267,7 +280,7 @@ impl SigningKey<'_> {
     }
 
     /// A matcher for this signer, which also matches its certificates from other runs.
-    pub(super) fn may_sign(&self) -> MaySign {
+    pub(super) fn may_sign(&self) -> AcceptedSigner {
         match self {
             Self::Key(pair) => pair.public().clone().into(),
             Self::Program(program) => program.public().clone().into(),

@@ -13,7 +13,7 @@ use super::expected::{expected, not_lowered};
 use super::explain::explain;
 use super::gather::{assess, fetch_content, resolve};
 use super::log_check::{Logs, Online, check_logs};
-use crate::attestation::{Commit, Trusts};
+use crate::attestation::{CommitHash, NamedTrusts};
 use crate::clock;
 pub use crate::compat::ops::verify::*;
 use crate::error::Error;
@@ -43,7 +43,7 @@ pub struct Request {
     /// Stricter requirements than those of the policy.
     pub raised: Option<RequiredQuorum>,
     /// The commit that the image must be built from.
-    pub commit: Option<Commit>,
+    pub commit: Option<CommitHash>,
     /// Whether to compare the images of disagreeing builders.
     pub explain: bool,
 }
@@ -75,7 +75,7 @@ enum SharedMemoryAttempt {
 pub async fn several(
     registry: &Registry,
     policy: &Policy,
-    trusts: &Trusts,
+    trusts: &NamedTrusts,
     requests: Vec<Result<Request, Error>>,
     patience: Duration,
 ) -> Vec<Result<Verified, Error>> {
@@ -113,7 +113,7 @@ pub async fn several(
 pub(crate) async fn verify_current(
     registry: &Registry,
     policy: &Policy,
-    trusts: &Trusts,
+    trusts: &NamedTrusts,
     request: &Request,
     logs: &Logs,
 ) -> Result<Verified, Error> {
@@ -128,7 +128,7 @@ pub(crate) async fn verify_current(
 async fn verify_once(
     registry: &Registry,
     policy: &Policy,
-    trusts: &Trusts,
+    trusts: &NamedTrusts,
     request: &Request,
     logs: &Logs,
 ) -> Result<Verified, Error> {

@@ -10,7 +10,7 @@ use quorate_core::gather::Proven;
 use quorate_core::offline;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::attestation::Trust;
+use crate::attestation::SigstoreTrust;
 use crate::error::Error;
 use crate::oci::Repository;
 use crate::oci::pack::Parts;
@@ -89,9 +89,9 @@ impl PageData {
                 _ => self.trusted_roots.get(name).map(|root| &root.0),
             };
             let root = root.ok_or("the page does not contain it").map_err(unusable("trusted root"))?;
-            let trust = Trust::with_operators(root, rule.transparency.clone(), &rule.operators);
+            let trust = SigstoreTrust::with_operators(root, rule.transparency.clone(), &rule.operators);
             let trust = trust.map_err(unusable("trusted root"))?;
-            trusts.push((name.clone(), if rule.only_v2 { trust.only_v2() } else { trust }));
+            trusts.push((name.clone(), if rule.only_v2 { trust.require_rekor_v2() } else { trust }));
             roots.insert(root.clone());
             if rule.source == TrustedRootSource::Given {
                 files.insert(ROOT_FILE.to_owned(), Base64(root.clone()));

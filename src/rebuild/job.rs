@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::attestation::{Commit, Content};
+use crate::attestation::{BuildContent, CommitHash};
 use crate::nix::NarHash;
 use crate::oci::{Digest, Repository, System};
 
@@ -18,7 +18,7 @@ pub(crate) struct Job {
     pub(crate) repository: Repository,
     pub(crate) source_uri: Option<String>,
     pub(crate) git_ref: String,
-    pub(crate) commit: Commit,
+    pub(crate) commit: CommitHash,
     pub(crate) committer_time: u64,
     #[serde(serialize_with = "to_text", deserialize_with = "from_text")]
     pub(crate) system: System,
@@ -63,7 +63,7 @@ impl Job {
     }
 
     /// Whether a result is the result of the other builders.
-    pub(crate) fn expects(&self, result: Content) -> bool {
+    pub(crate) fn expects(&self, result: BuildContent) -> bool {
         result.config_digest == self.config_digest
             && (self.nar_hashes.is_empty() || self.nar_hashes.contains(&result.nar_hash))
     }

@@ -18,7 +18,7 @@ use super::programs::{command, logged, text};
 use super::requirements::{require_executable_folder, require_program};
 use super::sandbox::{Conditions, Sandbox};
 use super::unwritable;
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::credentials::pull_login::PullLogin;
 use crate::error::Error;
 use crate::image::built::Built;
@@ -52,7 +52,7 @@ pub(crate) enum Attempt {
 pub(crate) struct BuildOrder<'a> {
     pub(crate) mirror: &'a Mirror,
     pub(crate) git_ref: &'a str,
-    pub(crate) commit: &'a Commit,
+    pub(crate) commit: &'a CommitHash,
     pub(crate) committer_time: u64,
     pub(crate) system: System,
     /// The package of a flake, unless the recipe names one.

@@ -11,7 +11,7 @@ use super::git::{FETCHED_REFS, create_bare_repository, local_git, local_git_in, 
 use super::output::BuildFolder;
 use super::programs::{command, hash_output, text};
 use super::requirements::require_program;
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::error::Error;
 use crate::oci::Digest;
 
@@ -25,7 +25,7 @@ pub(crate) struct GitRef {
     /// The time of an annotated tag, or else of the commit.
     pub(crate) created: i64,
     pub(crate) name: String,
-    pub(crate) commit: Commit,
+    pub(crate) commit: CommitHash,
     pub(crate) committer_time: u64,
 }
 
@@ -111,7 +111,12 @@ impl Mirror {
     }
 
     /// Makes a shallow checkout of a commit, with only one ref, as CI jobs do.
-    pub(super) async fn checkout(&self, git_ref: &str, commit: &Commit, folder: &Path) -> Result<(), Error> {
+    pub(super) async fn checkout(
+        &self,
+        git_ref: &str,
+        commit: &CommitHash,
+        folder: &Path,
+    ) -> Result<(), Error> {
         text(local_git().args(["init", "--quiet", "--template="]).arg(folder)).await?;
         let fetch = ["fetch", "--quiet", "--depth=1", "--no-tags", "--update-head-ok", "--"];
         let refspec = if git_ref == "HEAD" { git_ref.to_owned() } else { format!("+{git_ref}:{git_ref}") };
@@ -123,7 +128,7 @@ impl Mirror {
     /// Adds the submodules and LFS files to the checkout of a build. They come from the source's host or `other_hosts`.
     pub(super) async fn complete_checkout(
         &self,
-        commit: &Commit,
+        commit: &CommitHash,
         folder: &BuildFolder,
         other_hosts: &[GitHost],
         tell: &dyn Fn(&str),
@@ -143,7 +148,7 @@ impl Mirror {
     }
 
     /// The digest of `flake.lock`, if the commit has this file.
-    pub(crate) async fn flake_lock(&self, commit: &Commit) -> Option<Digest> {
+    pub(crate) async fn flake_lock(&self, commit: &CommitHash) -> Option<Digest> {
         let file = format!("{commit}:flake.lock");
         hash_output(local_git().arg("--git-dir").arg(&self.folder).args(["cat-file", "blob", &file]))
             .await

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::build_log::read_last_lines;
 use super::unwritable;
-use crate::attestation::Content;
+use crate::attestation::BuildContent;
 use crate::credentials::pull_login::PullLogin;
 use crate::error::Error;
 use crate::files;
@@ -25,7 +25,7 @@ const NOT_REPEATABLE: &str = "not-repeatable";
 /// What a complete build has left.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum BuildResult {
-    Image(Content),
+    Image(BuildContent),
     /// In the second build of a flake, this derivation had another output.
     UnstableStep(String),
     /// The second build of a flake cannot repeat all steps of the first build.
@@ -135,7 +135,7 @@ impl BuildFolder {
         self.hash_image(registry, system).await.map(BuildResult::Image)
     }
 
-    async fn hash_image(&self, registry: &Registry, system: System) -> Result<Content, Error> {
+    async fn hash_image(&self, registry: &Registry, system: System) -> Result<BuildContent, Error> {
         let unusable = |cause: Box<dyn std::error::Error + Send + Sync>| {
             Error::undecided("the build left no usable image")
                 .because(cause)
@@ -149,7 +149,7 @@ impl BuildFolder {
             .config_digest(registry, system)
             .await
             .and_then(|found| found.ok_or_else(|| image.unknown()));
-        Ok(Content { nar_hash, config_digest: digest.map_err(|error| unusable(error.into()))? })
+        Ok(BuildContent { nar_hash, config_digest: digest.map_err(|error| unusable(error.into()))? })
     }
 
     /// Resolves a path. Fails if a link at or below it leaves this folder, if it contains a pipe or a device, or if it

@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::unwritable;
-use crate::attestation::Content;
+use crate::attestation::BuildContent;
 use crate::error::Error;
 use crate::files;
 use crate::nix::NarHash;
@@ -60,12 +60,12 @@ pub(crate) struct BuildFailure {
 
 impl BuildRecord {
     /// The result of the first or second build.
-    pub(crate) fn result(&self, number: usize) -> Option<Content> {
+    pub(crate) fn result(&self, number: usize) -> Option<BuildContent> {
         let (config_digest, nar_hash) = *self.results.get(number.checked_sub(1)?)?;
-        Some(Content { nar_hash, config_digest })
+        Some(BuildContent { nar_hash, config_digest })
     }
 
-    pub(crate) fn add_result(&mut self, result: Content) {
+    pub(crate) fn add_result(&mut self, result: BuildContent) {
         self.results.push((result.config_digest, result.nar_hash));
     }
 

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::json::{ErrorJson, Typed, document, json_types, optional, typed};
 use super::render::{Render, StepOutputs};
 use super::style::{Style, commit, short, shortened, wrap};
-use crate::attestation::{Claim, Signer, Statement};
+use crate::attestation::{Signer, Statement, StatementClaim};
 use crate::error::Error;
 use crate::oci::Digest;
 use crate::text::in_line;
@@ -97,10 +97,10 @@ fn one_text(report: &Report) -> String {
     let (headline, attested) = match report {
         Report::Attested(attested) => {
             let verb = match (&attested.statement.claim, &attested.attached) {
-                (Claim::Build, Some(_)) => "attested",
-                (Claim::Build, None) => "signed, not attached:",
-                (Claim::Dissent { .. }, Some(_)) => "dissent recorded for",
-                (Claim::Dissent { .. }, None) => "dissent signed, not attached:",
+                (StatementClaim::Build, Some(_)) => "attested",
+                (StatementClaim::Build, None) => "signed, not attached:",
+                (StatementClaim::Dissent { .. }, Some(_)) => "dissent recorded for",
+                (StatementClaim::Dissent { .. }, None) => "dissent signed, not attached:",
             };
             (format!("✓ {verb}"), attested)
         }
@@ -117,7 +117,7 @@ fn one_text(report: &Report) -> String {
     };
     let build = &attested.statement.build;
     let mut text = format!("{headline} {}, {}\n", attested.statement.name, build.system);
-    let _ = writeln!(text, "  {}", attested.statement.manifest());
+    let _ = writeln!(text, "  {}", attested.statement.manifest_digest());
     let _ =
         writeln!(text, "  builder {}, {}", in_line(&build.builder), commit(&build.commit, build.sequence));
     if let Signer::Certificate(identity) = &attested.signer {
@@ -227,7 +227,7 @@ fn build_json(report: &Report) -> BuildJson<'_> {
                 outcome,
                 name: attested.statement.name.to_string(),
                 predicate_type: attested.statement.predicate_type(),
-                manifest: attested.statement.manifest().to_string(),
+                manifest: attested.statement.manifest_digest().to_string(),
                 system: build.system.as_str(),
                 builder: &build.builder,
                 signer: match &attested.signer {
@@ -274,7 +274,7 @@ impl Render for Vec<Report> {
         let (mut manifests, mut bundles) = (Vec::new(), Vec::new());
         for report in self {
             let (Report::Attested(attested) | Report::Already(attested)) = report else { return Vec::new() };
-            manifests.push(attested.statement.manifest().to_string());
+            manifests.push(attested.statement.manifest_digest().to_string());
             bundles.push(attested.bundle.to_string());
         }
         if manifests.is_empty() {

@@ -4,7 +4,7 @@ use super::anchor::entry;
 use super::split::Split;
 use super::style::{COLUMNS, Headline, Mark, commit};
 use super::verdict::{Verified, gap, headline, refusal};
-use crate::attestation::Content;
+use crate::attestation::BuildContent;
 use crate::error::Error;
 use crate::oci::{Digest, Reference, Tag};
 use crate::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
@@ -62,7 +62,7 @@ pub(super) struct Remark {
 pub(super) struct Disagreement {
     pub title: String,
     /// Each result, with its builder or statement.
-    pub sides: Vec<(String, Content)>,
+    pub sides: Vec<(String, BuildContent)>,
     /// The statements of the builder, which a waiver would name.
     pub statements: Vec<Digest>,
 }
@@ -137,7 +137,7 @@ impl Field {
 impl Disagreement {
     /// The fields of a build result: the name, whether the sides differ, and the value of each side.
     pub(super) fn fields(&self) -> [(&'static str, bool, Vec<String>); 2] {
-        let field = |name, value: fn(&Content) -> String| {
+        let field = |name, value: fn(&BuildContent) -> String| {
             let values: Vec<String> = self.sides.iter().map(|(_, content)| value(content)).collect();
             (name, values.windows(2).any(|pair| pair.first() != pair.last()), values)
         };
@@ -218,11 +218,11 @@ fn disagreement(row: &PlatformRow, cell: &BuilderCell) -> Option<Disagreement> {
 }
 
 /// The different results behind a disagreement, each with its builder or statement. Empty for every other cell.
-fn sides(row: &PlatformRow, cell: &BuilderCell) -> Vec<(String, Content)> {
+fn sides(row: &PlatformRow, cell: &BuilderCell) -> Vec<(String, BuildContent)> {
     let with = |status| row.cells.iter().filter(move |cell| cell.status == status);
     match (cell.status, cell.content) {
         (VoteStatus::Equivocation, _) => {
-            let mut sides: Vec<(String, Content)> = Vec::new();
+            let mut sides: Vec<(String, BuildContent)> = Vec::new();
             for (number, content) in cell.statements.values().enumerate() {
                 let Some(content) = content else { continue };
                 if sides.iter().all(|(_, known)| known != content) {

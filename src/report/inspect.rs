@@ -9,7 +9,7 @@ use super::json::{DescriptorJson, ImageJson, document, json_types, optional};
 use super::render::Render;
 use super::style::{COLUMNS, Style, commit, count, short, shortened, wrap_to_width};
 
-use crate::attestation::{Claim, Statement};
+use crate::attestation::{Statement, StatementClaim};
 use crate::oci::attachment::{PREDICATE_TYPE, find_attested_image};
 use crate::oci::{Descriptor, Digest, Repository};
 use crate::reason::Reason;
@@ -165,7 +165,7 @@ fn sentence(seen: &Seen) -> String {
         None if builder.is_empty() => format!("bundle {}", short(seen.bundle)),
         None => format!("provenance of {builder}, bundle {}", short(seen.bundle)),
         Some(statement) => {
-            let kind = if statement.claim == Claim::Build { "vote" } else { "dissent" };
+            let kind = if statement.claim == StatementClaim::Build { "vote" } else { "dissent" };
             format!("{kind} of {builder}, {}", commit(&statement.build.commit, statement.build.sequence))
         }
     };

@@ -10,7 +10,7 @@ use super::document::{Document, Field};
 use super::html::Page;
 use super::style::{Headline, Mark, either};
 use super::verdict::{Note, next};
-use crate::attestation::{Sealed, Signer};
+use crate::attestation::{RawBundle, Signer};
 use crate::error::Error;
 use crate::oci::Digest;
 use crate::page::data::{BUNDLE_FILE, Checked, POLICY_FILE, PageData, ROOT_FILE};
@@ -162,7 +162,7 @@ impl SignedVote<'_> {
             Proof::Statement(vote) => Some(vote.statement().build.content),
             Proof::Provenance(_) => None,
         };
-        let entry = Sealed::parse(&self.proven.bundle).ok().and_then(|sealed| sealed.log_index());
+        let entry = RawBundle::parse(&self.proven.bundle).ok().and_then(|sealed| sealed.log_index());
         page.markup("<details><summary>").text(&format!("{}, {} ", self.cell.builder, self.row.platform));
         page.field(&Field { reason: None, ..Field::vote(self.cell) }).markup("</summary>\n");
         page.facts([

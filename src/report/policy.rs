@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::json::{DigestJson, ImageJson, NoteJson, document, json_types, optional, strings};
 use super::render::Render;
 use super::style::{Style, short, shortened, wrap};
-use crate::attestation::{MaySign, Transparency, Witnesses};
+use crate::attestation::{AcceptedSigner, TransparencyRequirement, WitnessQuorum};
 use crate::cluster::Cluster;
 pub use crate::compat::report::policy::*;
 use crate::glob::Glob;
@@ -202,10 +202,10 @@ fn described(builder: &Builder) -> String {
 fn wanted(rule: &TrustRule) -> String {
     let root = root(&rule.source);
     let vouched = match &rule.transparency {
-        Transparency::Rekor { logs, witnesses } => {
+        TransparencyRequirement::Rekor { logs, witnesses } => {
             let of = if rule.only_v2 { "Rekor v2 log" } else { "log" };
             let mut text = format!("entries in {logs} {of}{}", if logs.get() == 1 { "" } else { "s" });
-            match rule.operators.wanted() {
+            match rule.operators.required_count() {
                 0 if logs.get() > 1 => text.push_str(" (one operator is enough)"),
                 0 => {}
                 1 => text.push_str(" of one operator"),
@@ -213,20 +213,20 @@ fn wanted(rule: &TrustRule) -> String {
                     let _ = write!(text, " of {wanted} operators");
                 }
             }
-            if witnesses.wanted() > 0 {
-                let names: Vec<String> = witnesses.known().iter().map(ToString::to_string).collect();
+            if witnesses.required_count() > 0 {
+                let names: Vec<String> = witnesses.trusted().iter().map(ToString::to_string).collect();
                 let _ = write!(
                     text,
                     ", cosigned by {} of {} witnesses ({})",
-                    witnesses.wanted(),
+                    witnesses.required_count(),
                     names.len(),
                     names.join(", ")
                 );
             }
             text
         }
-        Transparency::Timestamp => "a timestamp, but no log".to_owned(),
-        Transparency::None => "neither a log nor a timestamp".to_owned(),
+        TransparencyRequirement::Timestamp => "a timestamp, but no log".to_owned(),
+        TransparencyRequirement::None => "neither a log nor a timestamp".to_owned(),
     };
     format!("{root}; {vouched}")
 }
@@ -244,8 +244,8 @@ fn root(source: &TrustedRootSource) -> String {
 
 fn credential(credential: &BuilderCredential) -> String {
     let mut text = match &credential.may_sign {
-        MaySign::Key(key) => format!("{key:?}"),
-        MaySign::Certificate(matcher) => format!("certificates of {matcher}"),
+        AcceptedSigner::Key(key) => format!("{key:?}"),
+        AcceptedSigner::Certificate(matcher) => format!("certificates of {matcher}"),
     };
     if let Some(from) = credential.window.from {
         let _ = write!(text, " from {from}");
@@ -530,8 +530,8 @@ fn builder_json(builder: &Builder) -> BuilderJson<'_> {
     let (mut keys, mut certificates) = (Vec::new(), Vec::new());
     for credential in &builder.credentials {
         match &credential.may_sign {
-            MaySign::Key(key) => keys.push(key.fingerprint().to_string()),
-            MaySign::Certificate(matcher) => {
+            AcceptedSigner::Key(key) => keys.push(key.fingerprint().to_string()),
+            AcceptedSigner::Certificate(matcher) => {
                 certificates.push(IdentityJson { issuer: &matcher.issuer, san: matcher.san.glob().as_str() });
             }
         }
@@ -541,21 +541,21 @@ fn builder_json(builder: &Builder) -> BuilderJson<'_> {
 }
 
 fn trust_json<'a>(name: &'a str, rule: &TrustRule) -> TrustJson<'a> {
-    let none = &Witnesses::default();
+    let none = &WitnessQuorum::default();
     let (transparency, logs, witnesses) = match &rule.transparency {
-        Transparency::Rekor { logs, witnesses } => {
+        TransparencyRequirement::Rekor { logs, witnesses } => {
             (if rule.only_v2 { "rekor-v2" } else { "rekor" }, logs.get(), witnesses)
         }
-        Transparency::Timestamp => ("timestamp", 0, none),
-        Transparency::None => ("none", 0, none),
+        TransparencyRequirement::Timestamp => ("timestamp", 0, none),
+        TransparencyRequirement::None => ("none", 0, none),
     };
-    let witnesses = WitnessesJson { need: witnesses.wanted(), known: strings(witnesses.known()) };
+    let witnesses = WitnessesJson { need: witnesses.required_count(), known: strings(witnesses.trusted()) };
     TrustJson {
         name,
         root: root(&rule.source),
         transparency,
         logs,
-        operators: rule.operators.wanted(),
+        operators: rule.operators.required_count(),
         witnesses,
     }
 }

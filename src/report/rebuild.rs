@@ -13,7 +13,7 @@ use super::json::{json_types, value};
 use super::markdown::escape;
 use super::render::{Render, StepOutputs};
 use super::style::{Style, count, shortened, wrap};
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::diagnosis::CauseGroup;
 use crate::error::{Error, Kind};
 use crate::oci::{Repository, System};
@@ -96,7 +96,7 @@ json_types! {
         #[serde(rename = "ref")]
         git_ref: Option<String>,
         #[cfg_attr(test, schemars(with = "Option<String>"))]
-        commit: Option<Commit>,
+        commit: Option<CommitHash>,
         platform: Option<String>,
         #[cfg_attr(test, schemars(with = "String"))]
         pub(crate) status: Progress as Words(&Progress::CODES.map(|(_, code)| code)),
@@ -130,7 +130,7 @@ json_types! {
 impl Row {
     pub(crate) fn new(
         repository: &Repository,
-        git_ref: Option<(&str, &Commit)>,
+        git_ref: Option<(&str, &CommitHash)>,
         system: Option<System>,
     ) -> Self {
         Self {
@@ -222,7 +222,7 @@ impl Rebuilt {
         let name = |row: &Row| {
             let status = if row.status == Progress::Dissented { Progress::Differs } else { row.status };
             let (commit, platform) =
-                (row.commit.as_ref().map_or("", Commit::as_str), row.platform.as_deref());
+                (row.commit.as_ref().map_or("", CommitHash::as_str), row.platform.as_deref());
             let name =
                 format!("{} {commit} {} {}", row.repository, platform.unwrap_or_default(), status.code());
             (status >= Progress::Contradiction).then_some(name)

@@ -9,7 +9,7 @@ use super::causes::{CauseJson, FixJson, describe_causes, describe_fix, list_caus
 use super::json::{document, json_types, strings};
 use super::render::Render;
 use super::style::{Headline, Mark, Style, count};
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::diagnosis::{CauseGroup, DriftWarning};
 use crate::oci::Platform;
 use crate::text::in_line;
@@ -26,7 +26,7 @@ pub(crate) struct FileWarning {
 /// The result of two builds of one commit.
 #[derive(Debug)]
 pub(crate) struct CheckReport {
-    pub(crate) commit: Commit,
+    pub(crate) commit: CommitHash,
     pub(crate) platform: Platform,
     pub(crate) is_same: bool,
     pub(crate) causes: Vec<CauseGroup>,

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use jiff::Timestamp;
 
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 
 /// The columns of a terminal that a line must fit.
 pub(super) const COLUMNS: usize = 80;
@@ -87,7 +87,7 @@ pub(crate) fn shortened(text: &str) -> String {
 }
 
 /// A commit and its time: the sequence is the committer time in seconds, unless a builder set it otherwise.
-pub(super) fn commit(commit: &Commit, sequence: u64) -> String {
+pub(super) fn commit(commit: &CommitHash, sequence: u64) -> String {
     let digits: String = commit.as_str().chars().take(SHORT).collect();
     let is_time = (1_000_000_000..10_000_000_000).contains(&sequence);
     let time = i64::try_from(sequence).ok().filter(|_| is_time);
@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn a_commit_has_a_time_if_its_sequence_is_one() {
-        let one: Commit = "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392".parse().unwrap();
+        let one: CommitHash = "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392".parse().unwrap();
         assert_eq!(commit(&one, 1_763_700_000), "commit 5f1c2d9e8b7a of 2025-11-21 04:40 UTC");
         assert_eq!(commit(&one, 7), "commit 5f1c2d9e8b7a, sequence 7");
     }

@@ -15,7 +15,7 @@ use url::Url;
 
 use super::oidc::{AUDIENCE, Token, Tokens};
 use super::signer::KeyPair;
-use crate::attestation::Identity;
+use crate::attestation::CertificateIdentity;
 use crate::clock;
 use crate::error::Error;
 use crate::http::service::{Body, Service, Trouble, below, refused};
@@ -43,7 +43,7 @@ pub struct Certified {
     /// The certificate, in DER.
     pub certificate: Vec<u8>,
     /// The identity in the certificate.
-    pub identity: Identity,
+    pub identity: CertificateIdentity,
     /// Whether the certificate has a timestamp of a certificate transparency log (SCT).
     pub(crate) is_logged: bool,
     not_after: Timestamp,
@@ -143,7 +143,7 @@ async fn certify(service: &Service, fulcio: &Url, token: &Token) -> Result<Certi
     if info.public_key.as_bytes() != pair.public().to_der() {
         return Err(wrong("it is for another key".to_owned()));
     }
-    let identity = Identity::from_der(certificate.as_bytes())
+    let identity = CertificateIdentity::from_der(certificate.as_bytes())
         .map_err(|(reason, detail)| wrong(format!("{detail} ({})", reason.code())))?;
     if !token.is(&identity) {
         return Err(wrong(format!("it names {identity}, and not the bearer of the token")));

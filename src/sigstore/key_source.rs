@@ -43,7 +43,7 @@ impl KeySource {
 
     /// Whether the user passed a private key instead of a file name.
     pub fn is_key(&self) -> bool {
-        self.given().is_some_and(|text| pem::restored(text, "KEY").contains("-----BEGIN"))
+        self.given().is_some_and(|text| pem::restore_pem(text, "KEY").contains("-----BEGIN"))
     }
 
     /// The file name, if no such file exists.
@@ -66,7 +66,7 @@ impl KeySource {
 
     /// Reads the secret. Errors never contain a part of it.
     pub(super) fn read(&self) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
-        let file = |path: &Path| Ok(pem::text(files::read(path)?).ok_or("it is not text")?);
+        let file = |path: &Path| Ok(pem::decode_key_file(files::read(path)?).ok_or("it is not text")?);
         match self {
             Self::File(path) => file(path),
             Self::Environment(name) => {
@@ -103,7 +103,7 @@ pub(super) fn as_token(text: &str) -> String {
     if let Ok(serde_json::Value::Object(answer)) = serde_json::from_str(&text) {
         return answer.get("value").and_then(|value| value.as_str()).map_or(text, bare);
     }
-    let hidden = if text.contains('.') { None } else { pem::decoded(&text) };
+    let hidden = if text.contains('.') { None } else { pem::decode_lenient_base64(&text) };
     let hidden = hidden.and_then(|bytes| String::from_utf8(bytes).ok()).map(|token| bare(&token));
     hidden.filter(|token| looks_like_token(token)).unwrap_or(text)
 }
@@ -159,7 +159,7 @@ mod tests {
     #[test]
     fn a_secret_instead_of_a_file_name_is_detected_in_every_form() {
         let source = |text: &str| KeySource::from(OsString::from(text));
-        let pem = pem::block("PRIVATE KEY", &[&[0x30][..], &[7; 99]].concat());
+        let pem = pem::encode_pem_block("PRIVATE KEY", &[&[0x30][..], &[7; 99]].concat());
         let body = pem.lines().nth(1).unwrap();
         for key in [pem.clone(), STANDARD.encode(&pem), body.to_owned()] {
             assert!(source(&key).is_key(), "{key}");

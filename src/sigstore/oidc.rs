@@ -12,7 +12,7 @@ use url::Url;
 
 use super::key_source::as_token;
 use super::signer::KeySource;
-use crate::attestation::{Identity, San};
+use crate::attestation::{CertificateIdentity, SubjectAlternativeName};
 use crate::clock;
 use crate::credentials::{Secret, program};
 use crate::error::Error;
@@ -150,13 +150,13 @@ impl Token {
 
     /// Whether a certificate identity matches this token. URIs are only compared for GitHub and GitLab,
     /// because Fulcio's configuration determines them for other issuers.
-    pub fn is(&self, identity: &Identity) -> bool {
+    pub fn is(&self, identity: &CertificateIdentity) -> bool {
         let claims = &self.claims;
         let connector = claims.federated.as_ref().and_then(|other| other.connector_id.as_ref());
         let issuer = identity.issuer == claims.iss || Some(&identity.issuer) == connector;
         let name = match (&identity.san, &claims.email) {
-            (San::Email(name), Some(email)) => name == email,
-            (San::Uri(name), None) => {
+            (SubjectAlternativeName::Email(name), Some(email)) => name == email,
+            (SubjectAlternativeName::Uri(name), None) => {
                 if let Some(workflow) = &claims.job_workflow_ref {
                     name.strip_suffix(workflow.as_str()).is_some_and(|before| before.ends_with('/'))
                 } else if let Some(pipeline) = &claims.ci_config_ref_uri {

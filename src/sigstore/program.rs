@@ -42,7 +42,7 @@ impl Program {
         let unfit = |why: String| {
             Error::request(format!("`{shown} public` did not print the public key: {why}")).hint(HINT)
         };
-        let text = pem::text(printed).ok_or_else(|| unfit("it is not text".to_owned()))?;
+        let text = pem::decode_key_file(printed).ok_or_else(|| unfit("it is not text".to_owned()))?;
         let public = PublicKey::from_text(&text).map_err(|error| unfit(error.to_string()))?;
         if public.algorithm() != KeyAlgorithm::EcdsaP256 {
             return Err(unfit("it is not an ECDSA P-256 key".to_owned()));
@@ -61,7 +61,7 @@ impl Program {
     /// When the program fails, or signs something else or with another key.
     pub async fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
         let printed = run_task(&self.path, "sign", Digest::of(message).as_bytes()).await?;
-        let is_valid = |signature: &Vec<u8>| self.public.verifies(message, signature);
+        let is_valid = |signature: &Vec<u8>| self.public.is_valid_signature(message, signature);
         decodings(&printed).into_iter().find(is_valid).ok_or_else(|| {
             let (shown, key) = (self.path.display(), self.public.fingerprint());
             Error::undecided(format!(
@@ -79,7 +79,7 @@ fn decodings(printed: &[u8]) -> Vec<Vec<u8>> {
         let text = text.trim().trim_matches('"');
         // Vault adds the key version as a prefix.
         let text = text.rsplit_once(':').map_or(text, |(_, signature)| signature);
-        bytes.extend(pem::decoded(text));
+        bytes.extend(pem::decode_lenient_base64(text));
         bytes.extend(HEXLOWER_PERMISSIVE.decode(text.as_bytes()));
     }
     let numbers: Vec<_> = bytes.iter().filter_map(|bytes| from_numbers(bytes)).collect();
@@ -135,7 +135,7 @@ mod tests {
         let (pair, _) = KeyPair::generate().unwrap();
         let message = b"message";
         let known = |printed: &[u8]| {
-            decodings(printed).iter().filter(|one| pair.public().verifies(message, one)).count()
+            decodings(printed).iter().filter(|one| pair.public().is_valid_signature(message, one)).count()
         };
         // Some signatures have numbers with leading zeros.
         for _ in 0..300 {

@@ -13,7 +13,7 @@ use sigstore_types::{Checkpoint, Sha256Hash};
 use tokio::sync::Mutex;
 use url::Url;
 
-use crate::attestation::{PublicKey, San};
+use crate::attestation::{PublicKey, SubjectAlternativeName};
 use crate::error::Error;
 use crate::http::service::{Body, Service, Trouble, below, refused};
 use crate::oci::Digest;
@@ -316,10 +316,10 @@ impl Reader {
     ///
     /// # Errors
     /// When the log cannot be searched.
-    pub(crate) async fn with_name(&self, name: &San) -> Result<Vec<String>, Error> {
+    pub(crate) async fn with_name(&self, name: &SubjectAlternativeName) -> Result<Vec<String>, Error> {
         match name {
-            San::Email(mail) => self.search(&json!({ "email": mail })).await,
-            San::Uri(uri) => self.search(&json!({ "subject": uri })).await,
+            SubjectAlternativeName::Email(mail) => self.search(&json!({ "email": mail })).await,
+            SubjectAlternativeName::Uri(uri) => self.search(&json!({ "subject": uri })).await,
         }
     }
 

@@ -46,7 +46,7 @@ impl KeyPair {
         let pkcs8 = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, &SystemRandom::new())
             .map_err(|_| failed())?;
         let signer = Self::from_pkcs8(pkcs8.as_ref()).ok_or_else(failed)?;
-        Ok((signer, pem::block(PLAIN, pkcs8.as_ref())))
+        Ok((signer, pem::encode_pem_block(PLAIN, pkcs8.as_ref())))
     }
 
     /// Generates an Ed25519 key, for example for a log. Also returns the key as PKCS#8 PEM.
@@ -54,7 +54,7 @@ impl KeyPair {
         let failed = || Error::undecided("cannot make a key: the system's random source failed");
         let pkcs8 = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).map_err(|_| failed())?;
         let signer = Self::from_pkcs8(pkcs8.as_ref()).ok_or_else(failed)?;
-        Ok((signer, pem::block(PLAIN, pkcs8.as_ref())))
+        Ok((signer, pem::encode_pem_block(PLAIN, pkcs8.as_ref())))
     }
 
     /// Loads a PEM key: PKCS#8, encrypted PKCS#8 (PBES2) or SEC 1. Accepts the encodings of secret stores,
@@ -82,7 +82,7 @@ impl KeyPair {
                 .because(error)
                 .hint("`--key` takes a key file, or `env:NAME` for a variable")
         })?;
-        let text = pem::restored(&text, PLAIN);
+        let text = pem::restore_pem(&text, PLAIN);
         let refused = |why: &str| {
             Error::request(format!("the key `{source}` cannot be used: {why}"))
                 .hint("`quorate key generate` creates a key; `openssl pkcs8 -topk8` converts other formats")
@@ -126,7 +126,7 @@ impl KeyPair {
     fn from_pkcs8(pkcs8: &[u8]) -> Option<Self> {
         let p256 = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, pkcs8, &SystemRandom::new());
         if let Ok(pair) = p256 {
-            let public = PublicKey::from_point(pair.public_key().as_ref()).ok()?;
+            let public = PublicKey::from_p256_point(pair.public_key().as_ref()).ok()?;
             return Some(Self { pair: Pair::P256(pair), public });
         }
         // OpenSSL omits the public key, which can be derived.
@@ -140,7 +140,7 @@ impl KeyPair {
         &self.public
     }
 
-    /// Signs `message`, in the format that [`PublicKey::verifies`] expects.
+    /// Signs `message`, in the format that [`PublicKey::is_valid_signature`] expects.
     pub fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
         match &self.pair {
             Pair::P256(pair) => pair

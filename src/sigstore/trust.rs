@@ -11,7 +11,7 @@ use sigstore_tuf::transport::FetchFuture;
 use sigstore_tuf::{FileStore, MetadataStore, Repository, StoreRepository, Updater, UpdaterConfig};
 use url::Url;
 
-use crate::attestation::{Operators, Transparency, Trust};
+use crate::attestation::{LogOperators, SigstoreTrust, TransparencyRequirement};
 use crate::clock;
 use crate::error::Error;
 use crate::files;
@@ -160,10 +160,10 @@ impl Roots {
     pub async fn load(
         &self,
         source: &TrustSource,
-        transparency: Transparency,
+        transparency: TransparencyRequirement,
         note: impl Fn(&str),
-    ) -> Result<Trust, Error> {
-        self.load_with(source, transparency, &Operators::default(), note).await
+    ) -> Result<SigstoreTrust, Error> {
+        self.load_with(source, transparency, &LogOperators::default(), note).await
     }
 
     /// Like [`load`](Self::load), with requirements on the operators of the logs.
@@ -173,10 +173,10 @@ impl Roots {
     pub async fn load_with(
         &self,
         source: &TrustSource,
-        transparency: Transparency,
-        operators: &Operators,
+        transparency: TransparencyRequirement,
+        operators: &LogOperators,
         note: impl Fn(&str),
-    ) -> Result<Trust, Error> {
+    ) -> Result<SigstoreTrust, Error> {
         self.published(source, false, &note).await?.trust(transparency, operators, note)
     }
 
@@ -186,10 +186,10 @@ impl Roots {
         source: &TrustSource,
         rule: &TrustRule,
         note: impl Fn(&str),
-    ) -> Result<(Trust, Vec<u8>), Error> {
+    ) -> Result<(SigstoreTrust, Vec<u8>), Error> {
         let published = self.published(source, false, &note).await?;
         let trust = published.trust(rule.transparency.clone(), &rule.operators, note)?;
-        Ok((if rule.only_v2 { trust.only_v2() } else { trust }, published.root))
+        Ok((if rule.only_v2 { trust.require_rekor_v2() } else { trust }, published.root))
     }
 
     /// Loads the JSON of a trusted root, without parsing it.
@@ -209,9 +209,9 @@ impl Roots {
         &self,
         source: &TrustSource,
         note: impl Fn(&str),
-    ) -> Result<(Trust, Option<Vec<u8>>), Error> {
+    ) -> Result<(SigstoreTrust, Option<Vec<u8>>), Error> {
         let published = self.published(source, true, &note).await?;
-        let trust = published.trust(Transparency::default(), &Operators::default(), note)?;
+        let trust = published.trust(TransparencyRequirement::default(), &LogOperators::default(), note)?;
         Ok((trust, published.services))
     }
 
@@ -303,15 +303,15 @@ impl Roots {
 impl Published {
     fn trust(
         &self,
-        transparency: Transparency,
-        operators: &Operators,
+        transparency: TransparencyRequirement,
+        operators: &LogOperators,
         note: impl Fn(&str),
-    ) -> Result<Trust, Error> {
+    ) -> Result<SigstoreTrust, Error> {
         let from = &self.from;
-        let trust = Trust::with_operators(&self.root, transparency, operators).map_err(|error| {
+        let trust = SigstoreTrust::with_operators(&self.root, transparency, operators).map_err(|error| {
             Error::undecided(format!("the trusted root {from} cannot be used")).because(error)
         })?;
-        for entry in trust.left_out() {
+        for entry in trust.ignored_entries() {
             note(&format!("an entry of the trusted root {from} cannot be read and is ignored: {entry}"));
         }
         Ok(trust)
@@ -471,7 +471,7 @@ mod tests {
         for instance in [Instance::PublicGood, Instance::Staging] {
             let metadata = TrustedMetadataSet::from_root(instance.root()).unwrap();
             assert!(metadata.root().consistent_snapshot);
-            Trust::from_json(instance.trusted_root().as_bytes()).unwrap();
+            SigstoreTrust::from_json(instance.trusted_root().as_bytes()).unwrap();
             assert!(parse(instance.url()).unwrap().path().ends_with('/'));
         }
     }

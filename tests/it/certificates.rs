@@ -13,10 +13,11 @@ use std::time::{Duration, SystemTime};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate::attestation::signer::SanPattern;
-use quorate::attestation::verify::verify;
+use quorate::attestation::verify::verify_attestation;
 use quorate::attestation::{
-    Attestation, Build, Bundle, CertificateClaim, Claim, Content, Matcher, MaySign, Operators, Remarks, San,
-    Signer, Statement, Transparency, Trust, Trusts, Witnesses, envelope,
+    AcceptedSigner, Attestation, BuildContent, BuildPredicate, BuildRemarks, Bundle, CertificateClaim,
+    CertificateMatcher, LogOperators, NamedTrusts, Signer, SigstoreTrust, Statement, StatementClaim,
+    SubjectAlternativeName, TransparencyRequirement, WitnessQuorum, envelope,
 };
 use quorate::edge::registry::{Options, Registry};
 use quorate::edge::sigstore::log::{self, By, Version};
@@ -112,8 +113,8 @@ impl World {
         keyless_root(&[&self.new], &[&self.old], &[&self.tsa], fulcios)
     }
 
-    fn trust(&self) -> Trust {
-        trust(&self.root(&[&self.fulcio]), Transparency::default())
+    fn trust(&self) -> SigstoreTrust {
+        trust(&self.root(&[&self.fulcio]), TransparencyRequirement::default())
     }
 
     /// A key, and the certificate from Fulcio for it.
@@ -138,8 +139,8 @@ impl World {
     }
 
     fn bundle(&self, pair: &KeyPair, certificate: Option<&[u8]>, payload: &[u8], seen: Seen) -> Value {
-        let signature = pair.sign(&envelope::pae(payload)).unwrap();
-        let sealed = envelope::seal(payload.to_vec(), signature.clone());
+        let signature = pair.sign(&envelope::pre_auth_encoding(payload)).unwrap();
+        let sealed = envelope::build_envelope(payload.to_vec(), signature.clone());
         let by = certificate.map_or(By::Key(pair.public()), By::Certificate);
         let entry = |url: String, version| {
             let log = log::Log { url: url.parse().unwrap(), version };
@@ -160,7 +161,7 @@ impl World {
         };
         // There is no such function for keys, so the certificate is replaced by a key hint afterwards.
         let der = certificate.map_or_else(|| vec![0], <[u8]>::to_vec);
-        let bundle = Bundle::certified(sealed, der, entries, stamps).to_json().unwrap();
+        let bundle = Bundle::from_certificate_signature(sealed, der, entries, stamps).to_json().unwrap();
         let bundle: Value = serde_json::from_str(&bundle).unwrap();
         if certificate.is_none() { of_a_key(&bundle) } else { bundle }
     }
@@ -193,9 +194,9 @@ impl World {
     }
 
     /// A bundle that is signed with a new key, and this key as the accepted signer.
-    fn keyed(&self, payload: &[u8], seen: Seen) -> (Value, MaySign) {
+    fn keyed(&self, payload: &[u8], seen: Seen) -> (Value, AcceptedSigner) {
         let (pair, _) = KeyPair::generate().unwrap();
-        (self.bundle(&pair, None, payload, seen), MaySign::Key(pair.public().clone()))
+        (self.bundle(&pair, None, payload, seen), AcceptedSigner::Key(pair.public().clone()))
     }
 }
 
@@ -214,22 +215,25 @@ fn ed25519() -> KeyPair {
     KeyPair::load(&KeySource::File(file), "").unwrap()
 }
 
-fn trust(root: &Value, transparency: Transparency) -> Trust {
+fn trust(root: &Value, transparency: TransparencyRequirement) -> SigstoreTrust {
     quorate::init().unwrap();
-    Trust::new(root.to_string().as_bytes(), transparency).unwrap()
+    SigstoreTrust::new(root.to_string().as_bytes(), transparency).unwrap()
 }
 
-fn matcher(san: &str) -> Matcher {
-    Matcher { issuer: GITHUB.to_owned(), san: SanPattern::new(san).unwrap(), claims: [].into() }
+fn matcher(san: &str) -> CertificateMatcher {
+    CertificateMatcher { issuer: GITHUB.to_owned(), san: SanPattern::new(san).unwrap(), claims: [].into() }
 }
 
-fn github() -> MaySign {
-    MaySign::Certificate(matcher(SAN))
+fn github() -> AcceptedSigner {
+    AcceptedSigner::Certificate(matcher(SAN))
 }
 
-fn judge(bundle: &Value, may_sign: &[(&MaySign, &Trust)]) -> Result<Attestation, (Reason, String)> {
+fn judge(
+    bundle: &Value,
+    may_sign: &[(&AcceptedSigner, &SigstoreTrust)],
+) -> Result<Attestation, (Reason, String)> {
     let bundle = Bundle::parse(bundle.to_string().as_bytes())?;
-    verify(&bundle, may_sign.iter().copied()).map_err(|r| (r.reason, r.detail))
+    verify_attestation(&bundle, may_sign.iter().copied()).map_err(|r| (r.reason, r.detail))
 }
 
 /// Collects wrong results, and reports them all at the end.
@@ -282,11 +286,11 @@ fn statement(about: &[u8]) -> Statement {
     Statement {
         name: NAME.parse().unwrap(),
         subject: Digest::of(about),
-        claim: Claim::Build,
-        build: Build {
+        claim: StatementClaim::Build,
+        build: BuildPredicate {
             commit: commit().parse().unwrap(),
             system: "x86_64-linux".parse().unwrap(),
-            content: Content {
+            content: BuildContent {
                 nar_hash: NarHash::from_bytes(*Digest::of(b"nar").as_bytes()),
                 config_digest: Digest::of(b"config"),
             },
@@ -295,7 +299,7 @@ fn statement(about: &[u8]) -> Statement {
             source_uri: Some("git+https://github.com/acme/app".to_owned()),
             git_ref: Some(MAIN.to_owned()),
             target: None,
-            remarks: Remarks::default(),
+            remarks: BuildRemarks::default(),
         },
     }
 }
@@ -313,7 +317,10 @@ fn certificates_say_who_signed_where_all_of_it_holds() {
     for seen in [Seen::Old, Seen::New, Seen::Both] {
         let proven = judge(&world.says(&payload(b"one"), seen), &[(&github(), &trust)]).unwrap();
         let Signer::Certificate(identity) = proven.signer() else { panic!("{:?}", proven.signer()) };
-        assert_eq!((identity.issuer.as_str(), &identity.san), (GITHUB, &San::Uri(SAN.to_owned())));
+        assert_eq!(
+            (identity.issuer.as_str(), &identity.san),
+            (GITHUB, &SubjectAlternativeName::Uri(SAN.to_owned()))
+        );
         for (claim, value) in [
             (CertificateClaim::SourceRepositoryDigest, commit().as_str()),
             (CertificateClaim::SourceRepositoryOwnerIdentifier, "200200"),
@@ -322,7 +329,7 @@ fn certificates_say_who_signed_where_all_of_it_holds() {
             assert_eq!(identity.claim(claim), Some(value));
         }
         assert_eq!(identity.claim(CertificateClaim::DeploymentEnvironment), None);
-        assert!(proven.earliest().is_some());
+        assert!(proven.earliest_time().is_some());
     }
 
     let mut table = Table::default();
@@ -397,7 +404,7 @@ fn certificates_say_who_signed_where_all_of_it_holds() {
     renamed[place + SAN.len() - 1] = b'm';
     let renamed = with(&good, at, STANDARD.encode(&renamed).into());
     row("a certificate renamed", &renamed, Err(Reason::SignerUnknown));
-    let all = MaySign::Certificate(matcher("https://github.com/*@*"));
+    let all = AcceptedSigner::Certificate(matcher("https://github.com/*@*"));
     table.row(
         "… and anybody believed",
         judge(&renamed, &[(&all, &trust)]),
@@ -409,11 +416,11 @@ fn certificates_say_who_signed_where_all_of_it_holds() {
 fn a_private_authority_speaks_for_its_own_builders_only() {
     let world = World::new();
     let (public, private) =
-        (world.trust(), trust(&world.root(&[&world.other_fulcio]), Transparency::default()));
+        (world.trust(), trust(&world.root(&[&world.other_fulcio]), TransparencyRequirement::default()));
     let (pair, certificate) = world.certified(&world.other_fulcio, &job());
     let forged = world.bundle(&pair, Some(&certificate), &payload(b"one"), Seen::New);
     let genuine = world.says(&payload(b"one"), Seen::New);
-    let (job, lab) = (github(), MaySign::Certificate(matcher("https://github.com/lab/*@*")));
+    let (job, lab) = (github(), AcceptedSigner::Certificate(matcher("https://github.com/lab/*@*")));
     let may_sign = [(&job, &public), (&lab, &private)];
     let mut table = Table::default();
     table.row("genuine", judge(&genuine, &may_sign), Ok(()));
@@ -426,7 +433,7 @@ fn a_private_authority_speaks_for_its_own_builders_only() {
     );
 
     // If two builders match, the signer is ambiguous.
-    let wide = MaySign::Certificate(matcher("https://github.com/acme/*@*"));
+    let wide = AcceptedSigner::Certificate(matcher("https://github.com/acme/*@*"));
     table.row("two", judge(&genuine, &[(&job, &public), (&wide, &public)]), Err(Reason::SignerAmbiguous));
     table.row(
         "two trusts",
@@ -446,18 +453,18 @@ fn a_private_authority_speaks_for_its_own_builders_only() {
         (CertificateClaim::DeploymentEnvironment, "production", Err(Reason::CertificateClaims)),
     ] {
         let claims = [(claim, value.to_owned())].into();
-        let asked = MaySign::Certificate(Matcher { claims, ..matcher(SAN) });
+        let asked = AcceptedSigner::Certificate(CertificateMatcher { claims, ..matcher(SAN) });
         table.row(value, judge(&genuine, &[(&asked, &public)]), expected);
     }
 
     // The trusted root can shorten the validity of an authority.
     let mut narrow = world.root(&[&world.fulcio]);
     narrow["certificateAuthorities"][0]["validFor"]["end"] = "2020-01-01T00:00:00Z".into();
-    let ended = trust(&narrow, Transparency::default());
+    let ended = trust(&narrow, TransparencyRequirement::default());
     table.row("an authority that ended", judge(&genuine, &[(&job, &ended)]), Err(Reason::CertificateTime));
     let mut unlogged = world.root(&[&world.fulcio]);
     unlogged["ctlogs"] = json!([]);
-    let unlogged = trust(&unlogged, Transparency::default());
+    let unlogged = trust(&unlogged, TransparencyRequirement::default());
     table.row("no certificate log", judge(&genuine, &[(&job, &unlogged)]), Err(Reason::CertificateSct));
 }
 
@@ -471,7 +478,7 @@ fn entries_of_rekor_v1_must_be_valid() {
     let keyed = (
         world.bundle(&pair, None, &payload(b"one"), Seen::Old),
         world.bundle(&pair, None, &payload(b"one"), Seen::Both),
-        MaySign::Key(pair.public().clone()),
+        AcceptedSigner::Key(pair.public().clone()),
     );
     for (good, both, may_sign) in [certified, keyed] {
         let mut table = Table::default();
@@ -496,8 +503,11 @@ fn entries_of_rekor_v1_must_be_valid() {
         let time = format!("{ENTRY}/integratedTime");
         row("another time", &with(&good, &time, json!("1700000000")), Err(Reason::LogProof));
         // For certificates, the times are read first. For keys, the promise is checked first.
-        let timeless =
-            if matches!(may_sign, MaySign::Key(_)) { Reason::LogProof } else { Reason::NoVerifiedTime };
+        let timeless = if matches!(may_sign, AcceptedSigner::Key(_)) {
+            Reason::LogProof
+        } else {
+            Reason::NoVerifiedTime
+        };
         row("no time", &without(&good, &time), Err(timeless));
         row("another index", &with(&good, &format!("{ENTRY}/logIndex"), json!("7")), Err(Reason::LogProof));
 
@@ -561,7 +571,7 @@ fn entries_of_rekor_v1_must_be_valid() {
         let found = judge(&dressed, &[(&github(), &trust)]).unwrap_err();
         assert_eq!(found.0, Reason::LogEntry, "{found:?}");
         // A signature that was logged with its certificate does not prove a vote of the key either.
-        let key = MaySign::Key(pair.public().clone());
+        let key = AcceptedSigner::Key(pair.public().clone());
         assert!(judge(&bare, &[(&key, &trust)]).is_ok());
         let undressed = of_a_key(&good);
         let found = judge(&undressed, &[(&key, &trust)]).unwrap_err();
@@ -576,8 +586,9 @@ fn a_log_is_identified_by_its_key_and_not_its_name() {
     let world = World::new();
     let root = world.root(&[&world.fulcio]);
     let at = |log: usize, url: &str| with(&root, &format!("/tlogs/{log}/baseUrl"), json!(url));
-    let judged =
-        |root: &Value, bundle: &Value| judge(bundle, &[(&github(), &trust(root, Transparency::default()))]);
+    let judged = |root: &Value, bundle: &Value| {
+        judge(bundle, &[(&github(), &trust(root, TransparencyRequirement::default()))])
+    };
     let (new, old) = (world.says(&payload(b"one"), Seen::New), world.says(&payload(b"one"), Seen::Old));
     let name = world.new.origin();
     let mut table = Table::default();
@@ -619,11 +630,13 @@ fn logs_of_one_operator_count_as_one_where_operators_are_asked_for() {
         (root["tlogs"][0]["operator"], root["tlogs"][1]["operator"]) = (one, two);
         root.to_string()
     };
-    let two_logs =
-        || Transparency::Rekor { logs: NonZeroUsize::new(2).unwrap(), witnesses: Witnesses::default() };
+    let two_logs = || TransparencyRequirement::Rekor {
+        logs: NonZeroUsize::new(2).unwrap(),
+        witnesses: WitnessQuorum::default(),
+    };
     let read = |root: &str, named: &[(&str, &str)]| {
         let named = named.iter().map(|(log, operator)| ((*log).to_owned(), (*operator).to_owned()));
-        Trust::with_operators(root.as_bytes(), two_logs(), &Operators::new(2, named.collect()))
+        SigstoreTrust::with_operators(root.as_bytes(), two_logs(), &LogOperators::new(2, named.collect()))
     };
     let apart = run_by(json!("acme.test"), json!("sigstore.dev"));
     let both = world.says(&payload(b"one"), Seen::Both);
@@ -643,7 +656,7 @@ fn logs_of_one_operator_count_as_one_where_operators_are_asked_for() {
         let refused = read(&root, named).unwrap_err().to_string();
         assert!(refused.contains("logs of 1 known operators, but the policy requires 2"), "{refused}");
         // Without operators, `logs` counts every log.
-        let alone = Trust::new(root.as_bytes(), two_logs()).unwrap();
+        let alone = SigstoreTrust::new(root.as_bytes(), two_logs()).unwrap();
         table.row("two logs", judge(&both, &[(&github(), &alone)]), Ok(()));
     }
     // A third log of another operator does not help if it lacks the signature.
@@ -660,10 +673,13 @@ fn logs_of_one_operator_count_as_one_where_operators_are_asked_for() {
 fn trust_settings_determine_the_required_services() {
     let world = World::new();
     let root = world.root(&[&world.fulcio]);
-    let logs =
-        |n| Transparency::Rekor { logs: NonZeroUsize::new(n).unwrap(), witnesses: Witnesses::default() };
+    let logs = |n| TransparencyRequirement::Rekor {
+        logs: NonZeroUsize::new(n).unwrap(),
+        witnesses: WitnessQuorum::default(),
+    };
     let (one, two) = (trust(&root, logs(1)), trust(&root, logs(2)));
-    let (timestamp, none) = (trust(&root, Transparency::Timestamp), trust(&root, Transparency::None));
+    let (timestamp, none) =
+        (trust(&root, TransparencyRequirement::Timestamp), trust(&root, TransparencyRequirement::None));
     let job = github();
     let mut table = Table::default();
     for (seen, expected) in [
@@ -698,7 +714,7 @@ fn trust_settings_determine_the_required_services() {
             table.row(&format!("key, trust {number}"), judge(&keyed, &[(&key, trust)]), expected);
         }
         if seen == Seen::Nowhere {
-            assert_eq!(judge(&keyed, &[(&key, &none)]).unwrap().earliest(), None);
+            assert_eq!(judge(&keyed, &[(&key, &none)]).unwrap().earliest_time(), None);
         }
     }
     // Two entries of one log count as one log.
@@ -721,8 +737,8 @@ fn trust_settings_determine_the_required_services() {
     let both = world.says(&payload(b"one"), Seen::Both);
     table.row("two keys", judge(&both, &[(&job, &with_ids)]), Ok(()));
     renamed["tlogs"].as_array_mut().unwrap().remove(1);
-    Trust::new(renamed.to_string().as_bytes(), logs(1)).unwrap();
-    let refused = Trust::new(renamed.to_string().as_bytes(), logs(2)).unwrap_err();
+    SigstoreTrust::new(renamed.to_string().as_bytes(), logs(1)).unwrap();
+    let refused = SigstoreTrust::new(renamed.to_string().as_bytes(), logs(2)).unwrap_err();
     assert!(refused.to_string().contains("the policy requires more logs"), "{refused}");
     // Entries are only checked if the trust settings require them.
     let good = world.says(&payload(b"one"), Seen::New);
@@ -739,7 +755,7 @@ fn trust_settings_determine_the_required_services() {
     // If no log is required, a private authority needs no certificate transparency.
     let mut private = root.clone();
     private["ctlogs"] = json!([]);
-    let private = trust(&private, Transparency::Timestamp);
+    let private = trust(&private, TransparencyRequirement::Timestamp);
     world.fulcio.misissue(Some(Misissue::NoTimestamp));
     let unlogged = world.says(&payload(b"one"), Seen::New);
     table.row(
@@ -769,18 +785,18 @@ fn a_trust_may_want_witnesses() {
     let root = world.root(&[&world.fulcio]);
     let of = |wanted: usize, keys: &[&String]| {
         let known = keys.iter().map(|key| key.parse().unwrap()).collect();
-        let witnesses = Witnesses::new(NonZeroUsize::new(wanted).unwrap(), known).unwrap();
-        trust(&root, Transparency::Rekor { logs: NonZeroUsize::MIN, witnesses })
+        let witnesses = WitnessQuorum::new(NonZeroUsize::new(wanted).unwrap(), known).unwrap();
+        trust(&root, TransparencyRequirement::Rekor { logs: NonZeroUsize::MIN, witnesses })
     };
     let job = github();
     let good = world.says(&payload(b"one"), Seen::New);
     let mut table = Table::default();
-    let mut row = |what: &str, bundle: &Value, trust: &Trust, expected| {
+    let mut row = |what: &str, bundle: &Value, trust: &SigstoreTrust, expected| {
         table.row(what, judge(bundle, &[(&job, trust)]), expected);
     };
     let all: Vec<&String> = keys.iter().collect();
     let (short, holds) = (Err(Reason::LogUnwitnessed), Ok(()));
-    row("nobody asks", &good, &trust(&root, Transparency::default()), holds);
+    row("nobody asks", &good, &trust(&root, TransparencyRequirement::default()), holds);
     row("3 of 3", &good, &of(3, &all), holds);
     row("1 of another key with one name", &good, &of(1, &[&stranger]), short);
     row("2 of one that did and one that did not", &good, &of(2, &[&keys[1], &stranger]), short);
@@ -846,9 +862,9 @@ fn a_trust_may_want_witnesses() {
 
     // A log is not its own witness.
     let witness = world.new.key_as_witness();
-    let witnesses = Witnesses::new(NonZeroUsize::MIN, vec![witness.parse().unwrap()]).unwrap();
-    let own = Transparency::Rekor { logs: NonZeroUsize::MIN, witnesses };
-    let refused = Trust::new(root.to_string().as_bytes(), own).unwrap_err();
+    let witnesses = WitnessQuorum::new(NonZeroUsize::MIN, vec![witness.parse().unwrap()]).unwrap();
+    let own = TransparencyRequirement::Rekor { logs: NonZeroUsize::MIN, witnesses };
+    let refused = SigstoreTrust::new(root.to_string().as_bytes(), own).unwrap_err();
     assert!(refused.to_string().contains("has the key of a log"), "{refused}");
 }
 
@@ -856,10 +872,14 @@ fn a_trust_may_want_witnesses() {
 fn ed25519_keys_work_with_all_services_but_rekor_v2() {
     let world = World::new();
     let root = world.root(&[]);
-    let [log, stamp, none] = [Transparency::default(), Transparency::Timestamp, Transparency::None]
-        .map(|transparency| trust(&root, transparency));
+    let [log, stamp, none] = [
+        TransparencyRequirement::default(),
+        TransparencyRequirement::Timestamp,
+        TransparencyRequirement::None,
+    ]
+    .map(|transparency| trust(&root, transparency));
     let (pair, p256) = (ed25519(), KeyPair::generate().unwrap().0);
-    let [key, other] = [&pair, &p256].map(|pair| MaySign::Key(pair.public().clone()));
+    let [key, other] = [&pair, &p256].map(|pair| AcceptedSigner::Key(pair.public().clone()));
     let mut table = Table::default();
     for (what, seen, trust, expected) in [
         ("in Rekor v1", Seen::Old, &log, Ok(())),
@@ -909,7 +929,7 @@ fn an_intoto_entry_must_have_the_signer_of_the_bundle() {
     table.row("under the bare key of its certificate", found, Err(Reason::LogEntry));
 
     let keyed = world.bundle(&pair, None, &payload(b"two"), Seen::Nowhere);
-    let key = MaySign::Key(pair.public().clone());
+    let key = AcceptedSigner::Key(pair.public().clone());
     let good = world.intoto(&keyed, &bare);
     table.row("under the key", judge(&good, &[(&key, &trust)]), Ok(()));
     let named = of_a_key(&logged);
@@ -918,7 +938,7 @@ fn an_intoto_entry_must_have_the_signer_of_the_bundle() {
     table.row("of another statement", judge(&other, &[(&key, &trust)]), Err(Reason::LogEntry));
     let ed25519 = ed25519();
     let keyed = world.bundle(&ed25519, None, &payload(b"two"), Seen::Nowhere);
-    let key = MaySign::Key(ed25519.public().clone());
+    let key = AcceptedSigner::Key(ed25519.public().clone());
     let good = world.intoto(&keyed, &ed25519.public().to_pem());
     table.row("under an Ed25519 key", judge(&good, &[(&key, &trust)]), Ok(()));
 }
@@ -979,11 +999,11 @@ fn no_field_of_a_bundle_can_be_changed() {
             let Ok(bundle) = Bundle::parse(with(&good, place, changed.into()).to_string().as_bytes()) else {
                 continue;
             };
-            if let Ok(found) = verify(&bundle, [(&github(), &trust)]) {
+            if let Ok(found) = verify_attestation(&bundle, [(&github(), &trust)]) {
                 assert_eq!(found.statement(), genuine.statement(), "{place}");
                 assert_eq!(found.signer(), genuine.signer(), "{place}");
                 if !place.ends_with("/logId/keyId") {
-                    assert_eq!(found.earliest(), genuine.earliest(), "{place}");
+                    assert_eq!(found.earliest_time(), genuine.earliest_time(), "{place}");
                 }
                 proven.push((place, at));
             }
@@ -994,7 +1014,7 @@ fn no_field_of_a_bundle_can_be_changed() {
 }
 
 /// A change of the build in a statement.
-type Change<'a> = &'a dyn Fn(&mut Build);
+type Change<'a> = &'a dyn Fn(&mut BuildPredicate);
 
 /// An image of one platform that a policy judges.
 struct Judged {
@@ -1025,11 +1045,11 @@ impl Judged {
         statement
     }
 
-    fn verdict(&self, policy: &Policy, trusts: &Trusts, bundles: &[Value]) -> Verdict {
+    fn verdict(&self, policy: &Policy, trusts: &NamedTrusts, bundles: &[Value]) -> Verdict {
         let mut evidence = ImageEvidence::default();
         for bundle in bundles {
             let bundle = Bundle::parse(bundle.to_string().as_bytes()).unwrap();
-            match verify(&bundle, policy.accepted_signers(trusts)) {
+            match verify_attestation(&bundle, policy.accepted_signers(trusts)) {
                 Ok(attestation) => evidence.attestations.push(attestation),
                 Err(rejection) => evidence.rejections.push(*rejection),
             }
@@ -1049,8 +1069,8 @@ fn policy(lines: &str) -> Policy {
 #[test]
 fn a_certificate_must_be_of_a_job_on_what_was_built() {
     let (world, judged) = (World::new(), Judged::new());
-    let trusts = Trusts::only(world.trust());
-    let cell = |lines: &str, change: &dyn Fn(&mut Build), job: &Value| {
+    let trusts = NamedTrusts::from_default_trust(world.trust());
+    let cell = |lines: &str, change: &dyn Fn(&mut BuildPredicate), job: &Value| {
         let mut statement = judged.statement();
         change(&mut statement.build);
         let (pair, certificate) = world.certified(&world.fulcio, job);
@@ -1060,7 +1080,7 @@ fn a_certificate_must_be_of_a_job_on_what_was_built() {
         let code = cell.reason.map_or("", Reason::code);
         (verdict.outcome.as_str(), format!("{} {code}", cell.status.as_str()), cell.detail)
     };
-    let same = |_: &mut Build| {};
+    let same = |_: &mut BuildPredicate| {};
     let source = format!("san = \"{SAN}\"");
     let workflow = format!("{source}\nclaims = \"workflow\"");
     let (outcome, status, detail) = cell(&source, &same, &job());
@@ -1095,7 +1115,7 @@ fn a_certificate_must_be_of_a_job_on_what_was_built() {
     let branch = github_job("acme/app", "build.yml", "refs/heads/next", &commit());
     assert_eq!(cell(&source, &same, &branch).1, "missing ");
     let glob = "san = \"https://github.com/acme/app/.github/workflows/build.yml@refs/heads/*\"";
-    let on_next = |build: &mut Build| build.git_ref = Some("refs/heads/next".to_owned());
+    let on_next = |build: &mut BuildPredicate| build.git_ref = Some("refs/heads/next".to_owned());
     assert_eq!(cell(glob, &on_next, &branch).0, "met");
     assert_eq!(cell(glob, &same, &fork).1, "missing ");
 
@@ -1124,7 +1144,7 @@ fn a_certificate_must_be_of_a_job_on_what_was_built() {
 #[test]
 fn a_statement_that_contradicts_its_certificate_is_no_dissent() {
     let (world, judged) = (World::new(), Judged::new());
-    let trusts = Trusts::only(world.trust());
+    let trusts = NamedTrusts::from_default_trust(world.trust());
     let (pair, _) = KeyPair::generate().unwrap();
     let spare = format!(
         "[[builder]]\nname = \"spare\"\noperator = \"Spare\"\nkey = '''{}'''",
@@ -1148,7 +1168,7 @@ fn a_statement_that_contradicts_its_certificate_is_no_dissent() {
     };
     let next = Some("refs/heads/next".to_owned());
     let dissent = |statement: &mut Statement| {
-        statement.claim = Claim::Dissent { disputes: statement.subject };
+        statement.claim = StatementClaim::Dissent { disputes: statement.subject };
         statement.subject = statement.build.content.config_digest;
     };
     for (what, dissents) in [("other content", false), ("a dissent", true)] {
@@ -1231,7 +1251,7 @@ fn unreadable_entries_of_a_trusted_root_are_ignored() {
             let mut root = root.clone();
             let entries = root[list].as_array_mut().unwrap();
             entries.insert(if first { 0 } else { entries.len() }, entry.clone());
-            let trust = trust(&root, Transparency::default());
+            let trust = trust(&root, TransparencyRequirement::default());
             table.row(&format!("{list} {entry}"), judge(&old, &[(&job, &trust)]), Ok(()));
             table.row(&format!("{list} {entry}"), judge(&new, &[(&job, &trust)]), Ok(()));
         }
@@ -1252,7 +1272,7 @@ fn unreadable_entries_of_a_trusted_root_are_ignored() {
         without("tlogs", 0, &["logId"]),
         without("tlogs", 1, &["baseUrl", "logId"]),
     ] {
-        let trust = trust(&root, Transparency::default());
+        let trust = trust(&root, TransparencyRequirement::default());
         for bundle in [&old, &new] {
             table.row(&format!("{root}"), judge(bundle, &[(&job, &trust)]), Ok(()));
         }
@@ -1264,16 +1284,18 @@ fn unreadable_entries_of_a_trusted_root_are_ignored() {
         twin["baseUrl"] = json!("https://twin.test");
         shared[list].as_array_mut().unwrap().insert(at, twin);
     }
-    let shared = trust(&shared, Transparency::default());
+    let shared = trust(&shared, TransparencyRequirement::default());
     table.row("v1 with a shared key", judge(&old, &[(&job, &shared)]), Ok(()));
     table.row("v2 with a shared key", judge(&new, &[(&job, &shared)]), Ok(()));
     // An ignored entry still counts as an entry: certificates must be logged.
     let mut unread = root.clone();
     unread["ctlogs"] = json!([log(&p521)]);
-    let unread = trust(&unread, Transparency::Timestamp);
+    let unread = trust(&unread, TransparencyRequirement::Timestamp);
     table.row("only an unknown CT log", judge(&new, &[(&job, &unread)]), Err(Reason::CertificateSct));
-    assert!(Trust::new(b"{}", Transparency::default()).is_err());
-    assert!(Trust::new(br#"{"mediaType":"x","tlogs":[{}]}"#, Transparency::default()).is_err());
+    assert!(SigstoreTrust::new(b"{}", TransparencyRequirement::default()).is_err());
+    assert!(
+        SigstoreTrust::new(br#"{"mediaType":"x","tlogs":[{}]}"#, TransparencyRequirement::default()).is_err()
+    );
 }
 
 #[test]
@@ -1285,7 +1307,7 @@ fn entries_of_unknown_logs_are_ignored() {
         let mut root = world.root(&[&world.fulcio]);
         let logs = root["tlogs"].as_array_mut().unwrap();
         *logs = vec![logs[known].clone()];
-        let one = trust(&root, Transparency::default());
+        let one = trust(&root, TransparencyRequirement::default());
         table.row(&format!("log {known}"), judge(&both, &[(&job, &one)]), Ok(()));
         let other = if known == 0 { Seen::Old } else { Seen::New };
         let other = world.says(&payload(b"one"), other);

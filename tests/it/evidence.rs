@@ -12,9 +12,10 @@ use base64::Engine as _;
 use base64::alphabet;
 use base64::engine::DecodePaddingMode;
 use base64::engine::general_purpose::{GeneralPurpose, GeneralPurposeConfig, STANDARD, URL_SAFE};
-use quorate::attestation::verify::verify;
+use quorate::attestation::verify::verify_attestation;
 use quorate::attestation::{
-    Attestation, Build, Bundle, Claim, Content, MaySign, PublicKey, Remarks, Statement, Trust, envelope,
+    AcceptedSigner, Attestation, BuildContent, BuildPredicate, BuildRemarks, Bundle, PublicKey,
+    SigstoreTrust, Statement, StatementClaim, envelope,
 };
 use quorate::edge::registry::{Options, Registry};
 use quorate::edge::sigstore::service::Service;
@@ -39,7 +40,7 @@ struct World {
     service: Service,
     garnix: KeyPair,
     stranger: KeyPair,
-    trust: Trust,
+    trust: SigstoreTrust,
 }
 
 /// A signature with its payload and message.
@@ -80,7 +81,7 @@ impl World {
     }
 
     fn sign(&self, signer: &KeyPair, payload: &[u8]) -> Signed {
-        self.sign_message(signer, payload, envelope::pae(payload))
+        self.sign_message(signer, payload, envelope::pre_auth_encoding(payload))
     }
 
     fn sign_message(&self, signer: &KeyPair, payload: &[u8], message: Vec<u8>) -> Signed {
@@ -92,7 +93,7 @@ impl World {
     fn key_of(&self, signed: &Signed) -> &PublicKey {
         [self.garnix.public(), self.stranger.public()]
             .into_iter()
-            .find(|key| key.verifies(&signed.message, &signed.signature))
+            .find(|key| key.is_valid_signature(&signed.message, &signed.signature))
             .unwrap()
     }
 
@@ -117,8 +118,8 @@ impl World {
         let entry = serde_json::from_value(self.entry(&self.log, signed)).unwrap();
         let stamp = self.stamp(&self.tsa, &signed.signature);
         let stamp = STANDARD.decode(stamp["signedTimestamp"].as_str().unwrap()).unwrap();
-        let sealed = envelope::seal(signed.payload.clone(), signed.signature.clone());
-        let bundle = Bundle::keyed(sealed, self.key_of(signed), vec![entry], vec![stamp]);
+        let sealed = envelope::build_envelope(signed.payload.clone(), signed.signature.clone());
+        let bundle = Bundle::from_key_signature(sealed, self.key_of(signed), vec![entry], vec![stamp]);
         serde_json::from_str(&bundle.to_json().unwrap()).unwrap()
     }
 
@@ -131,27 +132,27 @@ impl World {
         self.judge_by(bytes, &self.trust)
     }
 
-    fn judge_by(&self, bytes: &[u8], trust: &Trust) -> Result<Attestation, Reason> {
+    fn judge_by(&self, bytes: &[u8], trust: &SigstoreTrust) -> Result<Attestation, Reason> {
         let bundle = Bundle::parse(bytes).map_err(|(reason, _)| reason)?;
-        verify(&bundle, [(&MaySign::Key(self.garnix.public().clone()), trust)])
+        verify_attestation(&bundle, [(&AcceptedSigner::Key(self.garnix.public().clone()), trust)])
             .map_err(|rejection| rejection.reason)
     }
 }
 
-fn trust(root: &Value) -> Trust {
+fn trust(root: &Value) -> SigstoreTrust {
     quorate::init().unwrap();
-    Trust::from_json(root.to_string().as_bytes()).unwrap()
+    SigstoreTrust::from_json(root.to_string().as_bytes()).unwrap()
 }
 
 fn statement(about: &[u8]) -> Statement {
     Statement {
         name: NAME.parse().unwrap(),
         subject: Digest::of(about),
-        claim: Claim::Build,
-        build: Build {
+        claim: StatementClaim::Build,
+        build: BuildPredicate {
             commit: "a".repeat(40).parse().unwrap(),
             system: "x86_64-linux".parse().unwrap(),
-            content: Content {
+            content: BuildContent {
                 nar_hash: NarHash::from_bytes(*Digest::of(b"nar").as_bytes()),
                 config_digest: Digest::of(b"config"),
             },
@@ -161,7 +162,7 @@ fn statement(about: &[u8]) -> Statement {
             source_uri: Some("git+https://github.com/acme/app?a=???".to_owned()),
             git_ref: None,
             target: None,
-            remarks: Remarks::default(),
+            remarks: BuildRemarks::default(),
         },
     }
 }
@@ -471,9 +472,9 @@ fn timestamps_must_hold_and_one_must_be_there() {
     row("2020", with(&good, STAMPS, json!([old])), Ok(()));
     // A timestamp shows that a signature existed, not when it was made. Anyone can timestamp it again.
     let both = world.judge(&with(&good, STAMPS, json!([mine, old]))).unwrap();
-    assert_eq!(both.earliest().unwrap().as_second(), 1_600_000_000);
+    assert_eq!(both.earliest_time().unwrap().as_second(), 1_600_000_000);
     let again = world.judge(&serde_json::to_vec(&good).unwrap()).unwrap();
-    assert_eq!(both.latest(), again.latest());
+    assert_eq!(both.latest_time(), again.latest_time());
     world.tsa.set_time(None);
 
     // The validity periods in the trusted root.
@@ -782,7 +783,7 @@ fn signed_statements_must_follow_the_specification() {
 
     // A dissent, and one that could be mistaken for an approval.
     let mut disputed = statement(b"one");
-    disputed.claim = Claim::Dissent { disputes: disputed.subject };
+    disputed.claim = StatementClaim::Dissent { disputes: disputed.subject };
     let mut mistaken = disputed.clone();
     disputed.subject = disputed.build.content.config_digest;
     let other = Digest::of(b"other").hex();
@@ -901,7 +902,7 @@ fn copies_of_a_vote_are_one_vote() {
         payload: signed.payload.clone(),
         message: signed.message.clone(),
     };
-    assert!(world.garnix.public().verifies(&other.message, &other.signature));
+    assert!(world.garnix.public().is_valid_signature(&other.message, &other.signature));
     let swapped = with(&good, "/dsseEnvelope/signatures/0/sig", STANDARD.encode(&other.signature).into());
     assert!(matches!(world.judge(&swapped), Err(Reason::LogEntry | Reason::TimestampInvalid)));
     // Anyone can log and timestamp it, but it is still the same vote.
@@ -1009,7 +1010,10 @@ fn no_mutation_says_something_else() {
         let Ok(found) = world.judge(mutant) else { return };
         assert_eq!(found.statement(), genuine.statement());
         assert_eq!(found.signer(), genuine.signer());
-        assert_eq!((found.earliest(), found.latest()), (genuine.earliest(), genuine.latest()));
+        assert_eq!(
+            (found.earliest_time(), found.latest_time()),
+            (genuine.earliest_time(), genuine.latest_time())
+        );
         let mut after = BTreeSet::new();
         leaves(&serde_json::from_slice(mutant).unwrap(), "", &mut after);
         for (place, _) in before.symmetric_difference(&after) {

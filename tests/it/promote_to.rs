@@ -344,13 +344,14 @@ pub(crate) fn attach_statement(
     let service = Service::new(&quorate::edge::registry::Registry::new(Options::default()).unwrap());
     let (rekor, stamps) = (env.bed.log.url().parse().unwrap(), env.bed.tsa.url().parse().unwrap());
     tokio::runtime::Runtime::new().unwrap().block_on(async {
-        let message = envelope::pae(&payload);
+        let message = envelope::pre_auth_encoding(&payload);
         let signature = signer.sign(&message).unwrap();
         let by = log::By::Key(signer.public());
         let entry = log::hashedrekord(&service, &rekor, by, &message, &signature).await.unwrap().unwrap();
         let stamp = tsa::stamp(&service, &stamps, &signature).await.unwrap();
-        let sealed = envelope::seal(payload, signature);
-        let bundle = Bundle::keyed(sealed, signer.public(), vec![entry], vec![stamp]).to_json().unwrap();
+        let sealed = envelope::build_envelope(payload, signature);
+        let bundle =
+            Bundle::from_key_signature(sealed, signer.public(), vec![entry], vec![stamp]).to_json().unwrap();
         let registry = quorate::edge::registry::Registry::new(Options::default()).unwrap();
         let subject = Manifest::parse(image.manifest.clone()).unwrap().descriptor();
         let kind = [("dev.sigstore.bundle.predicateType".to_owned(), predicate_type.to_owned())].into();

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
 
-use quorate::attestation::{self, Build, Bundle, Content, Remarks, envelope};
+use quorate::attestation::{self, BuildContent, BuildPredicate, BuildRemarks, Bundle, envelope};
 use quorate::edge::registry::{Options, Referrers, Registry};
 use quorate::edge::sigstore::service::Service;
 use quorate::edge::sigstore::signer::{KeyPair, KeySource};
@@ -211,8 +211,8 @@ impl Stage<'_> {
         let nar_hash = Digest::of(said.nar_hash.as_ref().unwrap_or(&built).as_bytes());
         let disputes: Digest = about.manifest_digest.parse().unwrap();
         let (claim, subject) = match said.claim {
-            Claim::Build => (attestation::Claim::Build, disputes),
-            Claim::Dissent => (attestation::Claim::Dissent { disputes }, config_digest),
+            Claim::Build => (attestation::StatementClaim::Build, disputes),
+            Claim::Dissent => (attestation::StatementClaim::Dissent { disputes }, config_digest),
         };
         let own = "ghcr.io/acme/app".to_owned();
         let name = said.name.as_ref().unwrap_or(&own);
@@ -221,16 +221,16 @@ impl Stage<'_> {
             name: name.parse().unwrap(),
             subject,
             claim,
-            build: Build {
+            build: BuildPredicate {
                 commit: said.commit.to_string().repeat(40).parse().unwrap(),
                 system: said.system.parse().unwrap(),
-                content: Content { nar_hash: NarHash::from_bytes(*nar_hash.as_bytes()), config_digest },
+                content: BuildContent { nar_hash: NarHash::from_bytes(*nar_hash.as_bytes()), config_digest },
                 builder: said.builder.clone().unwrap_or_else(|| said.signer.clone()),
                 sequence: said.sequence,
                 source_uri: said.source.clone(),
                 git_ref: said.git_ref.clone(),
                 target: said.target.clone(),
-                remarks: Remarks {
+                remarks: BuildRemarks {
                     built_at: said.says("builtAt").map(|_| said.signed_at.parse().unwrap()),
                     flake_lock_hash: said.says("flakeLockHash"),
                     closure_manifest: said.says("closureManifest"),
@@ -271,7 +271,7 @@ impl Stage<'_> {
         let slot = said.signer.parse().unwrap_or_else(|_| "stranger".parse().unwrap());
         let (rekor, stamps) = (self.env.bed.log.url(), self.env.bed.tsa.url());
         self.runtime.block_on(async {
-            let message = envelope::pae(&payload);
+            let message = envelope::pre_auth_encoding(&payload);
             let signature = signer.sign(&message).unwrap();
             let by = log::By::Key(signer.public());
             let entry = log::hashedrekord(&service, &rekor.parse().unwrap(), by, &message, &signature)
@@ -279,8 +279,12 @@ impl Stage<'_> {
                 .unwrap()
                 .unwrap();
             let stamp = tsa::stamp(&service, &stamps.parse().unwrap(), &signature).await.unwrap();
-            let bundle =
-                Bundle::keyed(envelope::seal(payload, signature), signer.public(), vec![entry], vec![stamp]);
+            let bundle = Bundle::from_key_signature(
+                envelope::build_envelope(payload, signature),
+                signer.public(),
+                vec![entry],
+                vec![stamp],
+            );
             let json = bundle.to_json().unwrap();
             let by_api = registry.referrers(&self.repository, subject.digest).await.unwrap();
             let by_api = matches!(by_api, Referrers::Listed(_));

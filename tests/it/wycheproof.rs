@@ -25,7 +25,7 @@ fn judge(name: TestName, is_valid: impl Fn(&[u8], &[u8], &[u8]) -> bool) -> (Vec
 #[test]
 fn builder_keys_accept_only_valid_signatures() {
     let (wrong, [valid, invalid]) = judge(TestName::EcdsaSecp256r1Sha256, |point, message, signature| {
-        PublicKey::from_point(point).unwrap().verifies(message, signature)
+        PublicKey::from_p256_point(point).unwrap().is_valid_signature(message, signature)
     });
     assert_eq!(wrong, [""; 0]);
     assert!(valid > 100 && invalid > 100, "{valid} valid, {invalid} not");
@@ -57,7 +57,7 @@ fn ed25519_keys_accept_only_valid_signatures() {
             let valid = test.result == TestResult::Valid;
             count[usize::from(!valid)] += 1;
             let provider = RING.verify_raw(SigningScheme::Ed25519, &group.key.pk, &test.msg, &test.sig);
-            if key.verifies(&test.msg, &test.sig) != valid || provider.is_ok() != valid {
+            if key.is_valid_signature(&test.msg, &test.sig) != valid || provider.is_ok() != valid {
                 wrong.push(format!("{} {:?}: {}", test.tc_id, test.result, test.comment));
             }
         }

@@ -8,10 +8,10 @@ use std::fs;
 use std::path::Path;
 
 use libtest_mimic::Trial;
-use quorate::attestation::identity::{CertificateClaim, San};
+use quorate::attestation::identity::{CertificateClaim, SubjectAlternativeName};
 use quorate::attestation::signer::SanPattern;
-use quorate::attestation::verify::{Proven, prove};
-use quorate::attestation::{Bundle, Matcher, MaySign, Sealed, Signer, Trust};
+use quorate::attestation::verify::{VerifiedSignature, verify_signature};
+use quorate::attestation::{AcceptedSigner, Bundle, CertificateMatcher, RawBundle, Signer, SigstoreTrust};
 use quorate::reason::Reason;
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
@@ -68,7 +68,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
                 let bytes = fs::read(folder.path().join("bundle.sigstore.json")).unwrap();
                 let bundle: Value = serde_json::from_slice(&bytes).unwrap();
                 assert!(bundle.get("dsseEnvelope").is_none(), "{name} is not in the table");
-                assert!(Sealed::parse(&bytes).is_err(), "{name}");
+                assert!(RawBundle::parse(&bytes).is_err(), "{name}");
                 others += 1;
             }
             eprintln!("{} DSSE bundles judged, {others} of signed files refused", CASES.len());
@@ -114,28 +114,36 @@ fn judge(suite: &Path, name: &str, dress: impl Fn(&[u8]) -> Vec<u8>) -> Result<(
     let proven = proven(&bytes, &root(suite, name), &anybody())?;
     assert!(!proven.times().is_empty(), "{name}");
     let Signer::Certificate(identity) = proven.signer() else { panic!("{name}: {:?}", proven.signer()) };
-    assert_eq!((identity.issuer.as_str(), &identity.san), (ISSUER, &San::Uri(SAN.to_owned())), "{name}");
+    assert_eq!(
+        (identity.issuer.as_str(), &identity.san),
+        (ISSUER, &SubjectAlternativeName::Uri(SAN.to_owned())),
+        "{name}"
+    );
     let reference = identity.claim(CertificateClaim::SourceRepositoryRef);
     assert!(reference.is_none_or(|reference| reference == "refs/heads/main"), "{name}: {reference:?}");
     assert_eq!(Bundle::parse(&bytes).unwrap_err().0, Reason::PredicateType, "{name}");
     Ok(())
 }
 
-fn proven(bytes: &[u8], trust: &Trust, may_sign: &MaySign) -> Result<Proven, (Reason, String)> {
-    let sealed = Sealed::parse(bytes)?;
-    prove(&sealed, [(may_sign, trust)]).map_err(|rejection| (rejection.reason, rejection.detail))
+fn proven(
+    bytes: &[u8],
+    trust: &SigstoreTrust,
+    may_sign: &AcceptedSigner,
+) -> Result<VerifiedSignature, (Reason, String)> {
+    let sealed = RawBundle::parse(bytes)?;
+    verify_signature(&sealed, [(may_sign, trust)]).map_err(|rejection| (rejection.reason, rejection.detail))
 }
 
-fn anybody() -> MaySign {
+fn anybody() -> AcceptedSigner {
     let san = SanPattern::new(SAN).unwrap();
-    MaySign::Certificate(Matcher { issuer: ISSUER.to_owned(), san, claims: [].into() })
+    AcceptedSigner::Certificate(CertificateMatcher { issuer: ISSUER.to_owned(), san, claims: [].into() })
 }
 
-fn root(suite: &Path, name: &str) -> Trust {
+fn root(suite: &Path, name: &str) -> SigstoreTrust {
     quorate::init().unwrap();
     let own = suite.join(name).join("trusted_root.json");
     let file = if own.exists() { own } else { suite.join("public_good_trusted_root.json") };
-    Trust::from_json(&fs::read(file).unwrap()).unwrap()
+    SigstoreTrust::from_json(&fs::read(file).unwrap()).unwrap()
 }
 
 /// The same bundle with the version, and the one certificate, of 0.3.

@@ -13,8 +13,10 @@ use std::{env, fs};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD, URL_SAFE};
 use libtest_mimic::Trial;
-use quorate::attestation::verify::verify;
-use quorate::attestation::{Bundle, Identity, Matcher, MaySign, PublicKey, Trust};
+use quorate::attestation::verify::verify_attestation;
+use quorate::attestation::{
+    AcceptedSigner, Bundle, CertificateIdentity, CertificateMatcher, PublicKey, SigstoreTrust,
+};
 use quorate_support::peers::project::said;
 use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
@@ -593,17 +595,19 @@ fn mutated(python: &Path, keyless: bool, rekor: u8, table: &str) {
     }
     let root = project.path("trusted_root.json");
     quorate::init().unwrap();
-    let trust = Trust::from_json(&fs::read(&root).unwrap()).unwrap();
+    let trust = SigstoreTrust::from_json(&fs::read(&root).unwrap()).unwrap();
     let signer = if keyless {
-        let identity = Identity::from_der(&decoded(&bundles[0], CERTIFICATE).unwrap()).unwrap();
-        MaySign::Certificate(Matcher::named(&identity))
+        let identity = CertificateIdentity::from_der(&decoded(&bundles[0], CERTIFICATE).unwrap()).unwrap();
+        AcceptedSigner::Certificate(CertificateMatcher::from_issuer_and_name(&identity))
     } else {
         let key = fs::read_to_string(project.path("github.key.pub")).unwrap();
-        MaySign::Key(PublicKey::from_pem(&key).unwrap())
+        AcceptedSigner::Key(PublicKey::from_pem(&key).unwrap())
     };
     let ours = |bytes: &[u8]| match Bundle::parse(bytes) {
         Err((reason, _)) => reason.code(),
-        Ok(bundle) => verify(&bundle, [(&signer, &trust)]).map_or_else(|no| no.reason.code(), |_| "holds"),
+        Ok(bundle) => {
+            verify_attestation(&bundle, [(&signer, &trust)]).map_or_else(|no| no.reason.code(), |_| "holds")
+        }
     };
     assert!(genuine.iter().all(|bundle| ours(bundle) == "holds"));
     assert!(mutants.len() >= ENOUGH);

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use crate::attestation::verify::{verify, verify_provenance};
-use crate::attestation::{Attestation, Bundle, Provenance, Rejection, Sealed, Signer, Trusts};
+use crate::attestation::verify::{verify_attestation, verify_provenance};
+use crate::attestation::{Attestation, Bundle, BundleRejection, NamedTrusts, Provenance, RawBundle, Signer};
 use crate::limits::MAX_CHILDREN;
 use crate::oci::pack::{Part, Parts};
 use crate::oci::{Descriptor, Digest, ImageIndex, Repository, media_type};
@@ -38,7 +38,7 @@ pub enum Proof {
 impl Proof {
     pub fn manifest(&self) -> Digest {
         match self {
-            Self::Statement(proven) => proven.statement().manifest(),
+            Self::Statement(proven) => proven.statement().manifest_digest(),
             Self::Provenance(proven) => proven.statement().manifest,
         }
     }
@@ -61,16 +61,16 @@ impl Proof {
     /// The digest of the statement and its signer, which are equal in every bundle of one vote.
     pub fn said(&self) -> (Digest, &Signer) {
         match self {
-            Self::Statement(proven) => (proven.payload(), proven.signer()),
-            Self::Provenance(proven) => (proven.payload(), proven.signer()),
+            Self::Statement(proven) => (proven.payload_digest(), proven.signer()),
+            Self::Provenance(proven) => (proven.payload_digest(), proven.signer()),
         }
     }
 
     /// The earliest and the latest verified time.
     pub fn seen(&self) -> Option<(Timestamp, Timestamp)> {
         match self {
-            Self::Statement(proven) => proven.earliest().zip(proven.latest()),
-            Self::Provenance(proven) => proven.earliest().zip(proven.latest()),
+            Self::Statement(proven) => proven.earliest_time().zip(proven.latest_time()),
+            Self::Provenance(proven) => proven.earliest_time().zip(proven.latest_time()),
         }
     }
 }
@@ -79,9 +79,9 @@ impl Proof {
 pub fn assess(
     repository: &Repository,
     parts: &Parts,
-    skipped: Vec<Rejection>,
+    skipped: Vec<BundleRejection>,
     policy: &Policy,
-    trusts: &Trusts,
+    trusts: &NamedTrusts,
 ) -> Gathered {
     let root = &parts.root;
     let mut candidate =
@@ -128,12 +128,12 @@ pub fn children(parts: &Parts, policy: &Policy, place: &Repository) -> Vec<Descr
 }
 
 /// Verifies one bundle.
-pub fn prove(bytes: &[u8], policy: &Policy, trusts: &Trusts) -> Result<Proof, Box<Rejection>> {
-    let rejected = |why| Box::new(Rejection::of_bytes(bytes, why));
+pub fn prove(bytes: &[u8], policy: &Policy, trusts: &NamedTrusts) -> Result<Proof, Box<BundleRejection>> {
+    let rejected = |why| Box::new(BundleRejection::from_unreadable_bytes(bytes, why));
     match Bundle::parse(bytes) {
-        Ok(bundle) => verify(&bundle, policy.accepted_signers(trusts)).map(Proof::Statement),
+        Ok(bundle) => verify_attestation(&bundle, policy.accepted_signers(trusts)).map(Proof::Statement),
         Err((Reason::PredicateType, _)) => {
-            let sealed = Sealed::parse(bytes).map_err(rejected)?;
+            let sealed = RawBundle::parse(bytes).map_err(rejected)?;
             verify_provenance(&sealed, policy.accepted_signers(trusts)).map(Proof::Provenance)
         }
         Err(why) => Err(rejected(why)),

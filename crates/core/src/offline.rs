@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use crate::anchor::check::LogQuery;
 use crate::anchor::log::Held;
-use crate::attestation::{Rejection, Trusts};
+use crate::attestation::{BundleRejection, NamedTrusts};
 use crate::error::Error;
 use crate::gather::{Gathered, assess};
 use crate::oci::Repository;
@@ -29,9 +29,9 @@ pub struct OfflineRequest<'a> {
     /// The manifests, votes and release log proofs of the image.
     pub parts: &'a Parts,
     /// The files that could not be read as votes.
-    pub skipped: Vec<Rejection>,
+    pub skipped: Vec<BundleRejection>,
     pub policy: &'a Policy,
-    pub trusts: &'a Trusts,
+    pub trusts: &'a NamedTrusts,
     pub expected: &'a ReleaseExpectations,
     /// The time of the decision.
     pub now: Timestamp,

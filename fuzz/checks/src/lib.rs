@@ -13,8 +13,10 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use quorate_core::anchor::{Log, Release};
-use quorate_core::attestation::verify::verify;
-use quorate_core::attestation::{Bundle, Identity, MaySign, Provenance, PublicKey, Statement, Trust};
+use quorate_core::attestation::verify::verify_attestation;
+use quorate_core::attestation::{
+    AcceptedSigner, Bundle, CertificateIdentity, Provenance, PublicKey, SigstoreTrust, Statement,
+};
 use quorate_core::cluster::containerd::Containerd;
 use quorate_core::cluster::kept::Kept;
 use quorate_core::cluster::kubeconfig::{KubeconfigFile, select_context};
@@ -41,18 +43,19 @@ const LOG: &str = "log log.example/app+60b23fbf+AXfGyOYo4mUTIrs8Fp5UAOrxfFWOatKQ
 /// The statement of the seed `bundle/genuine.json`, as it was signed.
 const SIGNED: &[u8] = include_bytes!("../../data/statement.json");
 
-fn believed() -> &'static (MaySign, Trust) {
-    static BELIEVED: OnceLock<(MaySign, Trust)> = OnceLock::new();
-    BELIEVED
-        .get_or_init(|| (PublicKey::from_pem(KEY).unwrap().into(), Trust::from_json(TRUSTED_ROOT).unwrap()))
+fn believed() -> &'static (AcceptedSigner, SigstoreTrust) {
+    static BELIEVED: OnceLock<(AcceptedSigner, SigstoreTrust)> = OnceLock::new();
+    BELIEVED.get_or_init(|| {
+        (PublicKey::from_pem(KEY).unwrap().into(), SigstoreTrust::from_json(TRUSTED_ROOT).unwrap())
+    })
 }
 
 /// A bundle. Whatever is done to a genuine one, nothing is proven but what was signed.
 pub fn bundle(bytes: &[u8]) -> bool {
     let (signer, trust) = believed();
     let Ok(bundle) = Bundle::parse(bytes) else { return false };
-    let Ok(attestation) = verify(&bundle, [(signer, trust)]) else { return false };
-    assert_eq!(attestation.payload(), Digest::of(SIGNED), "another statement is proven");
+    let Ok(attestation) = verify_attestation(&bundle, [(signer, trust)]) else { return false };
+    assert_eq!(attestation.payload_digest(), Digest::of(SIGNED), "another statement is proven");
     assert_eq!(attestation.statement(), &Statement::parse(SIGNED).unwrap());
     true
 }
@@ -98,7 +101,7 @@ pub fn monitor(bytes: &[u8]) -> bool {
 
 /// What a certificate says of its holder.
 pub fn certificate(bytes: &[u8]) -> bool {
-    Identity::from_der(bytes).is_ok()
+    CertificateIdentity::from_der(bytes).is_ok()
 }
 
 /// The image JSON of nix2container.

@@ -8,7 +8,8 @@ use self::CacheOutcome::{Approved, ApprovedInOutage, Refused, RefusedInOutage};
 use super::*;
 use crate::admission::vote_import::{SharedVotes, import_foreign_dissent, import_votes, reduce_votes};
 use crate::attestation::{
-    Build, Bundle, Claim, Content, Remarks, Statement, Transparency, Trust, Trusts, envelope,
+    BuildContent, BuildPredicate, BuildRemarks, Bundle, NamedTrusts, SigstoreTrust, Statement,
+    StatementClaim, TransparencyRequirement, envelope,
 };
 use crate::nix::NarHash;
 use crate::oci::{Descriptor, ImageIndex, Manifest, media_type};
@@ -74,22 +75,30 @@ impl Shop {
         let statement = Statement {
             name: self.image.repository.clone(),
             subject: self.child.digest,
-            claim: Claim::Build,
-            build: Build {
+            claim: StatementClaim::Build,
+            build: BuildPredicate {
                 commit: "5".repeat(40).parse().unwrap(),
                 system: "x86_64-linux".parse().unwrap(),
-                content: Content { nar_hash: NarHash::from_bytes([result; 32]), config_digest: self.config },
+                content: BuildContent {
+                    nar_hash: NarHash::from_bytes([result; 32]),
+                    config_digest: self.config,
+                },
                 builder: BUILDERS[builder].to_owned(),
                 sequence,
                 source_uri: None,
                 git_ref: None,
                 target: None,
-                remarks: Remarks::default(),
+                remarks: BuildRemarks::default(),
             },
         };
         let (payload, key) = (statement.to_payload().unwrap(), &self.keys[builder]);
-        let signature = key.sign(&envelope::pae(&payload)).unwrap();
-        let bundle = Bundle::keyed(envelope::seal(payload, signature), key.public(), vec![], vec![]);
+        let signature = key.sign(&envelope::pre_auth_encoding(&payload)).unwrap();
+        let bundle = Bundle::from_key_signature(
+            envelope::build_envelope(payload, signature),
+            key.public(),
+            vec![],
+            vec![],
+        );
         bundle.to_json().unwrap().into_bytes()
     }
 
@@ -107,7 +116,9 @@ impl Shop {
         }
         let policy = Policy::parse(&policy, |_| Err("inline".to_owned())).unwrap();
         let root = quorate_bed::trusted_root(&[], &[]).to_string();
-        let trusts = Trusts::only(Trust::new(root.as_bytes(), Transparency::None).unwrap());
+        let trusts = NamedTrusts::from_default_trust(
+            SigstoreTrust::new(root.as_bytes(), TransparencyRequirement::None).unwrap(),
+        );
         Generation::new(Rules { policy, cluster: None, trusts, evidence_from: Vec::new() })
     }
 

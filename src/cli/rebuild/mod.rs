@@ -22,7 +22,7 @@ use super::session::Session;
 use super::signing::{PASSPHRASE, SigningArguments};
 use super::timeouts;
 use super::typed::{members, named};
-use crate::attestation::{PublicKey, Remarks, Trust};
+use crate::attestation::{BuildRemarks, PublicKey, SigstoreTrust};
 use crate::error::Error;
 use crate::http::service::Service;
 use crate::oci::{Repository, Slot};
@@ -333,7 +333,11 @@ impl Arguments {
             slot: slot.cloned().map_or_else(|| slot_of(name), Ok)?,
             attach_to: self.attach_to.clone(),
             sequence: self.sequence,
-            remarks: Remarks { substituters, invocation: self.invocation.clone(), ..Remarks::default() },
+            remarks: BuildRemarks {
+                substituters,
+                invocation: self.invocation.clone(),
+                ..BuildRemarks::default()
+            },
             record_dissent: self.record_dissent,
         })
     }
@@ -361,7 +365,7 @@ impl Arguments {
         policy: Option<&Policy>,
         registry: &Registry,
         session: &Session,
-    ) -> Result<(Hand, Trust, Services), Error> {
+    ) -> Result<(Hand, SigstoreTrust, Services), Error> {
         let trust = self.rules.trust.for_votes_under(policy);
         let (trust, services) = trust.load_to_sign(&self.signing, registry, session).await?;
         let hand =

@@ -6,7 +6,7 @@ use std::num::NonZeroU8;
 use clap::Args;
 use jiff::{SignedDuration, Span, SpanRelativeTo};
 
-use crate::attestation::source::source_uri;
+use crate::attestation::source::to_source_uri;
 use crate::cli::typed::{List, NAMES, list_of, members, plain};
 use crate::error::Error;
 use crate::oci::reference::ReferenceError;
@@ -165,7 +165,7 @@ impl ScopeArguments {
             }
             return Ok(allowed.iter().map(|uri| (address(uri), Some((*uri).clone()))).collect());
         };
-        let uri = source_uri(self.source_uri.as_ref().unwrap_or(url)).or_else(|| self.source_uri.clone());
+        let uri = to_source_uri(self.source_uri.as_ref().unwrap_or(url)).or_else(|| self.source_uri.clone());
         if !allowed.is_empty() && uri.as_ref().is_none_or(|uri| !allowed.contains(uri)) {
             return Err(Error::request(format!("`--source` is not in the `sources` of `{image}`"))
                 .hint("if it is a mirror, add `--source-uri URI` with the name from the policy"));

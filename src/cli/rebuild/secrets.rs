@@ -58,7 +58,7 @@ fn is_key_file(path: &Path) -> bool {
     is_small
         && fs::read(path)
             .ok()
-            .and_then(pem::text)
+            .and_then(pem::decode_key_file)
             .is_some_and(|text| is_private_key(&KeySource::File(path.to_owned()), &text))
 }
 
@@ -73,5 +73,5 @@ fn can_sign(name: &str) -> bool {
 /// Whether `text`, the content of `source`, is a private key in a form that `--key` reads. Keys that are encrypted or of
 /// another type also count.
 fn is_private_key(source: &KeySource, text: &str) -> bool {
-    pem::restored(text, "KEY").matches(PRIVATE_KEY).count() >= 2 || KeyPair::load(source, "").is_ok()
+    pem::restore_pem(text, "KEY").matches(PRIVATE_KEY).count() >= 2 || KeyPair::load(source, "").is_ok()
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::attestation::{Commit, Trusts};
+use crate::attestation::{CommitHash, NamedTrusts};
 use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Reference, Repository, Tag};
@@ -30,7 +30,7 @@ pub struct Request<'a> {
     /// A higher quorum than the policy requires.
     pub raised: Option<RequiredQuorum>,
     /// The commit that the image must be built from.
-    pub commit: Option<Commit>,
+    pub commit: Option<CommitHash>,
     /// The expected current values of tags (`--expect-old`).
     pub old: BTreeMap<Tag, ExpectedTagTarget>,
     /// The allowed exceptions to the tag rules.
@@ -91,7 +91,7 @@ impl<'a> From<&'a Request<'a>> for PromoteRequest<'a> {
 pub async fn run(
     registry: &Registry,
     policy: &Policy,
-    trusts: &Trusts,
+    trusts: &NamedTrusts,
     request: &Request<'_>,
     tell: &(dyn Fn(&str) + Sync),
 ) -> Result<Report, Error> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::{ApprovedImage, EarlyEnd, Promotion};
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::clock;
 use crate::files::journal::Journal;
 use crate::oci::Tag;
@@ -83,7 +83,12 @@ impl Promotion<'_> {
     }
 
     /// The verdict on the commit by which an approved release gets `tags`, for its entry in a release log.
-    pub(super) fn judge_commit(&self, release: &JudgedRelease, commit: &Commit, tags: Vec<Tag>) -> Verdict {
+    pub(super) fn judge_commit(
+        &self,
+        release: &JudgedRelease,
+        commit: &CommitHash,
+        tags: Vec<Tag>,
+    ) -> Verdict {
         let (commit, purpose) = (Some(commit.clone()), VerdictPurpose::Promote(tags));
         let expected = ReleaseExpectations { commit, purpose, ..self.expected.clone() };
         decide(self.context.policy, &release.image.candidate, &release.evidence, clock::now(), &expected)

@@ -31,7 +31,7 @@ use self::request::Progress;
 use self::wait::Wait;
 use super::context::Context;
 use super::expected::expected;
-use crate::attestation::Trusts;
+use crate::attestation::NamedTrusts;
 use crate::error::Error;
 use crate::files::journal::{About, Earlier, Journal};
 use crate::image::images::absent;
@@ -79,7 +79,7 @@ impl From<Error> for EarlyEnd {
 pub(crate) async fn promote(
     registry: &Registry,
     policy: &Policy,
-    trusts: &Trusts,
+    trusts: &NamedTrusts,
     request: &PromoteRequest<'_>,
     progress: Progress<'_>,
 ) -> Result<Report, Error> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Reference, Repository, Tag, Target};
@@ -34,9 +34,9 @@ pub(crate) struct PromoteRequest<'a> {
     /// A higher quorum than the policy requires.
     pub(crate) raised_quorum: Option<RequiredQuorum>,
     /// The commit that the image must be built from.
-    pub(crate) commit: Option<Commit>,
+    pub(crate) commit: Option<CommitHash>,
     /// The commit that is checked out in the current folder.
-    pub(crate) checkout: Option<Commit>,
+    pub(crate) checkout: Option<CommitHash>,
     /// The expected current values of tags.
     pub(crate) expect_old: BTreeMap<Tag, ExpectedTagTarget>,
     /// Whether tags may move back to an older release.

@@ -7,7 +7,7 @@ use futures_util::stream::{self, StreamExt as _};
 use jiff::Timestamp;
 
 use super::{Project, Rebuild, Task};
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::clock;
 use crate::error::Error;
 use crate::oci::{Digest, Reference, System, Tag};
@@ -40,7 +40,7 @@ impl Rebuild<'_> {
         for git_ref in refs {
             commits.entry((Reverse(git_ref.committer_time), &git_ref.commit)).or_default().push(git_ref);
         }
-        let mut names: BTreeMap<&Commit, Vec<&str>> = BTreeMap::new();
+        let mut names: BTreeMap<&CommitHash, Vec<&str>> = BTreeMap::new();
         for git_ref in &mirror.refs {
             names.entry(&git_ref.commit).or_default().push(&git_ref.name);
         }
@@ -80,7 +80,7 @@ impl Rebuild<'_> {
         let oldest = clock::now().as_second().saturating_sub(self.scope.since.as_secs());
         let (part, parts) = self.scope.share;
         let is_ours =
-            |commit: &Commit| Digest::of(commit.as_str().as_bytes()).as_bytes()[0] % parts + 1 == part;
+            |commit: &CommitHash| Digest::of(commit.as_str().as_bytes()).as_bytes()[0] % parts + 1 == part;
         refs.retain(|git_ref| is_ours(&git_ref.commit) && (!git_ref.is_tag() || time(git_ref) >= oldest));
         refs.sort_by_key(|git_ref| Reverse((time(git_ref), git_ref.created)));
         let (tags, branches): (Vec<_>, Vec<_>) = refs.into_iter().partition(|git_ref| git_ref.is_tag());
@@ -122,7 +122,7 @@ impl Rebuild<'_> {
         Ok(refs)
     }
 
-    fn candidate_tag(&self, commit: &Commit) -> Result<Tag, Error> {
+    fn candidate_tag(&self, commit: &CommitHash) -> Result<Tag, Error> {
         let tag = format!("{}{:.*}", self.scope.commit_prefix, self.scope.commit_length, commit.as_str());
         tag.parse().map_err(|_| {
             Error::request(format!("`{tag}` is not a valid tag")).hint("check `--commit-prefix`")
@@ -133,7 +133,7 @@ impl Rebuild<'_> {
     async fn tasks(
         &self,
         project: &Project,
-        commit: &Commit,
+        commit: &CommitHash,
         refs: &[&GitRef],
         names: &[&str],
     ) -> Result<Vec<Task>, Error> {

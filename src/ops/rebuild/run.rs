@@ -1,7 +1,7 @@
 //! Builds one job, and builds it again if the result differs.
 
 use super::Rebuild;
-use crate::attestation::Content;
+use crate::attestation::BuildContent;
 use crate::clock;
 use crate::error::{Error, Kind};
 use crate::rebuild::job::{Job, ResultScope};
@@ -57,7 +57,7 @@ impl Rebuild<'_> {
         };
         statement.content = first;
         let agree = self.agreement(&job.repository);
-        let is_unstable = |second: Content| agree.compared_part(second) != agree.compared_part(first);
+        let is_unstable = |second: BuildContent| agree.compared_part(second) != agree.compared_part(first);
         if job.expects(first) && !record.result(2).is_some_and(is_unstable) {
             let row = self.vote(job, statement, row).await?;
             if matches!(row.status, Progress::Voted | Progress::Already) {

@@ -3,7 +3,7 @@
 use futures_util::future::LocalBoxFuture;
 
 use super::Rebuild;
-use crate::attestation::{Build, Content, PublicKey, Remarks};
+use crate::attestation::{BuildContent, BuildPredicate, BuildRemarks, PublicKey};
 use crate::clock;
 use crate::error::Error;
 use crate::nix::NarHash;
@@ -30,7 +30,7 @@ pub(crate) struct Voter {
     pub(crate) attach_to: Option<Repository>,
     /// Replaces the committer time.
     pub(crate) sequence: Option<u64>,
-    pub(crate) remarks: Remarks,
+    pub(crate) remarks: BuildRemarks,
     pub(crate) record_dissent: bool,
 }
 
@@ -39,17 +39,17 @@ impl Rebuild<'_> {
     ///
     /// # Errors
     /// If the policy would not count the vote. Then nothing is built.
-    pub(super) async fn statement(&self, job: &Job, mirror: &Mirror) -> Result<Build, Error> {
-        let build = Build {
+    pub(super) async fn statement(&self, job: &Job, mirror: &Mirror) -> Result<BuildPredicate, Error> {
+        let build = BuildPredicate {
             commit: job.commit.clone(),
             system: job.system,
-            content: Content { nar_hash: NarHash::from_bytes([0; 32]), config_digest: Digest::of(b"") },
+            content: BuildContent { nar_hash: NarHash::from_bytes([0; 32]), config_digest: Digest::of(b"") },
             builder: self.voter.name.clone(),
             sequence: self.voter.sequence.unwrap_or(job.committer_time),
             source_uri: job.source_uri.clone(),
             git_ref: Some(job.git_ref.clone()),
             target: job.target.clone(),
-            remarks: Remarks {
+            remarks: BuildRemarks {
                 built_at: Some(clock::now()),
                 flake_lock_hash: mirror.flake_lock(&job.commit).await.map(|digest| digest.to_string()),
                 ..self.voter.remarks.clone()
@@ -69,7 +69,7 @@ impl Rebuild<'_> {
     }
 
     /// Votes for an identical image.
-    pub(super) async fn vote(&self, job: &Job, build: Build, row: Row) -> Result<Row, Error> {
+    pub(super) async fn vote(&self, job: &Job, build: BuildPredicate, row: Row) -> Result<Row, Error> {
         Ok(match self.attest(job, build).await? {
             None => row.with(Progress::Built, "identical, not signed yet"),
             Some(Report::Attested(_)) => row.with(Progress::Voted, "identical, voted"),
@@ -81,7 +81,7 @@ impl Rebuild<'_> {
     }
 
     /// Signs a result that differs, which blocks the release.
-    pub(super) async fn dissent(&self, job: &Job, build: Build, row: Row) -> Result<Row, Error> {
+    pub(super) async fn dissent(&self, job: &Job, build: BuildPredicate, row: Row) -> Result<Row, Error> {
         if !job.may_dissent {
             let detail = format!("{}; no dissent is signed, because no statement names this ref", row.detail);
             return Ok(row.with(Progress::Differs, detail));
@@ -94,7 +94,7 @@ impl Rebuild<'_> {
     }
 
     /// `None` if this run does not sign.
-    async fn attest(&self, job: &Job, build: Build) -> Result<Option<Report>, Error> {
+    async fn attest(&self, job: &Job, build: BuildPredicate) -> Result<Option<Report>, Error> {
         let Some(sign) = self.sign.filter(|_| !self.dry_run) else { return Ok(None) };
         let policy = self.context.as_ref().map(|context| context.policy);
         let request = Request {

@@ -229,8 +229,10 @@ pub fn made(creation: &[u8]) -> Creation {
 /// key is not P-256.
 pub fn creation(quorum: usize, keys: &[(&str, &PublicKey)]) -> Option<Vec<u8>> {
     let compiled: Value = serde_json::from_str(COMPILED_CONTRACT).ok()?;
-    let mut sorted =
-        keys.iter().map(|(name, key)| Some((operator(name), key.p256()?))).collect::<Option<Vec<_>>>()?;
+    let mut sorted = keys
+        .iter()
+        .map(|(name, key)| Some((operator(name), key.p256_coordinates()?)))
+        .collect::<Option<Vec<_>>>()?;
     sorted.sort_unstable();
     let mut data = parse_bytes(compiled.get("creation")?.as_str()?)?;
     data.extend([word(quorum), word(2 * WORD_BYTES), word(sorted.len())].concat());

@@ -196,7 +196,7 @@ impl Log {
 
     /// The body of a checkpoint for the whole log, for the log to sign.
     pub fn body(&self, key: &LogKey) -> String {
-        key.body(self.leaves.len(), &merkle::all(&self.leaves))
+        key.checkpoint_body(self.leaves.len(), &merkle::all(&self.leaves))
     }
 
     /// Adds a signed checkpoint for the whole log. Earlier checkpoints are kept only if they are recent.
@@ -208,7 +208,7 @@ impl Log {
 
     /// The size of the largest tree whose checkpoint has a cosignature of `witness`.
     pub fn known_to(&self, witness: &Witness) -> u64 {
-        let seen = |note: &&Note| witness.seen(note.checkpoint()).is_some();
+        let seen = |note: &&Note| witness.cosigned_at(note.checkpoint()).is_some();
         self.checkpoints.iter().filter(seen).map(Note::size).max().unwrap_or_default()
     }
 

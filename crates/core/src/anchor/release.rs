@@ -23,8 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use data_encoding::HEXLOWER;
 
-use crate::attestation::source::source;
-use crate::attestation::{Claim, Commit, Content, Statement};
+use crate::attestation::source::normalize_source;
+use crate::attestation::{BuildContent, CommitHash, Statement, StatementClaim};
 use crate::nix::NarHash;
 use crate::oci::{Digest, Repository};
 use crate::policy::{AgreementLevel, Verdict, VoteStatus};
@@ -62,7 +62,7 @@ impl<'a> FromIterator<&'a Repository> for Names {
 struct Build {
     channel: Digest,
     sequence: u64,
-    commit: Commit,
+    commit: CommitHash,
     source: String,
     target: String,
 }
@@ -150,7 +150,7 @@ impl Release {
     /// which builders must agree. Another compression, git ref or index is not a contradiction.
     pub fn contradicts(&self, other: &Self, agree: AgreementLevel) -> bool {
         let result = |image: &Image| {
-            agree.compared_part(Content { nar_hash: image.nar_hash, config_digest: image.config })
+            agree.compared_part(BuildContent { nar_hash: image.nar_hash, config_digest: image.config })
         };
         let differs = |(system, ours): (&String, &Image)| {
             other.images.get(system).is_some_and(|theirs| result(theirs) != result(ours))
@@ -185,7 +185,7 @@ impl Release {
     }
 
     /// The commit that was built.
-    pub fn commit(&self) -> &Commit {
+    pub fn commit(&self) -> &CommitHash {
         &self.build.commit
     }
 
@@ -255,16 +255,16 @@ impl Image {
 
 /// The hash of the leaf that a build statement confirms in the record of its release. `None` for a dissent.
 pub fn part_of(statement: &Statement) -> Option<Digest> {
-    let Claim::Build = statement.claim else { return None };
+    let StatementClaim::Build = statement.claim else { return None };
     let stated = &statement.build;
     let build = Build {
         channel: channel(&statement.name),
         sequence: stated.sequence,
         commit: stated.commit.clone(),
-        source: stated.source_uri.as_deref().map(source).unwrap_or_default().into_owned(),
+        source: stated.source_uri.as_deref().map(normalize_source).unwrap_or_default().into_owned(),
         target: stated.target.clone().unwrap_or_default(),
     };
-    let Content { nar_hash, config_digest: config } = stated.content;
+    let BuildContent { nar_hash, config_digest: config } = stated.content;
     let image = Image { manifest: statement.subject, config, nar_hash };
     Some(merkle::leaf(&image.leaf(&Digest::of(&build.bytes()), stated.system.as_str())))
 }

@@ -39,7 +39,7 @@ fn number(der: &[u8]) -> Option<([u8; NUMBER_BYTES], &[u8])> {
 /// The vote of `key` for a part, as the contract accepts it: x, y, r and s. `None` if the signature is
 /// invalid.
 pub fn read(written: &str, key: &PublicKey, part: &Digest) -> Option<Vec<u8>> {
-    let (signature, key) = (STANDARD.decode(written).ok()?, key.p256()?);
+    let (signature, key) = (STANDARD.decode(written).ok()?, key.p256_coordinates()?);
     let point = [&[4], key].concat();
     let result = UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point).verify(&message(part), &signature);
     result.ok().map(|()| [key, &signature].concat())

@@ -6,14 +6,14 @@ use sigstore_trust_root::{TimeRange, TrustedRoot};
 use webpki::{ALL_VERIFICATION_ALGS, EndEntityCert, KeyUsage, anchor_from_trusted_cert};
 
 /// `id-kp-codeSigning` (RFC 5280, section 4.2.1.12).
-const CODE_SIGNING: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 3];
+const CODE_SIGNING_OID: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 3];
 
 /// The certificate authorities of a trusted root, each with its validity.
-pub(super) struct Authorities(Vec<(TrustAnchor<'static>, Option<TimeRange>)>);
+pub(super) struct CertificateAuthorities(Vec<(TrustAnchor<'static>, Option<TimeRange>)>);
 
-impl Authorities {
+impl CertificateAuthorities {
     /// Reads the authorities. `root` must have been validated.
-    pub(super) fn of(root: &TrustedRoot) -> Self {
+    pub(super) fn from_trusted_root(root: &TrustedRoot) -> Self {
         let mut anchors = Vec::new();
         for authority in &root.certificate_authorities {
             for certificate in &authority.cert_chain.certificates {
@@ -27,13 +27,14 @@ impl Authorities {
     }
 
     /// Whether a trusted authority issued `certificate`, which is valid since `not_before`.
-    pub(super) fn issued(&self, certificate: &[u8], from: Timestamp) -> bool {
+    pub(super) fn has_issued(&self, certificate: &[u8], not_before: Timestamp) -> bool {
         let der = CertificateDer::from(certificate);
         let Ok(certificate) = EndEntityCert::try_from(&der) else { return false };
-        let valid = self.0.iter().filter(|(_, validity)| validity.is_none_or(|range| range.contains(from)));
+        let valid =
+            self.0.iter().filter(|(_, validity)| validity.is_none_or(|range| range.contains(not_before)));
         let anchors: Vec<TrustAnchor<'_>> = valid.map(|(anchor, _)| anchor.clone()).collect();
-        let time = UnixTime::since_unix_epoch(from.as_duration().unsigned_abs());
-        let usage = KeyUsage::required(CODE_SIGNING);
+        let time = UnixTime::since_unix_epoch(not_before.as_duration().unsigned_abs());
+        let usage = KeyUsage::required(CODE_SIGNING_OID);
         certificate.verify_for_usage(ALL_VERIFICATION_ALGS, &anchors, &[], time, usage, None, None).is_ok()
     }
 }

@@ -9,9 +9,10 @@ use sigstore_types::{
     bundle::VerificationMaterial,
 };
 
-use super::identity::Identity;
+use super::identity::CertificateIdentity;
 use super::key::PublicKey;
 use super::statement::{PAYLOAD_TYPE, Statement};
+pub use crate::compat::renamed::attestation::bundle::*;
 use crate::limits::{MAX_ATTESTATION_BYTES, MAX_LOG_ENTRIES, MAX_TIMESTAMPS};
 use crate::oci::Digest;
 use crate::oci::json::{self, Shape};
@@ -74,7 +75,7 @@ const BUNDLE_SHAPE: Shape = Shape::Closed(&[
 
 /// A well-formed but unverified bundle. Its in-toto payload is not parsed.
 #[derive(Debug, Clone)]
-pub struct Sealed {
+pub struct RawBundle {
     /// The bundle for the verifier of the `sigstore-*` crates.
     pub(super) inner: sigstore_types::Bundle,
     envelope: DsseEnvelope,
@@ -88,17 +89,17 @@ pub(super) enum ClaimedSigner {
     /// A key, which the bundle only hints at.
     Key,
     /// The identity in the bundle's certificate.
-    Certificate(Identity),
+    Certificate(CertificateIdentity),
 }
 
 /// A well-formed but unverified bundle with a build or dissent statement.
 #[derive(Debug, Clone)]
 pub struct Bundle {
-    pub(super) sealed: Sealed,
+    pub(super) raw: RawBundle,
     statement: Statement,
 }
 
-impl Sealed {
+impl RawBundle {
     /// Parses a bundle strictly.
     ///
     /// # Errors
@@ -108,7 +109,7 @@ impl Sealed {
             return Err((Reason::BundleTooLarge, format!("the bundle has {} bytes", bytes.len())));
         }
         let malformed = |why: String| (Reason::BundleMalformed, why);
-        let content = |why: &str| (Reason::BundleContent, why.to_owned());
+        let content_error = |why: &str| (Reason::BundleContent, why.to_owned());
         let value = json::parse(bytes, &BUNDLE_SHAPE).map_err(|e| malformed(e.to_string()))?;
         // Check the limits before the typed parser decodes the entries.
         let material = &value["verificationMaterial"];
@@ -123,10 +124,11 @@ impl Sealed {
         if timestamps > MAX_TIMESTAMPS {
             return Err((Reason::TimestampTooMany, format!("the bundle has {timestamps} timestamps")));
         }
-        let lines = |entry: &serde_json::Value| {
+        let count_checkpoint_lines = |entry: &serde_json::Value| {
             entry["inclusionProof"]["checkpoint"]["envelope"].as_str().map_or(0, |note| note.lines().count())
         };
-        let longest = material["tlogEntries"].as_array().and_then(|all| all.iter().map(lines).max());
+        let longest =
+            material["tlogEntries"].as_array().and_then(|all| all.iter().map(count_checkpoint_lines).max());
         if longest.is_some_and(|longest| longest > MAX_CHECKPOINT_LINES) {
             return Err((
                 Reason::LogProof,
@@ -137,10 +139,10 @@ impl Sealed {
             return Err((Reason::BundleVersion, format!("`mediaType` is {}", value["mediaType"])));
         }
         if value.get("messageSignature").is_some() || value.get("dsseEnvelope").is_none() {
-            return Err(content("there must be a DSSE envelope, and no message signature"));
+            return Err(content_error("there must be a DSSE envelope, and no message signature"));
         }
         if count(&value["dsseEnvelope"]["signatures"]) != 1 {
-            return Err(content("the envelope must have exactly one signature"));
+            return Err(content_error("the envelope must have exactly one signature"));
         }
         // Only older versions have a chain. In version 0.3, the trusted root has the issuing certificates.
         let kinds = ["certificate", "publicKey", "x509CertificateChain"];
@@ -152,15 +154,17 @@ impl Sealed {
         let inner: sigstore_types::Bundle =
             serde_json::from_value(value).map_err(|e| malformed(e.to_string()))?;
         let SignatureContent::DsseEnvelope(envelope) = &inner.content else {
-            return Err(content("there must be a DSSE envelope"));
+            return Err(content_error("there must be a DSSE envelope"));
         };
         let envelope = envelope.clone();
         if envelope.payload_type != PAYLOAD_TYPE {
-            let shown: String = envelope.payload_type.chars().take(100).collect();
-            return Err((Reason::PayloadType, format!("`payloadType` is {shown:?}")));
+            let payload_type: String = envelope.payload_type.chars().take(100).collect();
+            return Err((Reason::PayloadType, format!("`payloadType` is {payload_type:?}")));
         }
         let claimed_signer = match inner.signing_certificate() {
-            Some(certificate) => ClaimedSigner::Certificate(Identity::from_der(certificate.as_bytes())?),
+            Some(certificate) => {
+                ClaimedSigner::Certificate(CertificateIdentity::from_der(certificate.as_bytes())?)
+            }
             None => ClaimedSigner::Key,
         };
         Ok(Self { inner, envelope, claimed_signer, digest: Digest::of(bytes) })
@@ -187,7 +191,7 @@ impl Sealed {
 
     /// Whether the bundle's hint names `key`. Bundles of `quorate` have such hints, which are not
     /// authenticated.
-    pub(super) fn hints_at(&self, key: &PublicKey) -> bool {
+    pub(super) fn has_hint_for(&self, key: &PublicKey) -> bool {
         match &self.inner.verification_material.content {
             VerificationMaterialContent::PublicKey(named) => named.hint == key.fingerprint().hex(),
             _ => false,
@@ -195,8 +199,8 @@ impl Sealed {
     }
 
     /// Whether the signature was made with `key`.
-    pub(super) fn signed_by(&self, key: &PublicKey) -> bool {
-        key.verifies(&self.envelope.pae(), self.envelope.signature.sig.as_bytes())
+    pub(super) fn is_signed_by(&self, key: &PublicKey) -> bool {
+        key.is_valid_signature(&self.envelope.pae(), self.envelope.signature.sig.as_bytes())
     }
 }
 
@@ -206,32 +210,32 @@ impl Bundle {
     /// # Errors
     /// A reason code and the detail.
     pub fn parse(bytes: &[u8]) -> Result<Self, (Reason, String)> {
-        let sealed = Sealed::parse(bytes)?;
+        let sealed = RawBundle::parse(bytes)?;
         let statement = Statement::parse(sealed.payload())?;
-        Ok(Self { sealed, statement })
+        Ok(Self { raw: sealed, statement })
     }
 
     /// Makes a bundle for an envelope signed with `key`. The timestamps are RFC 3161 responses in DER.
-    pub fn keyed(
+    pub fn from_key_signature(
         envelope: DsseEnvelope,
         key: &PublicKey,
         entries: Vec<TransparencyLogEntry>,
         timestamps: Vec<Vec<u8>>,
     ) -> sigstore_types::Bundle {
         let hint = PublicKeyIdentifier::new(key.fingerprint().hex());
-        build(envelope, VerificationMaterialContent::PublicKey(hint), entries, timestamps)
+        build_bundle(envelope, VerificationMaterialContent::PublicKey(hint), entries, timestamps)
     }
 
     /// Makes a bundle for an envelope signed with the key of `certificate` (DER). The timestamps are RFC 3161
     /// responses in DER.
-    pub fn certified(
+    pub fn from_certificate_signature(
         envelope: DsseEnvelope,
         certificate: Vec<u8>,
         entries: Vec<TransparencyLogEntry>,
         timestamps: Vec<Vec<u8>>,
     ) -> sigstore_types::Bundle {
         let certificate = CertificateContent::new(DerCertificate::new(certificate));
-        build(envelope, VerificationMaterialContent::Certificate(certificate), entries, timestamps)
+        build_bundle(envelope, VerificationMaterialContent::Certificate(certificate), entries, timestamps)
     }
 
     /// The unverified statement.
@@ -241,23 +245,23 @@ impl Bundle {
 
     /// The SHA-256 of the bundle's bytes. Output identifies bundles by it.
     pub fn digest(&self) -> Digest {
-        self.sealed.digest
+        self.raw.digest
     }
 
     /// The SHA-256 of the statement's bytes.
-    pub fn payload(&self) -> Digest {
-        Digest::of(self.sealed.payload())
+    pub fn payload_digest(&self) -> Digest {
+        Digest::of(self.raw.payload())
     }
 
     /// The index of the first log entry in its log, according to the bundle.
     pub fn log_index(&self) -> Option<u64> {
-        self.sealed.log_index()
+        self.raw.log_index()
     }
 }
 
-fn build(
+fn build_bundle(
     envelope: DsseEnvelope,
-    signed_by: VerificationMaterialContent,
+    verification_material: VerificationMaterialContent,
     entries: Vec<TransparencyLogEntry>,
     timestamps: Vec<Vec<u8>>,
 ) -> sigstore_types::Bundle {
@@ -265,7 +269,7 @@ fn build(
         timestamps.into_iter().map(|token| Rfc3161Timestamp::new(TimestampToken::new(token))).collect();
     sigstore_types::Bundle::new(
         MediaType::Bundle0_3,
-        VerificationMaterial::new(signed_by)
+        VerificationMaterial::new(verification_material)
             .with_tlog_entries(entries)
             .with_timestamp_verification_data(TimestampVerificationData::new(timestamps)),
         SignatureContent::DsseEnvelope(envelope),

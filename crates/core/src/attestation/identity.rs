@@ -11,10 +11,11 @@ use x509_cert::der::oid::AssociatedOid as _;
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 
+pub use crate::compat::renamed::attestation::identity::*;
 use crate::reason::Reason;
 
 /// The prefix of the OIDs of Fulcio's extensions.
-const FULCIO_ARC: &str = "1.3.6.1.4.1.57264.1.";
+const FULCIO_OID_PREFIX: &str = "1.3.6.1.4.1.57264.1.";
 /// The extensions with the issuer: the deprecated one with a bare string, and the one with a DER
 /// `UTF8String`.
 const ISSUER_EXTENSIONS: (u8, u8) = (1, 8);
@@ -23,18 +24,18 @@ const MAX_TEXT_BYTES: usize = 1024;
 /// The identity in a Fulcio certificate. It is only trustworthy after the certificate was verified, as in an
 /// [`Attestation`](super::Attestation).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Identity {
+pub struct CertificateIdentity {
     /// The OIDC issuer that authenticated the holder to Fulcio.
     pub issuer: String,
     /// The only subject alternative name of the certificate.
-    pub san: San,
+    pub san: SubjectAlternativeName,
     /// Claims from the issuer's token, such as the built repository.
     pub claims: BTreeMap<CertificateClaim, String>,
 }
 
 /// A subject alternative name. Fulcio issues certificates with these two types.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum San {
+pub enum SubjectAlternativeName {
     /// An `rfc822Name`: a person, or a service account.
     Email(String),
     /// A `uniformResourceIdentifier`: a workload, such as a CI job.
@@ -81,7 +82,7 @@ claims! {
     TokenSubject = 24, "token_subject", "The `sub` claim of the token.";
 }
 
-impl San {
+impl SubjectAlternativeName {
     /// The name without its type.
     pub fn as_str(&self) -> &str {
         match self {
@@ -90,13 +91,13 @@ impl San {
     }
 }
 
-impl fmt::Display for Identity {
+impl fmt::Display for CertificateIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?} of {:?}", self.san.as_str(), self.issuer)
     }
 }
 
-impl Identity {
+impl CertificateIdentity {
     /// The value of a claim, if the certificate has it.
     pub fn claim(&self, claim: CertificateClaim) -> Option<&str> {
         self.claims.get(&claim).map(String::as_str)
@@ -110,11 +111,11 @@ impl Identity {
     ///   deprecated extension contradicts its replacement.
     pub fn from_der(certificate: &[u8]) -> Result<Self, (Reason, String)> {
         let malformed = |why: String| (Reason::CertificateMalformed, why);
-        let unclear = |why: String| (Reason::CertificateIdentity, why);
+        let ambiguous_identity = |why: String| (Reason::CertificateIdentity, why);
         let certificate = Certificate::from_der(certificate).map_err(|error| malformed(error.to_string()))?;
         let extensions = certificate.tbs_certificate.extensions.unwrap_or_default();
         let mut sans = None;
-        let mut fulcio: BTreeMap<u8, &[u8]> = BTreeMap::new();
+        let mut fulcio_extensions: BTreeMap<u8, &[u8]> = BTreeMap::new();
         for (at, extension) in extensions.iter().enumerate() {
             let id = extension.extn_id;
             // Parsers differ in whether the first or the last duplicate applies.
@@ -126,50 +127,58 @@ impl Identity {
                 let read = SubjectAltName::from_der(value);
                 sans =
                     Some(read.map_err(|error| malformed(format!("the subject alternative name: {error}")))?);
-            } else if let Some(number) = id.to_string().strip_prefix(FULCIO_ARC).and_then(|n| n.parse().ok())
+            } else if let Some(number) =
+                id.to_string().strip_prefix(FULCIO_OID_PREFIX).and_then(|n| n.parse().ok())
             {
-                fulcio.insert(number, value);
+                fulcio_extensions.insert(number, value);
             }
         }
         let san = match sans.as_ref().map(|sans| sans.0.as_slice()) {
-            Some([GeneralName::Rfc822Name(name)]) => San::Email(bounded(name.as_str()).map_err(malformed)?),
+            Some([GeneralName::Rfc822Name(name)]) => {
+                SubjectAlternativeName::Email(check_text_length(name.as_str()).map_err(malformed)?)
+            }
             Some([GeneralName::UniformResourceIdentifier(name)]) => {
-                San::Uri(bounded(name.as_str()).map_err(malformed)?)
+                SubjectAlternativeName::Uri(check_text_length(name.as_str()).map_err(malformed)?)
             }
             Some([_]) => {
-                return Err(unclear(
+                return Err(ambiguous_identity(
                     "the certificate's subject is neither an email address nor a URI".to_owned(),
                 ));
             }
             names => {
                 let count = names.map_or(0, <[GeneralName]>::len);
-                return Err(unclear(format!("the certificate names {count} subjects, not one")));
+                return Err(ambiguous_identity(format!("the certificate names {count} subjects, not one")));
             }
         };
-        let text = |number: u8| {
-            let Some(value) = fulcio.get(&number) else { return Ok(None) };
-            let read = if number < ISSUER_EXTENSIONS.1 {
+        let extension_text = |number: u8| {
+            let Some(value) = fulcio_extensions.get(&number) else { return Ok(None) };
+            let decoded = if number < ISSUER_EXTENSIONS.1 {
                 std::str::from_utf8(value).map_err(|error| error.to_string())
             } else {
                 Utf8StringRef::from_der(value).map(|text| text.as_str()).map_err(|error| error.to_string())
             };
-            read.and_then(bounded)
+            decoded
+                .and_then(check_text_length)
                 .map(Some)
-                .map_err(|error| malformed(format!("the extension {FULCIO_ARC}{number}: {error}")))
+                .map_err(|error| malformed(format!("the extension {FULCIO_OID_PREFIX}{number}: {error}")))
         };
         let mut claims = BTreeMap::new();
         // Fulcio specifies extensions up to 24 as text. Later ones are not read.
-        let known = fulcio.keys().filter_map(|n| Some((*n, CertificateClaim::from_extension(*n)?)));
+        let known =
+            fulcio_extensions.keys().filter_map(|n| Some((*n, CertificateClaim::from_extension(*n)?)));
         for (number, claim) in known {
-            claims.extend(text(number)?.map(|value| (claim, value)));
+            claims.extend(extension_text(number)?.map(|value| (claim, value)));
         }
-        let (old, new) = (text(ISSUER_EXTENSIONS.0)?, text(ISSUER_EXTENSIONS.1)?);
+        let (old, new) = (extension_text(ISSUER_EXTENSIONS.0)?, extension_text(ISSUER_EXTENSIONS.1)?);
         if let (Some(old), Some(new)) = (&old, &new)
             && old != new
         {
-            return Err(unclear(format!("the certificate names two issuers, {old:?} and {new:?}")));
+            return Err(ambiguous_identity(format!(
+                "the certificate names two issuers, {old:?} and {new:?}"
+            )));
         }
-        let issuer = new.or(old).ok_or_else(|| unclear("the certificate names no issuer".to_owned()))?;
+        let issuer =
+            new.or(old).ok_or_else(|| ambiguous_identity("the certificate names no issuer".to_owned()))?;
         let identity = Self { issuer, san, claims };
         for (number, claim) in [
             (2, CertificateClaim::BuildTrigger),
@@ -177,7 +186,7 @@ impl Identity {
             (5, CertificateClaim::SourceRepositoryUri),
             (6, CertificateClaim::SourceRepositoryRef),
         ] {
-            let (Some(old), Some(new)) = (text(number)?, identity.claim(claim)) else { continue };
+            let (Some(old), Some(new)) = (extension_text(number)?, identity.claim(claim)) else { continue };
             // The deprecated extension has `OWNER/REPOSITORY`, and its replacement the URL.
             let is_same = match claim {
                 CertificateClaim::SourceRepositoryUri => {
@@ -186,7 +195,7 @@ impl Identity {
                 _ => new == old,
             };
             if !is_same {
-                return Err(unclear(format!(
+                return Err(ambiguous_identity(format!(
                     "{} is {new:?}, but the deprecated extension has {old:?}",
                     claim.as_str()
                 )));
@@ -196,7 +205,7 @@ impl Identity {
     }
 }
 
-fn bounded(text: &str) -> Result<String, String> {
+fn check_text_length(text: &str) -> Result<String, String> {
     if text.is_empty() || text.len() > MAX_TEXT_BYTES {
         return Err(format!("the text has {} bytes, not 1 to {MAX_TEXT_BYTES}", text.len()));
     }

@@ -6,7 +6,7 @@ use ring::signature::{ECDSA_P256_SHA256_ASN1, ED25519, UnparsedPublicKey};
 use sigstore_crypto::KeyAlgorithm;
 use sigstore_types::DerPublicKey;
 
-use super::{curve, pem};
+use super::{p256_curve, pem};
 use crate::oci::Digest;
 
 /// The DER before the uncompressed point in a P-256 `SubjectPublicKeyInfo` (RFC 5480).
@@ -24,10 +24,10 @@ const ED25519_POINT_LEN: usize = 32;
 /// The public key of a builder: ECDSA P-256 or Ed25519. Each key has only one accepted encoding, so equal
 /// keys are equal values, whatever file they were read from.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PublicKey(Point);
+pub struct PublicKey(CurvePoint);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Point {
+enum CurvePoint {
     P256([u8; P256_POINT_LEN]),
     Ed25519([u8; ED25519_POINT_LEN]),
 }
@@ -59,7 +59,7 @@ impl PublicKey {
     /// Reads a key that a user supplies: a PEM `PUBLIC KEY` block, base64 of it, or only its body. Secret
     /// stores and cloud consoles make such forms.
     pub fn from_text(text: &str) -> Result<Self, PublicKeyError> {
-        Self::from_pem(&pem::restored(text, "PUBLIC KEY"))
+        Self::from_pem(&pem::restore_pem(text, "PUBLIC KEY"))
     }
 
     /// Reads a PEM `PUBLIC KEY` block (RFC 7468). Text around the block is ignored.
@@ -75,18 +75,18 @@ impl PublicKey {
         }
         let der = DerPublicKey::from_pem(text).map_err(|_| PublicKeyError::NotPem)?;
         if let Some(point) = der.as_bytes().strip_prefix(&P256_PREFIX[..]) {
-            return Self::from_point(point);
+            return Self::from_p256_point(point);
         }
         Self::from_ed25519(der.as_bytes().strip_prefix(&ED25519_PREFIX[..]).unwrap_or_default())
     }
 
     /// Reads a P-256 key from an uncompressed point: `0x04`, X, Y.
-    pub fn from_point(point: &[u8]) -> Result<Self, PublicKeyError> {
+    pub fn from_p256_point(point: &[u8]) -> Result<Self, PublicKeyError> {
         match (<[u8; P256_POINT_LEN]>::try_from(point), point) {
             (Ok(whole), [4, coordinates @ ..]) => {
                 let (x, y) = coordinates.split_at(coordinates.len() / 2);
-                if curve::contains(x, y) {
-                    Ok(Self(Point::P256(whole)))
+                if p256_curve::is_on_p256_curve(x, y) {
+                    Ok(Self(CurvePoint::P256(whole)))
                 } else {
                     Err(PublicKeyError::OffCurve)
                 }
@@ -101,39 +101,39 @@ impl PublicKey {
     /// `ring` accepts both.
     pub fn from_ed25519(point: &[u8]) -> Result<Self, PublicKeyError> {
         let point = <[u8; ED25519_POINT_LEN]>::try_from(point).map_err(|_| PublicKeyError::Unsupported)?;
-        if is_weak_ed25519(point) { Err(PublicKeyError::Weak) } else { Ok(Self(Point::Ed25519(point))) }
+        if is_weak_ed25519(point) { Err(PublicKeyError::Weak) } else { Ok(Self(CurvePoint::Ed25519(point))) }
     }
 
     /// The algorithm that this key signs with.
     pub fn algorithm(&self) -> KeyAlgorithm {
         match self.0 {
-            Point::P256(_) => KeyAlgorithm::EcdsaP256,
-            Point::Ed25519(_) => KeyAlgorithm::Ed25519,
+            CurvePoint::P256(_) => KeyAlgorithm::EcdsaP256,
+            CurvePoint::Ed25519(_) => KeyAlgorithm::Ed25519,
         }
     }
 
     /// The coordinates X and Y of a P-256 key, 32 bytes each.
     #[doc(hidden)]
-    pub fn p256(&self) -> Option<&[u8]> {
+    pub fn p256_coordinates(&self) -> Option<&[u8]> {
         match &self.0 {
-            Point::P256([_, coordinates @ ..]) => Some(coordinates),
-            Point::Ed25519(_) => None,
+            CurvePoint::P256([_, coordinates @ ..]) => Some(coordinates),
+            CurvePoint::Ed25519(_) => None,
         }
     }
 
     /// The 32 bytes of an Ed25519 key.
-    pub(crate) fn ed25519(&self) -> Option<&[u8]> {
+    pub(crate) fn ed25519_bytes(&self) -> Option<&[u8]> {
         match &self.0 {
-            Point::P256(_) => None,
-            Point::Ed25519(point) => Some(point),
+            CurvePoint::P256(_) => None,
+            CurvePoint::Ed25519(point) => Some(point),
         }
     }
 
     /// The DER `SubjectPublicKeyInfo`.
     pub fn to_der(&self) -> Vec<u8> {
         match &self.0 {
-            Point::P256(point) => [&P256_PREFIX[..], point].concat(),
-            Point::Ed25519(point) => [&ED25519_PREFIX[..], point].concat(),
+            CurvePoint::P256(point) => [&P256_PREFIX[..], point].concat(),
+            CurvePoint::Ed25519(point) => [&ED25519_PREFIX[..], point].concat(),
         }
     }
 
@@ -149,12 +149,12 @@ impl PublicKey {
 
     /// Whether `signature` is this key's valid signature of `message`. P-256 signatures are ASN.1 DER over
     /// the SHA-256 of the message, Ed25519 signatures the 64 bytes of RFC 8032.
-    pub fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
+    pub fn is_valid_signature(&self, message: &[u8], signature: &[u8]) -> bool {
         match &self.0 {
-            Point::P256(point) => {
+            CurvePoint::P256(point) => {
                 UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, point).verify(message, signature)
             }
-            Point::Ed25519(point) => UnparsedPublicKey::new(&ED25519, point).verify(message, signature),
+            CurvePoint::Ed25519(point) => UnparsedPublicKey::new(&ED25519, point).verify(message, signature),
         }
         .is_ok()
     }
@@ -166,7 +166,7 @@ fn is_weak_ed25519(mut point: [u8; ED25519_POINT_LEN]) -> bool {
     point[ED25519_POINT_LEN - 1] &= 0x7f;
     // Big-endian, so that arrays compare like numbers.
     point.reverse();
-    point >= FIELD_MINUS_ONE || SMALL_ORDER.contains(&point)
+    point >= FIELD_MINUS_ONE || SMALL_ORDER_POINTS.contains(&point)
 }
 
 /// 2^255 - 20, big-endian: the largest number in the field, and the point of order 2.
@@ -177,7 +177,7 @@ const FIELD_MINUS_ONE: [u8; ED25519_POINT_LEN] = {
     bytes
 };
 /// The other points of small order, big-endian: of order 4, of order 1, and the two of order 8.
-const SMALL_ORDER: [[u8; ED25519_POINT_LEN]; 4] = [
+const SMALL_ORDER_POINTS: [[u8; ED25519_POINT_LEN]; 4] = [
     [0; ED25519_POINT_LEN],
     {
         let mut one = [0; ED25519_POINT_LEN];
@@ -207,67 +207,73 @@ mod tests {
     use super::*;
 
     // The generator of P-256 (SEC 2, section 2.4.2).
-    const PEM: &str = "-----BEGIN PUBLIC KEY-----\nMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEaxfR8uEsQkf4vOblY6RA8ncDfYEt\n6zOg9KE5RdiYwpZP40Li/hp/m47n60p8D54WK84zV2sxXs7LtkBoN79R9Q==\n-----END PUBLIC KEY-----\n";
+    const P256_PEM: &str = "-----BEGIN PUBLIC KEY-----\nMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEaxfR8uEsQkf4vOblY6RA8ncDfYEt\n6zOg9KE5RdiYwpZP40Li/hp/m47n60p8D54WK84zV2sxXs7LtkBoN79R9Q==\n-----END PUBLIC KEY-----\n";
 
     #[test]
     fn line_ends_do_not_change_a_key() {
-        let key = PublicKey::from_pem(PEM).unwrap();
-        assert_eq!(PublicKey::from_pem(&PEM.replace('\n', "\r\n")).unwrap(), key);
+        let key = PublicKey::from_pem(P256_PEM).unwrap();
+        assert_eq!(PublicKey::from_pem(&P256_PEM.replace('\n', "\r\n")).unwrap(), key);
         assert_eq!(PublicKey::from_pem(&key.to_pem()).unwrap(), key);
     }
 
     #[test]
     fn keys_are_read_in_the_forms_of_consoles_and_secret_stores() {
-        let key = PublicKey::from_pem(PEM).unwrap();
+        let key = PublicKey::from_pem(P256_PEM).unwrap();
         let base64 = |text: &str| base64::engine::general_purpose::STANDARD.encode(text);
-        let body: String = PEM.lines().filter(|line| !line.starts_with('-')).collect();
-        for form in [PEM.to_owned(), PEM.replace('\n', "\\n"), PEM.replace('\n', " "), base64(PEM), body] {
+        let body: String = P256_PEM.lines().filter(|line| !line.starts_with('-')).collect();
+        for form in [
+            P256_PEM.to_owned(),
+            P256_PEM.replace('\n', "\\n"),
+            P256_PEM.replace('\n', " "),
+            base64(P256_PEM),
+            body,
+        ] {
             assert_eq!(PublicKey::from_text(&form), Ok(key.clone()), "{form}");
         }
         for (form, why) in [
-            (base64(&PEM.replace("PUBLIC", "PRIVATE")), PublicKeyError::Private),
-            (base64(&format!("{PEM}{ED25519_PEM}")), PublicKeyError::Several),
-            (base64(&PEM.replace("9Q==", "9A==")), PublicKeyError::OffCurve),
+            (base64(&P256_PEM.replace("PUBLIC", "PRIVATE")), PublicKeyError::Private),
+            (base64(&format!("{P256_PEM}{ED25519_PEM}")), PublicKeyError::Several),
+            (base64(&P256_PEM.replace("9Q==", "9A==")), PublicKeyError::OffCurve),
             (base64("hello"), PublicKeyError::NotPem),
         ] {
             assert_eq!(PublicKey::from_text(&form), Err(why), "{form}");
         }
         // `from_pem` reads keys in log entries, and is strict.
-        assert_eq!(PublicKey::from_pem(&base64(PEM)), Err(PublicKeyError::NotPem));
+        assert_eq!(PublicKey::from_pem(&base64(P256_PEM)), Err(PublicKeyError::NotPem));
     }
 
     #[test]
     fn other_files_are_refused_with_a_specific_error() {
-        assert!(PublicKey::from_pem(&format!("of garnix\n{PEM}")).is_ok());
-        assert_eq!(PublicKey::from_pem(&format!("{PEM}\n{ED25519_PEM}")), Err(PublicKeyError::Several));
+        assert!(PublicKey::from_pem(&format!("of garnix\n{P256_PEM}")).is_ok());
+        assert_eq!(PublicKey::from_pem(&format!("{P256_PEM}\n{ED25519_PEM}")), Err(PublicKeyError::Several));
         assert_eq!(PublicKey::from_pem(""), Err(PublicKeyError::NotPem));
-        assert_eq!(PublicKey::from_pem(&PEM.replace("PUBLIC", "PRIVATE")), Err(PublicKeyError::Private));
-        assert_eq!(PublicKey::from_pem(&PEM.replace("MFkw", "MFkx")), Err(PublicKeyError::Unsupported));
-        assert_eq!(PublicKey::from_pem(&PEM.replace("QgAE", "QgAC")), Err(PublicKeyError::Unsupported));
-        assert_eq!(PublicKey::from_point(&[4; 64]), Err(PublicKeyError::Unsupported));
+        assert_eq!(PublicKey::from_pem(&P256_PEM.replace("PUBLIC", "PRIVATE")), Err(PublicKeyError::Private));
+        assert_eq!(PublicKey::from_pem(&P256_PEM.replace("MFkw", "MFkx")), Err(PublicKeyError::Unsupported));
+        assert_eq!(PublicKey::from_pem(&P256_PEM.replace("QgAE", "QgAC")), Err(PublicKeyError::Unsupported));
+        assert_eq!(PublicKey::from_p256_point(&[4; 64]), Err(PublicKeyError::Unsupported));
     }
 
     #[test]
     fn a_p256_point_must_be_on_the_curve() {
-        let generator = PublicKey::from_pem(PEM).unwrap().to_der()[P256_PREFIX.len()..].to_vec();
-        assert!(PublicKey::from_point(&generator).is_ok());
+        let generator = PublicKey::from_pem(P256_PEM).unwrap().to_der()[P256_PREFIX.len()..].to_vec();
+        assert!(PublicKey::from_p256_point(&generator).is_ok());
         for at in 1..P256_POINT_LEN {
             let mut damaged = generator.clone();
             damaged[at] ^= 1;
-            assert_eq!(PublicKey::from_point(&damaged), Err(PublicKeyError::OffCurve), "byte {at}");
+            assert_eq!(PublicKey::from_p256_point(&damaged), Err(PublicKeyError::OffCurve), "byte {at}");
         }
-        assert_eq!(PublicKey::from_pem(&PEM.replace("9Q==", "9A==")), Err(PublicKeyError::OffCurve));
+        assert_eq!(PublicKey::from_pem(&P256_PEM.replace("9Q==", "9A==")), Err(PublicKeyError::OffCurve));
         // The point with x = 5, and its non-canonical encoding, in which x is 5 plus the field's prime.
         let y = "459243b9aa581806fe913bce99817ade11ca503c64d9a3c533415c083248fbcc";
         let five = "0000000000000000000000000000000000000000000000000000000000000005";
         let non_canonical = "ffffffff00000001000000000000000000000001000000000000000000000004";
         for (x, expected) in [(five, Ok(())), (non_canonical, Err(PublicKeyError::OffCurve))] {
             let point = data_encoding::HEXLOWER.decode(format!("04{x}{y}").as_bytes()).unwrap();
-            assert_eq!(PublicKey::from_point(&point).map(drop), expected, "{x}");
+            assert_eq!(PublicKey::from_p256_point(&point).map(drop), expected, "{x}");
         }
         for ends in [[0; 32], [0xff; 32]] {
             let point = [&[4], &ends[..], &ends].concat();
-            assert_eq!(PublicKey::from_point(&point), Err(PublicKeyError::OffCurve));
+            assert_eq!(PublicKey::from_p256_point(&point), Err(PublicKeyError::OffCurve));
         }
     }
 
@@ -291,14 +297,14 @@ mod tests {
     /// All points of small order with both signs, and all numbers outside the field.
     #[test]
     fn insecure_ed25519_points_are_refused() {
-        let mut weak: Vec<[u8; 32]> = SMALL_ORDER.to_vec();
+        let mut weak: Vec<[u8; 32]> = SMALL_ORDER_POINTS.to_vec();
         weak.push(FIELD_MINUS_ONE);
-        let field_and = |more: u8| {
+        let field_prime_plus = |more: u8| {
             let mut bytes = FIELD_MINUS_ONE;
             bytes[31] += 1 + more;
             bytes
         };
-        weak.extend((0..19).map(field_and));
+        weak.extend((0..19).map(field_prime_plus));
         for mut point in weak {
             point.reverse();
             for sign in [0, 0x80] {
@@ -319,12 +325,12 @@ mod tests {
         let mut signature = [0; 64];
         signature[..32].fill(0x66);
         (signature[0], signature[32]) = (0x58, 1);
-        for mut point in SMALL_ORDER.into_iter().chain([FIELD_MINUS_ONE]) {
+        for mut point in SMALL_ORDER_POINTS.into_iter().chain([FIELD_MINUS_ONE]) {
             point.reverse();
-            let weak = PublicKey(Point::Ed25519(point));
-            assert!((0..200_u8).any(|n| weak.verifies(&[n], &signature)), "{point:02x?}");
+            let weak = PublicKey(CurvePoint::Ed25519(point));
+            assert!((0..200_u8).any(|n| weak.is_valid_signature(&[n], &signature)), "{point:02x?}");
         }
         let sound = PublicKey::from_pem(ED25519_PEM).unwrap();
-        assert!(!(0..200_u8).any(|n| sound.verifies(&[n], &signature)));
+        assert!(!(0..200_u8).any(|n| sound.is_valid_signature(&[n], &signature)));
     }
 }

@@ -5,12 +5,12 @@
 
 mod authorities;
 pub mod bundle;
-mod curve;
 pub mod envelope;
 pub mod identity;
 pub mod key;
 pub mod observed;
 pub mod operators;
+mod p256_curve;
 #[doc(hidden)]
 pub mod pem;
 pub mod predicate;
@@ -25,17 +25,19 @@ mod trusted_root;
 pub mod verify;
 pub mod witness;
 
-pub use bundle::{Bundle, Sealed};
-pub use identity::{CertificateClaim, Identity, San};
+pub use bundle::{Bundle, RawBundle};
+pub use identity::{CertificateClaim, CertificateIdentity, SubjectAlternativeName};
 pub use key::PublicKey;
-pub use observed::{Head, Observed};
-pub use operators::Operators;
-pub use predicate::{Build, Commit, Content, Remarks};
+pub use observed::{MonitoredLog, TreeHead};
+pub use operators::LogOperators;
+pub use predicate::{BuildContent, BuildPredicate, BuildRemarks, CommitHash};
 pub use provenance::Provenance;
-pub use signer::{Matcher, MaySign, Signer};
-pub use source::source_uri;
-pub use statement::{Claim, Statement};
-pub use summary::{Summary, Verifier};
-pub use trust::{Transparency, Trust, Trusts};
-pub use verify::{Attestation, Rejection};
-pub use witness::{LogKey, Witness, Witnesses};
+pub use signer::{AcceptedSigner, CertificateMatcher, Signer};
+pub use source::to_source_uri;
+pub use statement::{Statement, StatementClaim};
+pub use summary::{VerificationSummary, VerifierId};
+pub use trust::{NamedTrusts, SigstoreTrust, TransparencyRequirement};
+pub use verify::{Attestation, BundleRejection};
+pub use witness::{LogKey, Witness, WitnessQuorum};
+
+pub use crate::compat::renamed::attestation::root::*;

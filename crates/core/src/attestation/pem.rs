@@ -8,7 +8,7 @@ use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 
 use crate::text::unmarked;
 
-const BEGIN: &str = "-----BEGIN ";
+const BEGIN_MARKER: &str = "-----BEGIN ";
 /// The first byte of every key in DER.
 const DER_SEQUENCE: u8 = 0x30;
 /// Shorter DER cannot be a key.
@@ -22,17 +22,17 @@ const LINE_WIDTH: usize = 64;
 /// - base64 of a PEM block
 /// - only the body of a PEM block, which becomes a block with this `label`, such as `PUBLIC KEY`
 #[doc(hidden)]
-pub fn restored<'a>(text: &'a str, kind: &str) -> Cow<'a, str> {
-    let bare = text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '"' | '\''));
-    if bare.contains(BEGIN) {
-        return normalized(bare).into();
+pub fn restore_pem<'a>(text: &'a str, label: &str) -> Cow<'a, str> {
+    let unquoted = text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '"' | '\''));
+    if unquoted.contains(BEGIN_MARKER) {
+        return normalize_pem(unquoted).into();
     }
-    match decoded(bare) {
+    match decode_lenient_base64(unquoted) {
         Some(der) if der.first() == Some(&DER_SEQUENCE) && der.len() >= MIN_KEY_BYTES => {
-            block(kind, &der).into()
+            encode_pem_block(label, &der).into()
         }
         Some(bytes) => match String::from_utf8(bytes) {
-            Ok(pem) if pem.contains(BEGIN) => normalized(&pem).into(),
+            Ok(pem) if pem.contains(BEGIN_MARKER) => normalize_pem(&pem).into(),
             _ => text.into(),
         },
         None => text.into(),
@@ -41,7 +41,7 @@ pub fn restored<'a>(text: &'a str, kind: &str) -> Cow<'a, str> {
 
 /// The text of a key file in UTF-8 or UTF-16. A key in DER becomes base64. `None` for other bytes.
 #[doc(hidden)]
-pub fn text(bytes: Vec<u8>) -> Option<String> {
+pub fn decode_key_file(bytes: Vec<u8>) -> Option<String> {
     match String::from_utf8(unmarked(bytes)) {
         Ok(text) => Some(text),
         Err(error) if error.as_bytes().first() == Some(&DER_SEQUENCE) => {
@@ -53,17 +53,17 @@ pub fn text(bytes: Vec<u8>) -> Option<String> {
 
 /// A PEM block with this `label`.
 #[doc(hidden)]
-pub fn block(kind: &str, der: &[u8]) -> String {
+pub fn encode_pem_block(label: &str, der: &[u8]) -> String {
     let base64 = STANDARD.encode(der);
     // base64 is ASCII, so each chunk is valid UTF-8.
     let lines = base64.as_bytes().chunks(LINE_WIDTH).filter_map(|line| std::str::from_utf8(line).ok());
     let lines: Vec<&str> = lines.collect();
-    format!("{BEGIN}{kind}-----\n{}\n-----END {kind}-----\n", lines.join("\n"))
+    format!("{BEGIN_MARKER}{label}-----\n{}\n-----END {label}-----\n", lines.join("\n"))
 }
 
 /// Decodes base64 of either alphabet, with or without padding and line breaks.
 #[doc(hidden)]
-pub fn decoded(text: &str) -> Option<Vec<u8>> {
+pub fn decode_lenient_base64(text: &str) -> Option<Vec<u8>> {
     let to_standard = |c: char| match c {
         '-' => '+',
         '_' => '/',
@@ -74,12 +74,12 @@ pub fn decoded(text: &str) -> Option<Vec<u8>> {
 }
 
 /// Puts each boundary of the PEM blocks on its own line, and the base64 between them on one line.
-fn normalized(pem: &str) -> String {
+fn normalize_pem(pem: &str) -> String {
     // PEM never contains a backslash, so each one is part of an escaped line end.
     let pem = pem.replace("\\r", "").replace("\\n", "\n").replace('\\', "");
     let mut lines = String::with_capacity(pem.len() + 2);
     let mut rest = pem.as_str();
-    while let Some((before, after)) = rest.split_once(BEGIN) {
+    while let Some((before, after)) = rest.split_once(BEGIN_MARKER) {
         let block = after.split_once("-----").and_then(|(kind, after)| {
             let end = format!("-----END {kind}-----");
             let (base64, after) = after.split_once(&end)?;
@@ -89,10 +89,10 @@ fn normalized(pem: &str) -> String {
         lines.push_str(before);
         // Leave blocks with headers (older key formats) or with another boundary inside unchanged.
         if base64.contains(':') || base64.contains("-----") {
-            lines.extend([BEGIN, kind, "-----", base64, &end, "\n"]);
+            lines.extend([BEGIN_MARKER, kind, "-----", base64, &end, "\n"]);
         } else {
             let base64: String = base64.split_whitespace().collect();
-            lines.extend(["\n", BEGIN, kind, "-----\n", &base64, "\n", &end, "\n"]);
+            lines.extend(["\n", BEGIN_MARKER, kind, "-----\n", &base64, "\n", &end, "\n"]);
         }
         rest = after;
     }
@@ -106,14 +106,14 @@ mod tests {
 
     use super::*;
 
-    const KIND: &str = "PUBLIC KEY";
+    const LABEL: &str = "PUBLIC KEY";
 
-    fn key() -> Vec<u8> {
+    fn sample_key_der() -> Vec<u8> {
         [&[DER_SEQUENCE, 0x59][..], &[7; 89]].concat()
     }
 
-    fn read(text: &str) -> Option<Vec<u8>> {
-        let pem = restored(text, KIND);
+    fn restore_and_decode(text: &str) -> Option<Vec<u8>> {
+        let pem = restore_pem(text, LABEL);
         let base64 =
             pem.split_once("-----BEGIN PUBLIC KEY-----\n")?.1.split_once("\n-----END PUBLIC KEY-----")?.0;
         STANDARD.decode(base64.replace('\n', "")).ok()
@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn keys_are_restored_from_the_forms_of_secret_stores() {
-        let pem = block(KIND, &key());
+        let pem = encode_pem_block(LABEL, &sample_key_der());
         let encoded = STANDARD.encode(&pem);
         let body: String = pem.lines().filter(|line| !line.starts_with('-')).collect();
         for (what, form) in [
@@ -143,7 +143,7 @@ mod tests {
             ("base64 of \\n", STANDARD.encode(pem.replace('\n', "\\n"))),
             ("only the body", body),
         ] {
-            assert_eq!(read(&form), Some(key()), "{what}: {form}");
+            assert_eq!(restore_and_decode(&form), Some(sample_key_der()), "{what}: {form}");
         }
     }
 
@@ -152,24 +152,28 @@ mod tests {
         for other in
             ["", "hunter2", "MFkw", "/run/secrets/key", "-----BEGIN PUBLIC KEY-----", "aGVsbG8gd29ybGQ="]
         {
-            assert_eq!(read(other), None, "{other}");
+            assert_eq!(restore_and_decode(other), None, "{other}");
         }
         // Two keys stay two keys.
-        let two = format!("{}{}", block(KIND, &key()), block("PRIVATE KEY", &key()));
-        assert_eq!(restored(&STANDARD.encode(&two), KIND).matches(BEGIN).count(), 2);
+        let two = format!(
+            "{}{}",
+            encode_pem_block(LABEL, &sample_key_der()),
+            encode_pem_block("PRIVATE KEY", &sample_key_der())
+        );
+        assert_eq!(restore_pem(&STANDARD.encode(&two), LABEL).matches(BEGIN_MARKER).count(), 2);
     }
 
     #[test]
     fn key_files_are_read_in_utf_16_and_der() {
-        let pem = block(KIND, &key());
+        let pem = encode_pem_block(LABEL, &sample_key_der());
         let utf_16 = |write: fn(u16) -> [u8; 2], byte_order_mark: [u8; 2]| {
             byte_order_mark.into_iter().chain(pem.encode_utf16().flat_map(write)).collect::<Vec<u8>>()
         };
-        assert_eq!(text(utf_16(u16::to_le_bytes, [0xff, 0xfe])).as_ref(), Some(&pem));
-        assert_eq!(text(utf_16(u16::to_be_bytes, [0xfe, 0xff])).as_ref(), Some(&pem));
+        assert_eq!(decode_key_file(utf_16(u16::to_le_bytes, [0xff, 0xfe])).as_ref(), Some(&pem));
+        assert_eq!(decode_key_file(utf_16(u16::to_be_bytes, [0xfe, 0xff])).as_ref(), Some(&pem));
         let der = [&[DER_SEQUENCE, 0x59][..], &[0xfe; 89]].concat();
-        assert_eq!(read(&text(der.clone()).unwrap()), Some(der));
-        assert_eq!(text(vec![0xc0, 0xc1]), None);
+        assert_eq!(restore_and_decode(&decode_key_file(der.clone()).unwrap()), Some(der));
+        assert_eq!(decode_key_file(vec![0xc0, 0xc1]), None);
     }
 
     proptest! {
@@ -177,13 +181,13 @@ mod tests {
 
         #[test]
         fn no_block_is_lost(any in "((-----BEGIN [AB]-----)|(-----END [AB]-----)|[ \n:a-zA-Z]|\\\\n){0,20}x") {
-            let (before, after) = (any.matches(BEGIN).count(), restored(&any, KIND));
-            prop_assert!(after.matches(BEGIN).count() >= before, "{after:?}");
+            let (before, after) = (any.matches(BEGIN_MARKER).count(), restore_pem(&any, LABEL));
+            prop_assert!(after.matches(BEGIN_MARKER).count() >= before, "{after:?}");
         }
 
         #[test]
         fn any_bytes_are_text_or_none(bytes in proptest::collection::vec(any::<u8>(), 0..60)) {
-            let _ = text(bytes);
+            let _ = decode_key_file(bytes);
         }
     }
 }

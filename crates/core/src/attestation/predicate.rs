@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+pub use crate::compat::renamed::attestation::predicate::*;
 use crate::nix::NarHash;
 use crate::oci::json::Shape;
 use crate::oci::{Digest, System};
@@ -15,14 +16,14 @@ pub const BUILD_V1: &str = "https://quorate.dev/predicates/build/v1";
 /// The predicate type of a dissent statement.
 pub const DISSENT_V1: &str = "https://quorate.dev/predicates/dissent/v1";
 
-const BUILDER: Shape = Shape::Closed(&[("id", Shape::Any)]);
+const BUILDER_SHAPE: Shape = Shape::Closed(&[("id", Shape::Any)]);
 
 /// The keys of a build predicate.
 pub(super) const BUILD_SHAPE: Shape = Shape::Closed(&[
     ("commit", Shape::Any),
     ("system", Shape::Any),
     ("narHash", Shape::Any),
-    ("builder", BUILDER),
+    ("builder", BUILDER_SHAPE),
     ("configDigest", Shape::Any),
     ("sequence", Shape::Any),
     ("sourceUri", Shape::Any),
@@ -38,11 +39,11 @@ pub(super) const BUILD_SHAPE: Shape = Shape::Closed(&[
 
 /// A git commit: 40 (SHA-1) or 64 (SHA-256) lower-case hex digits.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Commit(String);
+pub struct CommitHash(String);
 
 /// The result of a build: the two hashes on which builders can agree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Content {
+pub struct BuildContent {
     /// The narHash of the built image's store path.
     pub nar_hash: NarHash,
     /// The digest of the OCI image config, which the builder computed from its own build.
@@ -51,13 +52,13 @@ pub struct Content {
 
 /// A valid build predicate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Build {
+pub struct BuildPredicate {
     /// The commit that was built.
-    pub commit: Commit,
+    pub commit: CommitHash,
     /// The Nix system it was built for.
     pub system: System,
     /// The hashes of the build result.
-    pub content: Content,
+    pub content: BuildContent,
     /// The builder's name in the policy, according to the statement.
     pub builder: String,
     /// The position in the order of releases. A newer release has a higher number.
@@ -69,13 +70,13 @@ pub struct Build {
     /// The flake attribute that was built.
     pub target: Option<String>,
     /// Optional fields that do not affect the decision.
-    pub remarks: Remarks,
+    pub remarks: BuildRemarks,
 }
 
 /// Optional fields of a build predicate. A policy can require that they exist, but their values never affect
 /// a decision.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Remarks {
+pub struct BuildRemarks {
     /// When the build ended, according to the builder. Never used as a trusted time.
     pub built_at: Option<jiff::Timestamp>,
     /// The digest of `flake.lock`.
@@ -90,26 +91,26 @@ pub struct Remarks {
     pub vote: Option<String>,
 }
 
-/// The name of the extension that contains [`Remarks::vote`].
+/// The name of the extension that contains [`BuildRemarks::vote`].
 const VOTE_EXTENSION: &str = "quorate.dev/vote";
 
-impl Build {
+impl BuildPredicate {
     /// The predicate as JSON.
     ///
     /// # Errors
     /// When a text is empty, longer than 1024 bytes, or has control characters.
     pub fn to_predicate(&self) -> Result<serde_json::Value, String> {
-        let Remarks { flake_lock_hash, closure_manifest, substituters, invocation, .. } = &self.remarks;
+        let BuildRemarks { flake_lock_hash, closure_manifest, substituters, invocation, .. } = &self.remarks;
         let texts = [
             ("flakeLockHash", flake_lock_hash),
             ("closureManifest", closure_manifest),
             ("invocation", invocation),
         ];
-        all_printable(&texts)?;
-        substituters.iter().flatten().try_for_each(|text| printable("substituters", text))?;
-        let value = serde_json::to_value(WireBuild::from(self)).map_err(|error| error.to_string())?;
-        let wire = WireBuild::deserialize(&value).map_err(|error| error.to_string())?;
-        Self::try_from(wire)?;
+        check_all_printable(&texts)?;
+        substituters.iter().flatten().try_for_each(|text| check_printable("substituters", text))?;
+        let value = serde_json::to_value(RawBuildPredicate::from(self)).map_err(|error| error.to_string())?;
+        let raw = RawBuildPredicate::deserialize(&value).map_err(|error| error.to_string())?;
+        Self::try_from(raw)?;
         Ok(value)
     }
 }
@@ -117,41 +118,41 @@ impl Build {
 /// A string is not a full git commit hash.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a commit hash: it must have 40 or 64 lower-case hex digits")]
-pub struct CommitError(String);
+pub struct CommitHashError(String);
 
-impl Commit {
+impl CommitHash {
     /// The hex digits.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-impl FromStr for Commit {
-    type Err = CommitError;
+impl FromStr for CommitHash {
+    type Err = CommitHashError;
 
-    fn from_str(s: &str) -> Result<Self, CommitError> {
-        let hex = |b: u8| b.is_ascii_digit() || (b'a'..=b'f').contains(&b);
-        if matches!(s.len(), 40 | 64) && s.bytes().all(hex) {
+    fn from_str(s: &str) -> Result<Self, CommitHashError> {
+        let is_lower_hex = |b: u8| b.is_ascii_digit() || (b'a'..=b'f').contains(&b);
+        if matches!(s.len(), 40 | 64) && s.bytes().all(is_lower_hex) {
             Ok(Self(s.to_owned()))
         } else {
-            Err(CommitError(s.chars().take(100).collect()))
+            Err(CommitHashError(s.chars().take(100).collect()))
         }
     }
 }
 
-impl fmt::Display for Commit {
+impl fmt::Display for CommitHash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl Serialize for Commit {
+impl Serialize for CommitHash {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }
 }
 
-impl<'de> Deserialize<'de> for Commit {
+impl<'de> Deserialize<'de> for CommitHash {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         text.parse().map_err(serde::de::Error::custom)
@@ -161,11 +162,11 @@ impl<'de> Deserialize<'de> for Commit {
 /// The JSON form of a build predicate.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct WireBuild {
-    commit: Commit,
+pub(super) struct RawBuildPredicate {
+    commit: CommitHash,
     system: String,
     nar_hash: NarHash,
-    builder: WireBuilder,
+    builder: RawBuilderId,
     config_digest: Digest,
     sequence: u64,
     #[serde(default, deserialize_with = "deserialize_non_null", skip_serializing_if = "Option::is_none")]
@@ -202,65 +203,67 @@ fn deserialize_non_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
 }
 
 #[derive(Serialize, Deserialize)]
-struct WireBuilder {
+struct RawBuilderId {
     id: String,
 }
 
-fn printable(name: &str, text: &str) -> Result<(), String> {
+fn check_printable(field: &str, text: &str) -> Result<(), String> {
     if text.is_empty() || text.len() > 1024 || text.chars().any(is_hidden) {
-        return Err(format!("`{name}` is empty, too long, or has control characters"));
+        return Err(format!("`{field}` is empty, too long, or has control characters"));
     }
     Ok(())
 }
 
-fn all_printable(texts: &[(&str, &Option<String>)]) -> Result<(), String> {
-    texts.iter().try_for_each(|(name, text)| text.as_deref().map_or(Ok(()), |text| printable(name, text)))
+fn check_all_printable(texts: &[(&str, &Option<String>)]) -> Result<(), String> {
+    texts
+        .iter()
+        .try_for_each(|(name, text)| text.as_deref().map_or(Ok(()), |text| check_printable(name, text)))
 }
 
-impl TryFrom<WireBuild> for Build {
+impl TryFrom<RawBuildPredicate> for BuildPredicate {
     type Error = String;
 
-    fn try_from(wire: WireBuild) -> Result<Self, String> {
-        printable("builder.id", &wire.builder.id)?;
-        let texts = [("sourceUri", &wire.source_uri), ("ref", &wire.git_ref), ("target", &wire.target)];
-        all_printable(&texts)?;
+    fn try_from(raw: RawBuildPredicate) -> Result<Self, String> {
+        check_printable("builder.id", &raw.builder.id)?;
+        let texts = [("sourceUri", &raw.source_uri), ("ref", &raw.git_ref), ("target", &raw.target)];
+        check_all_printable(&texts)?;
         // Extensions are not validated, so a malformed vote is ignored.
-        let vote = wire
+        let vote = raw
             .extensions
             .as_ref()
             .and_then(|extensions| Some(extensions.get(VOTE_EXTENSION)?.as_str()?.to_owned()));
         Ok(Self {
-            commit: wire.commit,
-            system: wire
+            commit: raw.commit,
+            system: raw
                 .system
                 .parse()
                 .map_err(|error: crate::oci::platform::PlatformError| error.to_string())?,
-            content: Content { nar_hash: wire.nar_hash, config_digest: wire.config_digest },
-            builder: wire.builder.id,
-            sequence: wire.sequence,
-            source_uri: wire.source_uri,
-            git_ref: wire.git_ref,
-            target: wire.target,
-            remarks: Remarks {
-                built_at: wire.built_at,
-                flake_lock_hash: wire.flake_lock_hash,
-                closure_manifest: wire.closure_manifest,
-                substituters: wire.substituters,
-                invocation: wire.invocation,
+            content: BuildContent { nar_hash: raw.nar_hash, config_digest: raw.config_digest },
+            builder: raw.builder.id,
+            sequence: raw.sequence,
+            source_uri: raw.source_uri,
+            git_ref: raw.git_ref,
+            target: raw.target,
+            remarks: BuildRemarks {
+                built_at: raw.built_at,
+                flake_lock_hash: raw.flake_lock_hash,
+                closure_manifest: raw.closure_manifest,
+                substituters: raw.substituters,
+                invocation: raw.invocation,
                 vote,
             },
         })
     }
 }
 
-impl From<&Build> for WireBuild {
-    fn from(build: &Build) -> Self {
+impl From<&BuildPredicate> for RawBuildPredicate {
+    fn from(build: &BuildPredicate) -> Self {
         let remarks = build.remarks.clone();
         Self {
             commit: build.commit.clone(),
             system: build.system.to_string(),
             nar_hash: build.content.nar_hash,
-            builder: WireBuilder { id: build.builder.clone() },
+            builder: RawBuilderId { id: build.builder.clone() },
             config_digest: build.content.config_digest,
             sequence: build.sequence,
             source_uri: build.source_uri.clone(),
@@ -285,9 +288,9 @@ mod tests {
     #[test]
     fn malformed_commits_are_refused() {
         let commit = "0123456789abcdef0123456789abcdef01234567";
-        assert!(commit.parse::<Commit>().is_ok());
+        assert!(commit.parse::<CommitHash>().is_ok());
         for bad in ["", "HEAD", &commit[1..], &commit.to_uppercase(), &format!("{commit}\n")] {
-            assert!(bad.parse::<Commit>().is_err(), "{bad}");
+            assert!(bad.parse::<CommitHash>().is_err(), "{bad}");
         }
     }
 }

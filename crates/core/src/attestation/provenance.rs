@@ -8,7 +8,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::predicate::Commit;
+use super::predicate::CommitHash;
 use super::statement::{RawStatement, from_value_strict};
 use crate::nix::NarHash;
 use crate::oci::json::Shape;
@@ -24,21 +24,21 @@ pub const GITHUB_WORKFLOW: &str = "https://actions.github.io/buildtypes/workflow
 
 const MAX_TEXT_BYTES: usize = 1024;
 
-const WORKFLOW: Shape = Shape::Open(&[("ref", Shape::Any), ("repository", Shape::Any)]);
-const DEPENDENCY: Shape =
+const WORKFLOW_SHAPE: Shape = Shape::Open(&[("ref", Shape::Any), ("repository", Shape::Any)]);
+const DEPENDENCY_SHAPE: Shape =
     Shape::Open(&[("uri", Shape::Any), ("digest", Shape::Open(&[("gitCommit", Shape::Any)]))]);
-const SLSA: Shape = Shape::Open(&[
+const SLSA_SHAPE: Shape = Shape::Open(&[
     (
         "buildDefinition",
         Shape::Open(&[
             ("buildType", Shape::Any),
-            ("externalParameters", Shape::Open(&[("workflow", WORKFLOW)])),
-            ("resolvedDependencies", Shape::List(&DEPENDENCY)),
+            ("externalParameters", Shape::Open(&[("workflow", WORKFLOW_SHAPE)])),
+            ("resolvedDependencies", Shape::List(&DEPENDENCY_SHAPE)),
         ]),
     ),
     ("runDetails", Shape::Open(&[("builder", Shape::Open(&[("id", Shape::Any)]))])),
 ]);
-const NIX_SEED: Shape = Shape::Open(&[
+const NIX_SEED_SHAPE: Shape = Shape::Open(&[
     ("predicateType", Shape::Any),
     ("commit", Shape::Any),
     ("gitHash", Shape::Any),
@@ -58,7 +58,7 @@ pub struct Provenance {
     /// The manifest that was built.
     pub manifest: Digest,
     /// The commit that was built.
-    pub commit: Commit,
+    pub commit: CommitHash,
     /// The source repository that was built, as a `sourceUri`.
     pub source_uri: Option<String>,
     /// The git ref that was built.
@@ -81,7 +81,7 @@ impl Provenance {
     ];
 
     /// Whether statements of this type name the source repository.
-    pub fn names_source(predicate_type: &str) -> bool {
+    pub fn type_has_source(predicate_type: &str) -> bool {
         predicate_type == SLSA_V1
     }
 
@@ -91,22 +91,22 @@ impl Provenance {
     /// A reason code and the detail.
     pub fn parse(payload: &[u8]) -> Result<Self, (Reason, String)> {
         let statement = RawStatement::parse(payload, Self::TYPES)?;
-        let (name, manifest) = statement.subject()?;
+        let (name, manifest) = statement.parse_subject()?;
         let predicate_type = statement.predicate_type;
         let fields = if predicate_type == SLSA_V1 {
             parse_slsa(&statement.predicate)
         } else {
             parse_nix_seed(&statement.predicate, predicate_type, manifest)
         };
-        let Fields { commit, source_uri, git_ref, system, nar_hash, builder } =
+        let ProvenanceFields { commit, source_uri, git_ref, system, nar_hash, builder } =
             fields.map_err(|why| (Reason::PredicateMalformed, why))?;
         Ok(Self { predicate_type, name, manifest, commit, source_uri, git_ref, system, nar_hash, builder })
     }
 }
 
 /// The fields that are read from a predicate.
-struct Fields {
-    commit: Commit,
+struct ProvenanceFields {
+    commit: CommitHash,
     source_uri: Option<String>,
     git_ref: Option<String>,
     system: Option<System>,
@@ -116,46 +116,46 @@ struct Fields {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Slsa {
-    build_definition: BuildDefinition,
-    run_details: RunDetails,
+struct SlsaPredicate {
+    build_definition: SlsaBuildDefinition,
+    run_details: SlsaRunDetails,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct BuildDefinition {
+struct SlsaBuildDefinition {
     build_type: String,
-    external_parameters: ExternalParameters,
-    resolved_dependencies: Vec<Dependency>,
+    external_parameters: SlsaExternalParameters,
+    resolved_dependencies: Vec<SlsaDependency>,
 }
 
 #[derive(Deserialize)]
-struct ExternalParameters {
-    workflow: Workflow,
+struct SlsaExternalParameters {
+    workflow: SlsaWorkflow,
 }
 
 #[derive(Deserialize)]
-struct Workflow {
+struct SlsaWorkflow {
     #[serde(rename = "ref")]
     git_ref: String,
     repository: String,
 }
 
 #[derive(Deserialize)]
-struct Dependency {
+struct SlsaDependency {
     uri: String,
     #[serde(default)]
-    digest: GitDigest,
+    digest: SlsaGitDigest,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct GitDigest {
-    git_commit: Option<Commit>,
+struct SlsaGitDigest {
+    git_commit: Option<CommitHash>,
 }
 
 #[derive(Deserialize)]
-struct RunDetails {
+struct SlsaRunDetails {
     builder: SlsaBuilder,
 }
 
@@ -166,10 +166,10 @@ struct SlsaBuilder {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct NixSeed {
+struct NixSeedPredicate {
     predicate_type: Option<String>,
-    commit: Option<Commit>,
-    git_hash: Option<Commit>,
+    commit: Option<CommitHash>,
+    git_hash: Option<CommitHash>,
     system: String,
     nar_hash: NarHash,
     image_hash: Option<String>,
@@ -183,15 +183,15 @@ struct NixSeedBuilder {
 
 /// Reads the commit from the only git dependency, which must be the workflow's own repository and ref. With
 /// several git dependencies, the built one would be ambiguous.
-fn parse_slsa(predicate: &Value) -> Result<Fields, String> {
-    let Slsa { build_definition, run_details } = from_value_strict(predicate, &SLSA)?;
-    let BuildDefinition { build_type, external_parameters, resolved_dependencies } = build_definition;
+fn parse_slsa(predicate: &Value) -> Result<ProvenanceFields, String> {
+    let SlsaPredicate { build_definition, run_details } = from_value_strict(predicate, &SLSA_SHAPE)?;
+    let SlsaBuildDefinition { build_type, external_parameters, resolved_dependencies } = build_definition;
     if build_type != GITHUB_WORKFLOW {
         return Err(format!("`buildType` is not `{GITHUB_WORKFLOW}`"));
     }
-    let Workflow { git_ref, repository } = external_parameters.workflow;
-    let repository = printable("workflow.repository", repository)?;
-    let git_ref = printable("workflow.ref", git_ref)?;
+    let SlsaWorkflow { git_ref, repository } = external_parameters.workflow;
+    let repository = require_printable("workflow.repository", repository)?;
+    let git_ref = require_printable("workflow.ref", git_ref)?;
     let mut commits = resolved_dependencies
         .into_iter()
         .filter_map(|dependency| Some((dependency.digest.git_commit?, dependency.uri)));
@@ -202,18 +202,22 @@ fn parse_slsa(predicate: &Value) -> Result<Fields, String> {
     if uri != format!("{source_uri}@{git_ref}") {
         return Err("the `gitCommit` has another repository or ref than the workflow".to_owned());
     }
-    Ok(Fields {
+    Ok(ProvenanceFields {
         commit,
         source_uri: Some(source_uri),
         git_ref: Some(git_ref),
         system: None,
         nar_hash: None,
-        builder: printable("builder.id", run_details.builder.id)?,
+        builder: require_printable("builder.id", run_details.builder.id)?,
     })
 }
 
-fn parse_nix_seed(predicate: &Value, predicate_type: &str, manifest: Digest) -> Result<Fields, String> {
-    let seed: NixSeed = from_value_strict(predicate, &NIX_SEED)?;
+fn parse_nix_seed(
+    predicate: &Value,
+    predicate_type: &str,
+    manifest: Digest,
+) -> Result<ProvenanceFields, String> {
+    let seed: NixSeedPredicate = from_value_strict(predicate, &NIX_SEED_SHAPE)?;
     if seed.predicate_type.is_some_and(|stated| stated != predicate_type) {
         return Err("`predicateType` in the predicate differs from the statement's".to_owned());
     }
@@ -230,19 +234,19 @@ fn parse_nix_seed(predicate: &Value, predicate_type: &str, manifest: Digest) -> 
     }
     let system =
         seed.system.parse().map_err(|error: crate::oci::platform::PlatformError| error.to_string())?;
-    Ok(Fields {
+    Ok(ProvenanceFields {
         commit,
         source_uri: None,
         git_ref: None,
         system: Some(system),
         nar_hash: Some(seed.nar_hash),
-        builder: printable("builder.identity", seed.builder.identity)?,
+        builder: require_printable("builder.identity", seed.builder.identity)?,
     })
 }
 
-fn printable(name: &str, text: String) -> Result<String, String> {
+fn require_printable(field: &str, text: String) -> Result<String, String> {
     if text.is_empty() || text.len() > MAX_TEXT_BYTES || text.chars().any(is_hidden) {
-        return Err(format!("`{name}` is empty, too long, or has control characters"));
+        return Err(format!("`{field}` is empty, too long, or has control characters"));
     }
     Ok(text)
 }
@@ -255,7 +259,7 @@ pub(crate) mod tests {
 
     const COMMIT: &str = "0123456789abcdef0123456789abcdef01234567";
 
-    fn statement(predicate_type: &str, predicate: &Value) -> String {
+    fn statement_json(predicate_type: &str, predicate: &Value) -> String {
         json!({
             "_type": "https://in-toto.io/Statement/v1",
             "subject": [{
@@ -268,7 +272,7 @@ pub(crate) mod tests {
     }
 
     /// A statement in the form of `actions/attest-build-provenance`.
-    fn slsa() -> String {
+    fn slsa_statement() -> String {
         let predicate = json!({
             "buildDefinition": {
                 "buildType": GITHUB_WORKFLOW,
@@ -288,10 +292,10 @@ pub(crate) mod tests {
                 "metadata": { "invocationId": "https://github.com/acme/app/actions/runs/1/attempts/1" },
             },
         });
-        statement(SLSA_V1, &predicate)
+        statement_json(SLSA_V1, &predicate)
     }
 
-    fn seed() -> String {
+    fn nix_seed_statement() -> String {
         let predicate = json!({
             "schemaVersion": 1,
             "predicateType": "nix-seed/provenance",
@@ -305,64 +309,71 @@ pub(crate) mod tests {
             "tags": [],
             "builder": { "identity": "github", "actor": "acme", "runId": "1" },
         });
-        statement("nix-seed/provenance", &predicate)
+        statement_json("nix-seed/provenance", &predicate)
     }
 
     #[test]
     fn supported_types_are_parsed() {
         let parse = |text: String| Provenance::parse(text.as_bytes()).unwrap();
-        let read = parse(slsa());
-        assert_eq!(read.manifest, Digest::of(b"manifest"));
-        assert_eq!(read.commit.as_str(), COMMIT);
-        assert_eq!(read.source_uri.as_deref(), Some("git+https://github.com/acme/app"));
-        assert_eq!(read.git_ref.as_deref(), Some("refs/heads/main"));
-        assert_eq!((read.system, read.nar_hash), (None, None));
-        let read = parse(seed());
-        assert_eq!((read.commit.as_str(), read.builder.as_str()), (COMMIT, "github"));
-        assert_eq!(read.system.map(|system| system.to_string()).as_deref(), Some("x86_64-linux"));
-        assert!(read.nar_hash.is_some() && read.source_uri.is_none() && read.git_ref.is_none());
-        assert_eq!(parse(seed().replace("gitHash", "commit")), read);
-        let renamed = seed().replace("nix-seed/provenance", "https://github.com/0compute/nix-seed");
+        let parsed = parse(slsa_statement());
+        assert_eq!(parsed.manifest, Digest::of(b"manifest"));
+        assert_eq!(parsed.commit.as_str(), COMMIT);
+        assert_eq!(parsed.source_uri.as_deref(), Some("git+https://github.com/acme/app"));
+        assert_eq!(parsed.git_ref.as_deref(), Some("refs/heads/main"));
+        assert_eq!((parsed.system, parsed.nar_hash), (None, None));
+        let parsed = parse(nix_seed_statement());
+        assert_eq!((parsed.commit.as_str(), parsed.builder.as_str()), (COMMIT, "github"));
+        assert_eq!(parsed.system.map(|system| system.to_string()).as_deref(), Some("x86_64-linux"));
+        assert!(parsed.nar_hash.is_some() && parsed.source_uri.is_none() && parsed.git_ref.is_none());
+        assert_eq!(parse(nix_seed_statement().replace("gitHash", "commit")), parsed);
+        let renamed =
+            nix_seed_statement().replace("nix-seed/provenance", "https://github.com/0compute/nix-seed");
         assert_eq!(parse(renamed).predicate_type, "https://github.com/0compute/nix-seed");
     }
 
     #[test]
     fn invalid_statements_are_refused_with_a_reason() {
-        let twice = format!("\"gitHash\":\"{COMMIT}\",\"commit\":\"{}\"", COMMIT.replace('0', "1"));
-        let own = format!("\"gitHash\":\"{COMMIT}\"");
+        let conflicting_commits =
+            format!("\"gitHash\":\"{COMMIT}\",\"commit\":\"{}\"", COMMIT.replace('0', "1"));
+        let git_hash_field = format!("\"gitHash\":\"{COMMIT}\"");
         let dependency = "\"resolvedDependencies\":[";
         let second =
             format!("{dependency}{{\"uri\":\"git+https://x\",\"digest\":{{\"gitCommit\":\"{COMMIT}\"}}}},");
         for (good, from, to, reason) in [
-            (slsa(), "provenance/v1", "provenance/v0.2", Reason::PredicateType),
+            (slsa_statement(), "provenance/v1", "provenance/v0.2", Reason::PredicateType),
             (
-                slsa(),
+                slsa_statement(),
                 "\"subject\":[",
                 "\"subject\":[{\"name\":\"a/b\",\"digest\":{\"sha256\":\"0\"}},",
                 Reason::SubjectAmbiguous,
             ),
-            (slsa(), "ghcr.io/acme/app", "app.tar", Reason::StatementMalformed),
-            (slsa(), "buildtypes/workflow/v1", "buildtypes/other/v1", Reason::PredicateMalformed),
-            (slsa(), "gitCommit", "sha1", Reason::PredicateMalformed),
-            (slsa(), "gitCommit", "gitcommit", Reason::PredicateMalformed),
-            (slsa(), COMMIT, "main", Reason::PredicateMalformed),
-            (slsa(), "app@refs/heads/main", "app@refs/heads/next", Reason::PredicateMalformed),
+            (slsa_statement(), "ghcr.io/acme/app", "app.tar", Reason::StatementMalformed),
+            (slsa_statement(), "buildtypes/workflow/v1", "buildtypes/other/v1", Reason::PredicateMalformed),
+            (slsa_statement(), "gitCommit", "sha1", Reason::PredicateMalformed),
+            (slsa_statement(), "gitCommit", "gitcommit", Reason::PredicateMalformed),
+            (slsa_statement(), COMMIT, "main", Reason::PredicateMalformed),
+            (slsa_statement(), "app@refs/heads/main", "app@refs/heads/next", Reason::PredicateMalformed),
             (
-                slsa(),
+                slsa_statement(),
                 "git+https://github.com/acme",
                 "git+https://github.com/evil",
                 Reason::PredicateMalformed,
             ),
-            (slsa(), dependency, &second, Reason::PredicateMalformed),
-            (slsa(), "\"builder\":{\"id\"", "\"builder\":{\"name\"", Reason::PredicateMalformed),
-            (slsa(), "\"buildType\"", "\"BuildType\":\"x\",\"buildType\"", Reason::PredicateMalformed),
-            (seed(), &own, &twice, Reason::PredicateMalformed),
-            (seed(), "gitHash", "hash", Reason::PredicateMalformed),
-            (seed(), "narHash", "hash", Reason::PredicateMalformed),
-            (seed(), "x86_64-linux", "x86_64-darwin", Reason::PredicateMalformed),
-            (seed(), "app@sha256:", "app@sha256:00", Reason::PredicateMalformed),
+            (slsa_statement(), dependency, &second, Reason::PredicateMalformed),
+            (slsa_statement(), "\"builder\":{\"id\"", "\"builder\":{\"name\"", Reason::PredicateMalformed),
             (
-                seed(),
+                slsa_statement(),
+                "\"buildType\"",
+                "\"BuildType\":\"x\",\"buildType\"",
+                Reason::PredicateMalformed,
+            ),
+            (nix_seed_statement(), &git_hash_field, &conflicting_commits, Reason::PredicateMalformed),
+            (nix_seed_statement(), "gitHash", "hash", Reason::PredicateMalformed),
+            (nix_seed_statement(), "narHash", "hash", Reason::PredicateMalformed),
+            (nix_seed_statement(), "x86_64-linux", "x86_64-darwin", Reason::PredicateMalformed),
+            (nix_seed_statement(), "app@sha256:", "app@sha256:00", Reason::PredicateMalformed),
+            (
+                nix_seed_statement(),
                 "\"predicateType\":\"nix-seed/provenance\",\"registry\"",
                 "\"predicateType\":\"x\",\"registry\"",
                 Reason::PredicateMalformed,

@@ -5,16 +5,18 @@ use ring::signature::{self, UnparsedPublicKey, VerificationAlgorithm};
 use sigstore_crypto::{CryptoProvider, Error, HashContext, Result, SigningScheme};
 use sigstore_types::HashAlgorithm;
 
+pub use crate::compat::renamed::attestation::provider::*;
+
 /// The provider that `quorate::init` installs.
-pub static RING: Ring = Ring;
+pub static RING: RingProvider = RingProvider;
 
 /// Hashes and verifies signatures with `ring`. It cannot sign: `quorate` calls `ring` directly for that.
 #[derive(Debug)]
-pub struct Ring;
+pub struct RingProvider;
 
-struct Hash(Context);
+struct RingHashContext(Context);
 
-impl HashContext for Hash {
+impl HashContext for RingHashContext {
     fn update(&mut self, data: &[u8]) {
         self.0.update(data);
     }
@@ -24,7 +26,7 @@ impl HashContext for Hash {
     }
 }
 
-fn algorithm(scheme: SigningScheme) -> Result<&'static dyn VerificationAlgorithm> {
+fn verification_algorithm(scheme: SigningScheme) -> Result<&'static dyn VerificationAlgorithm> {
     Ok(match scheme {
         SigningScheme::EcdsaP256Sha256 => &signature::ECDSA_P256_SHA256_ASN1,
         SigningScheme::EcdsaP256Sha384 => &signature::ECDSA_P256_SHA384_ASN1,
@@ -43,7 +45,7 @@ fn algorithm(scheme: SigningScheme) -> Result<&'static dyn VerificationAlgorithm
     })
 }
 
-impl CryptoProvider for Ring {
+impl CryptoProvider for RingProvider {
     fn hash(&self, algorithm: HashAlgorithm) -> Result<Box<dyn HashContext>> {
         let algorithm = match algorithm {
             HashAlgorithm::Sha2256 => &digest::SHA256,
@@ -51,11 +53,11 @@ impl CryptoProvider for Ring {
             HashAlgorithm::Sha2512 => &digest::SHA512,
             other => return Err(Error::UnsupportedAlgorithm(format!("{other} is not supported"))),
         };
-        Ok(Box::new(Hash(Context::new(algorithm))))
+        Ok(Box::new(RingHashContext(Context::new(algorithm))))
     }
 
     fn verify_raw(&self, scheme: SigningScheme, key: &[u8], data: &[u8], signature: &[u8]) -> Result<()> {
-        UnparsedPublicKey::new(algorithm(scheme)?, key)
+        UnparsedPublicKey::new(verification_algorithm(scheme)?, key)
             .verify(data, signature)
             .map_err(|_| Error::Verification(format!("the {} signature is invalid", scheme.name())))
     }

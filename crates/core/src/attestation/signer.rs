@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::identity::{CertificateClaim, Identity, San};
+use super::identity::{CertificateClaim, CertificateIdentity, SubjectAlternativeName};
 use super::key::PublicKey;
+pub use crate::compat::renamed::attestation::signer::*;
 use crate::glob::Glob;
 
 /// The signer of a bundle.
@@ -13,22 +14,22 @@ pub enum Signer {
     /// The owner of a key.
     Key(PublicKey),
     /// The identity in a certificate.
-    Certificate(Box<Identity>),
+    Certificate(Box<CertificateIdentity>),
 }
 
 /// A signer that a policy accepts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum MaySign {
+pub enum AcceptedSigner {
     /// The owner of this key.
     Key(PublicKey),
     /// The holder of a certificate that matches.
-    Certificate(Matcher),
+    Certificate(CertificateMatcher),
 }
 
 /// A pattern for the certificates of one signer. Issuer, name and all claims must match completely. Case
 /// matters.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Matcher {
+pub struct CertificateMatcher {
     /// The required OIDC issuer.
     pub issuer: String,
     /// The pattern for the subject alternative name.
@@ -47,9 +48,9 @@ pub enum SanPattern {
     Uri(Glob),
 }
 
-/// How well a certificate matches a [`Matcher`].
+/// How well a certificate matches a [`CertificateMatcher`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Likeness {
+pub enum CertificateMatch {
     /// Everything matches.
     Whole,
     /// Issuer and name match, but this claim does not.
@@ -67,7 +68,7 @@ impl fmt::Display for Signer {
     }
 }
 
-impl fmt::Display for MaySign {
+impl fmt::Display for AcceptedSigner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Key(key) => write!(f, "{key:?}"),
@@ -82,13 +83,13 @@ impl From<PublicKey> for Signer {
     }
 }
 
-impl From<PublicKey> for MaySign {
+impl From<PublicKey> for AcceptedSigner {
     fn from(key: PublicKey) -> Self {
         Self::Key(key)
     }
 }
 
-impl From<&Signer> for MaySign {
+impl From<&Signer> for AcceptedSigner {
     /// Accepts this signer. For a certificate, also accepts others with the same identity and claims, from
     /// any CI run.
     fn from(signer: &Signer) -> Self {
@@ -97,66 +98,69 @@ impl From<&Signer> for MaySign {
             Signer::Certificate(identity) => {
                 let mut claims = identity.claims.clone();
                 claims.remove(&CertificateClaim::RunInvocationUri);
-                Self::Certificate(Matcher { claims, ..Matcher::named(identity) })
+                Self::Certificate(CertificateMatcher {
+                    claims,
+                    ..CertificateMatcher::from_issuer_and_name(identity)
+                })
             }
         }
     }
 }
 
-impl MaySign {
+impl AcceptedSigner {
     /// Whether this accepts `signer`.
-    pub fn is(&self, signer: &Signer) -> bool {
+    pub fn accepts(&self, signer: &Signer) -> bool {
         match (self, signer) {
             (Self::Key(one), Signer::Key(other)) => one == other,
             (Self::Certificate(matcher), Signer::Certificate(identity)) => {
-                matcher.likeness(identity) == Likeness::Whole
+                matcher.match_identity(identity) == CertificateMatch::Whole
             }
             _ => false,
         }
     }
 
     /// Whether one signer could match both.
-    pub fn meets(&self, other: &Self) -> bool {
+    pub fn overlaps(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Key(one), Self::Key(other)) => one == other,
-            (Self::Certificate(one), Self::Certificate(other)) => one.meets(other),
+            (Self::Certificate(one), Self::Certificate(other)) => one.overlaps(other),
             _ => false,
         }
     }
 }
 
-impl Matcher {
+impl CertificateMatcher {
     /// Matches all certificates with the issuer and name of `identity`, whatever their claims.
-    pub fn named(identity: &Identity) -> Self {
+    pub fn from_issuer_and_name(identity: &CertificateIdentity) -> Self {
         Self {
             issuer: identity.issuer.clone(),
             san: match &identity.san {
-                San::Email(name) => SanPattern::Email(Glob::new(name)),
-                San::Uri(name) => SanPattern::Uri(Glob::new(name)),
+                SubjectAlternativeName::Email(name) => SanPattern::Email(Glob::new(name)),
+                SubjectAlternativeName::Uri(name) => SanPattern::Uri(Glob::new(name)),
             },
             claims: BTreeMap::new(),
         }
     }
 
     /// How well a certificate's identity matches.
-    pub fn likeness(&self, identity: &Identity) -> Likeness {
+    pub fn match_identity(&self, identity: &CertificateIdentity) -> CertificateMatch {
         if self.issuer != identity.issuer || !self.san.matches(&identity.san) {
-            return Likeness::None;
+            return CertificateMatch::None;
         }
-        let wrong = self.claims.iter().find(|(claim, value)| identity.claim(**claim) != Some(value));
-        wrong.map_or(Likeness::Whole, |(claim, _)| Likeness::But(*claim))
+        let wrong_claim = self.claims.iter().find(|(claim, value)| identity.claim(**claim) != Some(value));
+        wrong_claim.map_or(CertificateMatch::Whole, |(claim, _)| CertificateMatch::But(*claim))
     }
 
     /// Whether one certificate could match both.
-    fn meets(&self, other: &Self) -> bool {
+    fn overlaps(&self, other: &Self) -> bool {
         let conflicts = |(claim, value): (&CertificateClaim, &String)| {
             other.claims.get(claim).is_some_and(|theirs| theirs != value)
         };
-        self.issuer == other.issuer && self.san.meets(&other.san) && !self.claims.iter().any(conflicts)
+        self.issuer == other.issuer && self.san.overlaps(&other.san) && !self.claims.iter().any(conflicts)
     }
 }
 
-impl fmt::Display for Matcher {
+impl fmt::Display for CertificateMatcher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?} of {:?}", self.san.glob().as_str(), self.issuer)?;
         for (claim, value) in &self.claims {
@@ -193,17 +197,18 @@ impl SanPattern {
         matches!(self, Self::Uri(_))
     }
 
-    fn matches(&self, san: &San) -> bool {
+    fn matches(&self, san: &SubjectAlternativeName) -> bool {
         match (self, san) {
-            (Self::Email(glob), San::Email(name)) | (Self::Uri(glob), San::Uri(name)) => {
-                let ats = |text: &str| text.matches('@').count();
-                ats(glob.as_str()) == ats(name) && glob.matches(name)
+            (Self::Email(glob), SubjectAlternativeName::Email(name))
+            | (Self::Uri(glob), SubjectAlternativeName::Uri(name)) => {
+                let count_at_signs = |text: &str| text.matches('@').count();
+                count_at_signs(glob.as_str()) == count_at_signs(name) && glob.matches(name)
             }
             _ => false,
         }
     }
 
-    fn meets(&self, other: &Self) -> bool {
+    fn overlaps(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Email(one), Self::Email(other)) | (Self::Uri(one), Self::Uri(other)) => one.meets(other),
             _ => false,
@@ -215,21 +220,26 @@ impl SanPattern {
 mod tests {
     use super::*;
 
-    const JOB: &str = "https://git.test/acme/app/build.yml@refs/heads/main";
+    const WORKFLOW_URI: &str = "https://git.test/acme/app/build.yml@refs/heads/main";
 
     #[test]
     fn names_match_completely_and_by_type() {
-        let uri = |name: &str| San::Uri(name.to_owned());
-        let email = |name: &str| San::Email(name.to_owned());
+        let uri = |name: &str| SubjectAlternativeName::Uri(name.to_owned());
+        let email = |name: &str| SubjectAlternativeName::Email(name.to_owned());
         for (pattern, yes, no) in [
             (
-                JOB,
-                vec![uri(JOB)],
-                vec![email(JOB), uri(&JOB[1..]), uri(&format!("{JOB}/x")), uri(&JOB.to_uppercase())],
+                WORKFLOW_URI,
+                vec![uri(WORKFLOW_URI)],
+                vec![
+                    email(WORKFLOW_URI),
+                    uri(&WORKFLOW_URI[1..]),
+                    uri(&format!("{WORKFLOW_URI}/x")),
+                    uri(&WORKFLOW_URI.to_uppercase()),
+                ],
             ),
             (
                 "https://git.test/acme/*@refs/heads/main",
-                vec![uri(JOB)],
+                vec![uri(WORKFLOW_URI)],
                 vec![
                     uri("https://git.test/acme2/app/build.yml@refs/heads/main"),
                     // The branch `x@refs/heads/main` is not `main`.
@@ -239,7 +249,7 @@ mod tests {
             (
                 "https://git.test/acme/app/build.yml@refs/tags/v*",
                 vec![uri("https://git.test/acme/app/build.yml@refs/tags/v1")],
-                vec![uri(JOB), uri("https://git.test/acme/app/build.yml@refs/tags/v1@x")],
+                vec![uri(WORKFLOW_URI), uri("https://git.test/acme/app/build.yml@refs/tags/v1@x")],
             ),
             (
                 "joe@acme.test",
@@ -252,9 +262,9 @@ mod tests {
                 vec![email("joe@evil@acme.test"), email("joe@other.test")],
             ),
         ] {
-            let read = SanPattern::new(pattern).unwrap();
-            assert!(yes.iter().all(|san| read.matches(san)), "{pattern} {yes:?}");
-            assert!(!no.iter().any(|san| read.matches(san)), "{pattern} {no:?}");
+            let parsed = SanPattern::new(pattern).unwrap();
+            assert!(yes.iter().all(|san| parsed.matches(san)), "{pattern} {yes:?}");
+            assert!(!no.iter().any(|san| parsed.matches(san)), "{pattern} {no:?}");
         }
         for bad in
             ["", "*", "joe", "https://", "https://*/x", "https://git*/x", "*://git.test/x", "joe@*", "@"]

@@ -4,13 +4,15 @@ use std::borrow::Cow;
 
 use url::Url;
 
+pub use crate::compat::renamed::attestation::source::*;
+
 /// Short forms in Nix flake references.
 const FLAKE_PREFIXES: [(&str, &str); 2] =
     [("github:", "https://github.com/"), ("gitlab:", "https://gitlab.com/")];
 
 /// The `sourceUri` of a git URL: `git+https://HOST/PATH`, without user, password and `.git`. The result is
 /// the same for `ssh` and `https` URLs. `None` if the result could name another repository.
-pub fn source_uri(url: &str) -> Option<String> {
+pub fn to_source_uri(url: &str) -> Option<String> {
     let url = url.trim();
     let url = url.strip_prefix("git+").unwrap_or(url);
     let expand = |(short, long): &(&str, &str)| Some(format!("{long}{}", url.strip_prefix(short)?));
@@ -39,12 +41,12 @@ pub fn source_uri(url: &str) -> Option<String> {
 
 /// The normal form of a source in a policy or a statement, for comparison. A text without a normal form stays
 /// unchanged, so that equal texts are always equal sources.
-pub(crate) fn source(text: &str) -> Cow<'_, str> {
+pub(crate) fn normalize_source(text: &str) -> Cow<'_, str> {
     // `github.com/acme/app`. `to_source_uri` does not accept this form, because git reads it as a local path.
     let host = text.split_once('/').map_or("", |(host, _)| host);
     let is_host = host.contains('.') && !host.starts_with('.') && !host.contains(['@', ':']);
-    let with_scheme = || is_host.then(|| source_uri(&format!("https://{text}"))).flatten();
-    source_uri(text).or_else(with_scheme).map_or(Cow::Borrowed(text), Cow::Owned)
+    let with_scheme = || is_host.then(|| to_source_uri(&format!("https://{text}"))).flatten();
+    to_source_uri(text).or_else(with_scheme).map_or(Cow::Borrowed(text), Cow::Owned)
 }
 
 #[cfg(test)]
@@ -64,10 +66,10 @@ mod tests {
             "ssh://git@github.com:22/acme/app.git",
             "github:acme/app",
         ] {
-            assert_eq!(source_uri(url).as_deref(), Some("git+https://github.com/acme/app"), "{url}");
+            assert_eq!(to_source_uri(url).as_deref(), Some("git+https://github.com/acme/app"), "{url}");
         }
-        assert_eq!(source("github.com/acme/app.git"), "git+https://github.com/acme/app");
-        let with_port = source_uri("http://forge.example:3000/acme/app");
+        assert_eq!(normalize_source("github.com/acme/app.git"), "git+https://github.com/acme/app");
+        let with_port = to_source_uri("http://forge.example:3000/acme/app");
         assert_eq!(with_port.as_deref(), Some("git+http://forge.example:3000/acme/app"));
         for url in [
             "",
@@ -79,14 +81,14 @@ mod tests {
             "https://github.com/",
             "https://forge.example/?p=app.git",
         ] {
-            assert_eq!(source_uri(url), None, "{url}");
-            assert_eq!(source(url), url);
+            assert_eq!(to_source_uri(url), None, "{url}");
+            assert_eq!(normalize_source(url), url);
         }
     }
 
     #[test]
     fn different_repositories_stay_different() {
-        let app = source("https://forge.example/acme/app");
+        let app = normalize_source("https://forge.example/acme/app");
         for other in [
             "http://forge.example/acme/app",
             "https://forge.example:8443/acme/app",
@@ -95,7 +97,7 @@ mod tests {
             "https://forge.example/acme/app?ref=x",
             "https://forge.example.evil.example/acme/app",
         ] {
-            assert_ne!(source(other), app, "{other}");
+            assert_ne!(normalize_source(other), app, "{other}");
         }
     }
 }

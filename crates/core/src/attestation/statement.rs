@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::predicate::{self, BUILD_V1, Build, DISSENT_V1, WireBuild};
+use super::predicate::{self, BUILD_V1, BuildPredicate, DISSENT_V1, RawBuildPredicate};
+pub use crate::compat::renamed::attestation::statement::*;
 use crate::oci::json::{self, Shape};
 use crate::oci::{Digest, Repository};
 use crate::reason::Reason;
@@ -29,7 +30,7 @@ const DISSENT_SHAPE: Shape =
 
 /// What a builder claims about a manifest.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Claim {
+pub enum StatementClaim {
     /// The builder's own build resulted in the subject, the manifest of one platform.
     Build,
     /// The builder's own build differs from a manifest. The subject is the builder's own config digest, not
@@ -48,25 +49,25 @@ pub struct Statement {
     /// The subject's SHA-256.
     pub subject: Digest,
     /// Whether the builder confirms or rejects a manifest.
-    pub claim: Claim,
+    pub claim: StatementClaim,
     /// The builder's own build.
-    pub build: Build,
+    pub build: BuildPredicate,
 }
 
 impl Statement {
     /// The manifest that the builder confirms or rejects.
-    pub fn manifest(&self) -> Digest {
+    pub fn manifest_digest(&self) -> Digest {
         match self.claim {
-            Claim::Build => self.subject,
-            Claim::Dissent { disputes } => disputes,
+            StatementClaim::Build => self.subject,
+            StatementClaim::Dissent { disputes } => disputes,
         }
     }
 
     /// The predicate type.
     pub fn predicate_type(&self) -> &'static str {
         match self.claim {
-            Claim::Build => BUILD_V1,
-            Claim::Dissent { .. } => DISSENT_V1,
+            StatementClaim::Build => BUILD_V1,
+            StatementClaim::Dissent { .. } => DISSENT_V1,
         }
     }
 
@@ -77,23 +78,23 @@ impl Statement {
     /// documented.
     pub fn parse(payload: &[u8]) -> Result<Self, (Reason, String)> {
         let raw = RawStatement::parse(payload, &[BUILD_V1, DISSENT_V1])?;
-        let (name, subject) = raw.subject()?;
+        let (name, subject) = raw.parse_subject()?;
         let malformed = |why: String| (Reason::PredicateMalformed, why);
         let (claim, build) = if raw.predicate_type == BUILD_V1 {
-            let build: WireBuild =
+            let build: RawBuildPredicate =
                 from_value_strict(&raw.predicate, &predicate::BUILD_SHAPE).map_err(malformed)?;
-            (Claim::Build, build)
+            (StatementClaim::Build, build)
         } else {
-            let dissent: WireDissent =
+            let dissent: RawDissentPredicate =
                 from_value_strict(&raw.predicate, &DISSENT_SHAPE).map_err(malformed)?;
             let (disputed_name, disputes) = dissent.disputes.parse().map_err(malformed)?;
             if disputed_name != name {
                 return Err(malformed("`disputes` names another repository than the subject".to_owned()));
             }
-            (Claim::Dissent { disputes }, dissent.build)
+            (StatementClaim::Dissent { disputes }, dissent.build)
         };
-        let build = Build::try_from(build).map_err(malformed)?;
-        if matches!(claim, Claim::Dissent { .. }) && subject != build.content.config_digest {
+        let build = BuildPredicate::try_from(build).map_err(malformed)?;
+        if matches!(claim, StatementClaim::Dissent { .. }) && subject != build.content.config_digest {
             return Err(malformed("the subject of a dissent must be its own `configDigest`".to_owned()));
         }
         Ok(Self { name, subject, claim, build })
@@ -104,18 +105,18 @@ impl Statement {
     /// # Errors
     /// The serializer's error. None is known to occur.
     pub fn to_payload(&self) -> Result<Vec<u8>, serde_json::Error> {
-        let resource = |digest: Digest| WireResource {
+        let resource = |digest: Digest| RawResourceDescriptor {
             name: self.name.to_string(),
-            digest: WireDigestSet { sha256: digest.hex() },
+            digest: RawDigestSet { sha256: digest.hex() },
         };
-        let build = WireBuild::from(&self.build);
+        let build = RawBuildPredicate::from(&self.build);
         let predicate = match self.claim {
-            Claim::Build => serde_json::to_value(build)?,
-            Claim::Dissent { disputes } => {
-                serde_json::to_value(WireDissent { build, disputes: resource(disputes) })?
+            StatementClaim::Build => serde_json::to_value(build)?,
+            StatementClaim::Dissent { disputes } => {
+                serde_json::to_value(RawDissentPredicate { build, disputes: resource(disputes) })?
             }
         };
-        serde_json::to_vec(&WireStatement {
+        serde_json::to_vec(&StatementDocument {
             kind: TYPE.to_owned(),
             subject: serde_json::to_value([resource(self.subject)])?,
             predicate_type: self.predicate_type().to_owned(),
@@ -136,25 +137,28 @@ impl RawStatement {
     pub(super) fn parse(payload: &[u8], types: &[&'static str]) -> Result<Self, (Reason, String)> {
         let malformed = |why: String| (Reason::StatementMalformed, why);
         let value = json::parse(payload, &STATEMENT_SHAPE).map_err(|e| malformed(e.to_string()))?;
-        let wire: WireStatement = serde_json::from_value(value).map_err(|e| malformed(e.to_string()))?;
+        let wire: StatementDocument = serde_json::from_value(value).map_err(|e| malformed(e.to_string()))?;
         if wire.kind != TYPE && wire.kind != TYPE_V0_1 {
-            return Err((Reason::StatementType, format!("`_type` is `{}`", truncated(&wire.kind))));
+            return Err((
+                Reason::StatementType,
+                format!("`_type` is `{}`", truncate_for_message(&wire.kind)),
+            ));
         }
         let Some(predicate_type) = types.iter().find(|known| **known == wire.predicate_type) else {
             return Err((
                 Reason::PredicateType,
-                format!("`predicateType` is `{}`", truncated(&wire.predicate_type)),
+                format!("`predicateType` is `{}`", truncate_for_message(&wire.predicate_type)),
             ));
         };
         Ok(Self { subject: wire.subject, predicate_type, predicate: wire.predicate })
     }
 
     /// The name and digest of the only subject.
-    pub(super) fn subject(&self) -> Result<(Repository, Digest), (Reason, String)> {
+    pub(super) fn parse_subject(&self) -> Result<(Repository, Digest), (Reason, String)> {
         let ambiguous = |why: String| (Reason::SubjectAmbiguous, why);
-        let subjects: Vec<WireResource> =
+        let subjects: Vec<RawResourceDescriptor> =
             from_value_strict(&self.subject, &SUBJECTS_SHAPE).map_err(ambiguous)?;
-        let [subject] = <[WireResource; 1]>::try_from(subjects)
+        let [subject] = <[RawResourceDescriptor; 1]>::try_from(subjects)
             .map_err(|all| ambiguous(format!("the statement has {} subjects", all.len())))?;
         subject.parse().map_err(|why| (Reason::StatementMalformed, why))
     }
@@ -162,7 +166,7 @@ impl RawStatement {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct WireStatement {
+struct StatementDocument {
     #[serde(rename = "_type")]
     kind: String,
     subject: serde_json::Value,
@@ -171,23 +175,23 @@ struct WireStatement {
 }
 
 #[derive(Serialize, Deserialize)]
-struct WireResource {
+struct RawResourceDescriptor {
     name: String,
-    digest: WireDigestSet,
+    digest: RawDigestSet,
 }
 
 #[derive(Serialize, Deserialize)]
-struct WireDigestSet {
+struct RawDigestSet {
     sha256: String,
 }
 
 #[derive(Serialize, Deserialize)]
-struct WireDissent {
-    build: WireBuild,
-    disputes: WireResource,
+struct RawDissentPredicate {
+    build: RawBuildPredicate,
+    disputes: RawResourceDescriptor,
 }
 
-impl WireResource {
+impl RawResourceDescriptor {
     fn parse(&self) -> Result<(Repository, Digest), String> {
         let name: Repository =
             self.name.parse().map_err(|e: crate::oci::reference::ReferenceError| e.to_string())?;
@@ -205,7 +209,7 @@ pub(super) fn from_value_strict<T: serde::de::DeserializeOwned>(
     T::deserialize(value).map_err(|e| e.to_string())
 }
 
-fn truncated(text: &str) -> String {
+fn truncate_for_message(text: &str) -> String {
     text.chars().filter(|c| !c.is_control()).take(100).collect()
 }
 
@@ -213,20 +217,20 @@ fn truncated(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn statement(claim: Claim) -> Statement {
+    fn sample_statement(claim: StatementClaim) -> Statement {
         let config_digest = Digest::of(b"config");
         let subject = match claim {
-            Claim::Build => Digest::of(b"manifest"),
-            Claim::Dissent { .. } => config_digest,
+            StatementClaim::Build => Digest::of(b"manifest"),
+            StatementClaim::Dissent { .. } => config_digest,
         };
         Statement {
             name: "ghcr.io/acme/app".parse().unwrap(),
             subject,
             claim,
-            build: Build {
+            build: BuildPredicate {
                 commit: "0123456789abcdef0123456789abcdef01234567".parse().unwrap(),
                 system: "x86_64-linux".parse().unwrap(),
-                content: predicate::Content {
+                content: predicate::BuildContent {
                     nar_hash: "sha256-5Kmxn6K2Of3Vf0mOI/23MKpcECZAhY2JlgKBj6vwylw=".parse().unwrap(),
                     config_digest,
                 },
@@ -235,32 +239,32 @@ mod tests {
                 source_uri: Some("git+https://github.com/acme/app".to_owned()),
                 git_ref: None,
                 target: None,
-                remarks: predicate::Remarks::default(),
+                remarks: predicate::BuildRemarks::default(),
             },
         }
     }
 
-    fn payload() -> String {
-        String::from_utf8(statement(Claim::Build).to_payload().unwrap()).unwrap()
+    fn sample_payload() -> String {
+        String::from_utf8(sample_statement(StatementClaim::Build).to_payload().unwrap()).unwrap()
     }
 
     #[test]
     fn both_types_survive_a_round_trip() {
-        for claim in [Claim::Build, Claim::Dissent { disputes: Digest::of(b"manifest") }] {
-            let statement = statement(claim);
+        for claim in [StatementClaim::Build, StatementClaim::Dissent { disputes: Digest::of(b"manifest") }] {
+            let statement = sample_statement(claim);
             assert_eq!(Statement::parse(&statement.to_payload().unwrap()), Ok(statement));
         }
     }
 
     #[test]
     fn statement_v0_1_is_accepted() {
-        let v0_1 = payload().replace("Statement/v1", "Statement/v0.1");
-        assert_eq!(Statement::parse(v0_1.as_bytes()), Ok(statement(Claim::Build)));
+        let v0_1 = sample_payload().replace("Statement/v1", "Statement/v0.1");
+        assert_eq!(Statement::parse(v0_1.as_bytes()), Ok(sample_statement(StatementClaim::Build)));
     }
 
     #[test]
     fn invalid_statements_are_refused_with_a_reason() {
-        let good = payload();
+        let good = sample_payload();
         assert!(Statement::parse(good.as_bytes()).is_ok());
         let sha = Digest::of(b"manifest").hex();
         for (from, to, reason) in [
@@ -301,7 +305,7 @@ mod tests {
 
     #[test]
     fn a_dissent_with_the_manifest_as_its_subject_is_refused() {
-        let mut dissent = statement(Claim::Dissent { disputes: Digest::of(b"manifest") });
+        let mut dissent = sample_statement(StatementClaim::Dissent { disputes: Digest::of(b"manifest") });
         dissent.subject = Digest::of(b"manifest");
         assert_eq!(
             Statement::parse(&dissent.to_payload().unwrap()).unwrap_err().0,
@@ -311,12 +315,12 @@ mod tests {
 
     #[test]
     fn documented_optional_fields_and_extensions_are_read() {
-        let more = payload().replace(
+        let with_optional_fields = sample_payload().replace(
             "\"sequence\":7",
             r#""sequence":7,"flakeLockHash":"x","closureManifest":"y","substituters":["z"],"invocation":"i","builtAt":"2026-01-02T03:04:05Z","extensions":{"any":{"thing":1}}"#,
         );
-        let read = Statement::parse(more.as_bytes()).unwrap();
-        let remarks = predicate::Remarks {
+        let parsed = Statement::parse(with_optional_fields.as_bytes()).unwrap();
+        let remarks = predicate::BuildRemarks {
             built_at: Some("2026-01-02T03:04:05Z".parse().unwrap()),
             flake_lock_hash: Some("x".to_owned()),
             closure_manifest: Some("y".to_owned()),
@@ -324,8 +328,8 @@ mod tests {
             invocation: Some("i".to_owned()),
             vote: None,
         };
-        assert_eq!(read.build.remarks, remarks);
-        assert_eq!(Statement::parse(&read.to_payload().unwrap()).unwrap(), read);
+        assert_eq!(parsed.build.remarks, remarks);
+        assert_eq!(Statement::parse(&parsed.to_payload().unwrap()).unwrap(), parsed);
     }
 
     #[test]
@@ -341,11 +345,11 @@ mod tests {
             ("invocation", "\"x\""),
             ("extensions", "{}"),
         ] {
-            let plain = payload().replace(",\"sourceUri\":\"git+https://github.com/acme/app\"", "");
-            let with =
+            let plain = sample_payload().replace(",\"sourceUri\":\"git+https://github.com/acme/app\"", "");
+            let with_value =
                 |value: &str| plain.replace("\"sequence\":7", &format!("\"sequence\":7,\"{field}\":{value}"));
-            assert!(Statement::parse(with(value).as_bytes()).is_ok(), "{field}");
-            let (reason, _) = Statement::parse(with("null").as_bytes()).unwrap_err();
+            assert!(Statement::parse(with_value(value).as_bytes()).is_ok(), "{field}");
+            let (reason, _) = Statement::parse(with_value("null").as_bytes()).unwrap_err();
             assert_eq!(reason, Reason::PredicateMalformed, "{field}");
         }
     }

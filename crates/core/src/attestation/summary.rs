@@ -11,6 +11,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::statement::TYPE;
+pub use crate::compat::renamed::attestation::summary::*;
 use crate::oci::json::{self, Shape};
 use crate::oci::{Digest, Repository};
 use crate::reason::Reason;
@@ -48,16 +49,16 @@ const SUMMARY_SHAPE: Shape = Shape::Closed(&[
 
 /// The URI of the verifier (`verifier.id`).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Verifier(String);
+pub struct VerifierId(String);
 
 /// A text is not a verifier's URI.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("not an absolute URI, such as https://example.org/release-gate")]
-pub struct VerifierError;
+pub struct VerifierIdError;
 
 /// A statement that was counted.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Input {
+pub struct InputAttestation {
     /// The manifest that the statement is about, and attached to.
     pub manifest: Digest,
     /// The name of the builder that signed the statement.
@@ -68,13 +69,13 @@ pub struct Input {
 
 /// A summary of a successful verification. Refusals have no summary.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Summary {
+pub struct VerificationSummary {
     /// The repository of the image.
     pub name: Repository,
     /// The digest of the approved index.
     pub index: Digest,
     /// The URI of the verifier.
-    pub verifier: Verifier,
+    pub verifier: VerifierId,
     /// The time of the verification.
     pub time: Timestamp,
     /// The SHA-256 of the policy.
@@ -82,69 +83,69 @@ pub struct Summary {
     /// How many operators had to agree.
     pub quorum: u32,
     /// Every statement that was counted.
-    pub inputs: BTreeSet<Input>,
+    pub inputs: BTreeSet<InputAttestation>,
 }
 
-impl Default for Verifier {
+impl Default for VerifierId {
     fn default() -> Self {
         Self(DEFAULT_VERIFIER.to_owned())
     }
 }
 
-impl FromStr for Verifier {
-    type Err = VerifierError;
+impl FromStr for VerifierId {
+    type Err = VerifierIdError;
 
-    fn from_str(text: &str) -> Result<Self, VerifierError> {
-        let (scheme, rest) = text.split_once(':').ok_or(VerifierError)?;
-        let scheme_fits = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
+    fn from_str(text: &str) -> Result<Self, VerifierIdError> {
+        let (scheme, rest) = text.split_once(':').ok_or(VerifierIdError)?;
+        let is_scheme_valid = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
             && scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c));
-        let rest_fits = !rest.is_empty() && rest.bytes().all(|b| b.is_ascii_graphic());
-        if scheme_fits && rest_fits && text.len() <= MAX_URI_BYTES {
+        let is_rest_valid = !rest.is_empty() && rest.bytes().all(|b| b.is_ascii_graphic());
+        if is_scheme_valid && is_rest_valid && text.len() <= MAX_URI_BYTES {
             Ok(Self(text.to_owned()))
         } else {
-            Err(VerifierError)
+            Err(VerifierIdError)
         }
     }
 }
 
-impl fmt::Display for Verifier {
+impl fmt::Display for VerifierId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl Summary {
+impl VerificationSummary {
     /// Whether both summaries are equal except for their times.
-    pub fn says_what(&self, other: &Self) -> bool {
+    pub fn equals_ignoring_time(&self, other: &Self) -> bool {
         *self == Self { time: self.time, ..other.clone() }
     }
 
     fn to_value(&self) -> Value {
-        let set = |digest: Digest| json!({ "sha256": digest.hex() });
-        let resource = |digest: Digest| format!("{}@{digest}", self.name);
+        let digest_set = |digest: Digest| json!({ "sha256": digest.hex() });
+        let resource_uri = |digest: Digest| format!("{}@{digest}", self.name);
         let inputs: Vec<Value> = self
             .inputs
             .iter()
             .map(|input| {
                 json!({
                     "name": input.builder,
-                    "uri": resource(input.manifest),
-                    "digest": set(input.statement),
+                    "uri": resource_uri(input.manifest),
+                    "digest": digest_set(input.statement),
                 })
             })
             .collect();
         json!({
             "_type": TYPE,
-            "subject": [{ "name": self.name.to_string(), "digest": set(self.index) }],
+            "subject": [{ "name": self.name.to_string(), "digest": digest_set(self.index) }],
             "predicateType": SUMMARY_V1,
             "predicate": {
                 "verifier": { "id": self.verifier.to_string() },
                 "timeVerified": self.time.to_string(),
-                "resourceUri": resource(self.index),
+                "resourceUri": resource_uri(self.index),
                 // A URI made from the content (RFC 6920), because a policy file has no fixed location.
                 "policy": {
                     "uri": format!("ni:///sha-256;{}", URL_SAFE_NO_PAD.encode(self.policy.as_bytes())),
-                    "digest": set(self.policy),
+                    "digest": digest_set(self.policy),
                 },
                 "inputAttestations": inputs,
                 "verificationResult": "PASSED",
@@ -160,7 +161,7 @@ impl Summary {
         let inputs = value.pointer("/predicate/inputAttestations")?.as_array()?.iter().map(|input| {
             let (_, manifest) = input.get("uri")?.as_str()?.rsplit_once('@')?;
             let builder = input.get("name")?.as_str().filter(|name| !name.chars().any(is_hidden))?;
-            Some(Input {
+            Some(InputAttestation {
                 manifest: manifest.parse().ok()?,
                 builder: builder.to_owned(),
                 statement: sha256(input)?,
@@ -180,7 +181,7 @@ impl Summary {
     /// Parses the payload of a DSSE envelope.
     ///
     /// # Errors
-    /// A reason code and the detail, unless the payload is exactly as [`Summary::to_payload`] writes it.
+    /// A reason code and the detail, unless the payload is exactly as [`VerificationSummary::to_payload`] writes it.
     pub fn parse(payload: &[u8]) -> Result<Self, (Reason, String)> {
         let value = json::parse(payload, &SUMMARY_SHAPE)
             .map_err(|error| (Reason::StatementMalformed, error.to_string()))?;
@@ -206,16 +207,16 @@ mod tests {
     use super::*;
     use crate::attestation::Statement;
 
-    fn summary() -> Summary {
-        let input = |builder: &str| Input {
+    fn sample_summary() -> VerificationSummary {
+        let input = |builder: &str| InputAttestation {
             manifest: Digest::of(b"amd64"),
             builder: builder.to_owned(),
             statement: Digest::of(builder.as_bytes()),
         };
-        Summary {
+        VerificationSummary {
             name: "ghcr.io/acme/app".parse().unwrap(),
             index: Digest::of(b"index"),
-            verifier: Verifier::default(),
+            verifier: VerifierId::default(),
             time: "2026-01-02T03:04:05Z".parse().unwrap(),
             policy: Digest::of(b"policy"),
             quorum: 2,
@@ -225,14 +226,14 @@ mod tests {
 
     #[test]
     fn a_summary_survives_a_round_trip_and_is_no_vote() {
-        let payload = summary().to_payload().unwrap();
-        assert_eq!(Summary::parse(&payload), Ok(summary()));
+        let payload = sample_summary().to_payload().unwrap();
+        assert_eq!(VerificationSummary::parse(&payload), Ok(sample_summary()));
         assert_eq!(Statement::parse(&payload).unwrap_err().0, Reason::PredicateType);
     }
 
     #[test]
     fn changed_summaries_are_refused() {
-        let good = String::from_utf8(summary().to_payload().unwrap()).unwrap();
+        let good = String::from_utf8(sample_summary().to_payload().unwrap()).unwrap();
         for (from, to) in [
             ("PASSED", "FAILED"),
             ("QUORATE_QUORUM_2", "SLSA_BUILD_LEVEL_3"),
@@ -247,26 +248,26 @@ mod tests {
         ] {
             let bad = good.replacen(from, to, 1);
             assert_ne!(bad, good, "{from} is not in the sample");
-            assert!(Summary::parse(bad.as_bytes()).is_err(), "{from} -> {to}");
+            assert!(VerificationSummary::parse(bad.as_bytes()).is_err(), "{from} -> {to}");
         }
     }
 
     #[test]
     fn summaries_are_compared_without_their_times() {
-        let (summary, mut other) = (summary(), summary());
+        let (summary, mut other) = (sample_summary(), sample_summary());
         other.time = "2027-01-02T03:04:05Z".parse().unwrap();
-        assert!(summary.says_what(&other));
+        assert!(summary.equals_ignoring_time(&other));
         other.quorum = 3;
-        assert!(!summary.says_what(&other));
+        assert!(!summary.equals_ignoring_time(&other));
     }
 
     #[test]
     fn a_verifier_must_be_a_uri() {
         for good in ["https://example.org/gate", "urn:example:gate", "spiffe://example.org/gate"] {
-            assert!(good.parse::<Verifier>().is_ok(), "{good}");
+            assert!(good.parse::<VerifierId>().is_ok(), "{good}");
         }
         for bad in ["", "gate", ":", "https:", "https://a b", "1s://x", "https://x\n", "https://ä"] {
-            assert!(bad.parse::<Verifier>().is_err(), "{bad}");
+            assert!(bad.parse::<VerifierId>().is_err(), "{bad}");
         }
     }
 }

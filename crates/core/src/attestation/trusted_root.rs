@@ -15,27 +15,27 @@ use sigstore_verify::Verifier;
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
-use super::operators::name_of;
+use super::operators::log_name_from_url;
 use super::{PublicKey, witness};
 use crate::oci::Digest;
 use crate::oci::json::{self, Shape};
 use crate::text::{in_line, shortened};
 
 /// The usable entries of a trusted root.
-pub(super) struct Entries {
+pub(super) struct UsableTrustedRoot {
     /// The trusted root with only the usable entries. Two logs may have one ID.
     pub(super) root: TrustedRoot,
     /// The operator of each log in `root`, if the file has it (`TransparencyLogInstance.operator`).
-    pub(super) operators: Vec<Option<String>>,
+    pub(super) log_operators: Vec<Option<String>>,
     /// Whether the file has a certificate transparency log, usable or not.
-    pub(super) names_ct_log: bool,
+    pub(super) has_ct_log: bool,
     /// The ignored entries, each with the reason.
-    pub(super) left_out: Vec<String>,
+    pub(super) ignored_entries: Vec<String>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Lists {
+struct RawTrustedRoot {
     media_type: String,
     #[serde(default)]
     tlogs: Vec<Value>,
@@ -47,102 +47,109 @@ struct Lists {
     timestamp_authorities: Vec<Value>,
 }
 
-impl Entries {
+impl UsableTrustedRoot {
     /// Reads the JSON of a trusted root, version 0.1 or 0.2.
-    pub(super) fn read(json: &[u8]) -> Result<Self, TrustError> {
+    pub(super) fn parse(json: &[u8]) -> Result<Self, TrustError> {
         let malformed = |error: serde_json::Error| TrustError::Malformed(error.to_string());
         let value =
             json::parse(json, &Shape::Any).map_err(|error| TrustError::Malformed(error.to_string()))?;
-        let lists: Lists = serde_json::from_value(value).map_err(malformed)?;
-        let empty = json!({ "mediaType": lists.media_type });
+        let raw: RawTrustedRoot = serde_json::from_value(value).map_err(malformed)?;
+        let empty = json!({ "mediaType": raw.media_type });
         let mut root: TrustedRoot = serde_json::from_value(empty).map_err(malformed)?;
-        let (mut operators, mut left_out) = (Vec::new(), Vec::new());
-        let names_ct_log = !lists.ctlogs.is_empty();
+        let (mut log_operators, mut ignored_entries) = (Vec::new(), Vec::new());
+        let has_ct_log = !raw.ctlogs.is_empty();
         // An entry is usable if the verifier of the `sigstore-*` crates accepts it.
-        let usable = |fill: &dyn Fn(&mut TrustedRoot)| {
-            let mut alone = root.clone();
-            fill(&mut alone);
-            Verifier::new(&alone).map(drop).map_err(|error| error.to_string())
+        let check_usable = |fill: &dyn Fn(&mut TrustedRoot)| {
+            let mut single_entry_root = root.clone();
+            fill(&mut single_entry_root);
+            Verifier::new(&single_entry_root).map(drop).map_err(|error| error.to_string())
         };
         let mut tlogs = Vec::new();
-        for (at, mut entry) in lists.tlogs.into_iter().enumerate() {
+        for (at, mut entry) in raw.tlogs.into_iter().enumerate() {
             let operator = entry["operator"].as_str().map(str::to_owned);
-            complete_log(&mut entry);
-            let read = typed::<TransparencyLog>(&entry)
-                .and_then(|log| usable(&|root| root.tlogs = vec![log.clone()]).map(|()| log));
-            match read {
+            fill_in_log_url_and_id(&mut entry);
+            let parsed = deserialize_entry::<TransparencyLog>(&entry)
+                .and_then(|log| check_usable(&|root| root.tlogs = vec![log.clone()]).map(|()| log));
+            match parsed {
                 Ok(log) => {
                     tlogs.push(log);
-                    operators.push(operator);
+                    log_operators.push(operator);
                 }
-                Err(why) => left_out.push(note("tlogs", at, &entry, &why)),
+                Err(why) => ignored_entries.push(describe_ignored_entry("tlogs", at, &entry, &why)),
             }
         }
         let mut authorities = Vec::new();
-        for (at, mut entry) in lists.certificate_authorities.into_iter().enumerate() {
-            or_empty(&mut entry, "uri");
-            let read = typed::<CertificateAuthority>(&entry).and_then(|mut authority| {
-                narrow(&mut authority).map_err(|error| error.to_string())?;
-                usable(&|root| root.certificate_authorities = vec![authority.clone()])?;
+        for (at, mut entry) in raw.certificate_authorities.into_iter().enumerate() {
+            insert_empty_if_missing(&mut entry, "uri");
+            let parsed = deserialize_entry::<CertificateAuthority>(&entry).and_then(|mut authority| {
+                narrow_authority_validity(&mut authority).map_err(|error| error.to_string())?;
+                check_usable(&|root| root.certificate_authorities = vec![authority.clone()])?;
                 Ok(authority)
             });
-            match read {
+            match parsed {
                 Ok(authority) => authorities.push(authority),
-                Err(why) => left_out.push(note("certificateAuthorities", at, &entry, &why)),
+                Err(why) => {
+                    ignored_entries.push(describe_ignored_entry("certificateAuthorities", at, &entry, &why))
+                }
             }
         }
         let mut ctlogs: Vec<CertificateTransparencyLog> = Vec::new();
-        for (at, mut entry) in lists.ctlogs.into_iter().enumerate() {
-            complete_log(&mut entry);
-            let read = typed::<CertificateTransparencyLog>(&entry).and_then(|log| {
-                usable(&|root| root.ctlogs = vec![log.clone()])?;
+        for (at, mut entry) in raw.ctlogs.into_iter().enumerate() {
+            fill_in_log_url_and_id(&mut entry);
+            let parsed = deserialize_entry::<CertificateTransparencyLog>(&entry).and_then(|log| {
+                check_usable(&|root| root.ctlogs = vec![log.clone()])?;
                 match ctlogs.iter_mut().find(|known| known.log_id == log.log_id) {
                     None => ctlogs.push(log),
                     // The verifier has only one validity period for each ID.
                     Some(known) => {
                         let (one, other) = (known.public_key.valid_for, log.public_key.valid_for);
-                        known.public_key.valid_for = joined(one, other)?;
+                        known.public_key.valid_for = merge_validity_periods(one, other)?;
                     }
                 }
                 Ok(())
             });
-            left_out.extend(read.err().map(|why| note("ctlogs", at, &entry, &why)));
+            ignored_entries
+                .extend(parsed.err().map(|why| describe_ignored_entry("ctlogs", at, &entry, &why)));
         }
-        let mut stamps = Vec::new();
-        for (at, entry) in lists.timestamp_authorities.into_iter().enumerate() {
-            let read = typed::<sigstore_trust_root::TimestampAuthority>(&entry).and_then(|authority| {
-                usable(&|root| root.timestamp_authorities = vec![authority.clone()]).map(|()| authority)
-            });
-            match read {
-                Ok(authority) => stamps.push(authority),
-                Err(why) => left_out.push(note("timestampAuthorities", at, &entry, &why)),
+        let mut timestamp_authorities = Vec::new();
+        for (at, entry) in raw.timestamp_authorities.into_iter().enumerate() {
+            let parsed =
+                deserialize_entry::<sigstore_trust_root::TimestampAuthority>(&entry).and_then(|authority| {
+                    check_usable(&|root| root.timestamp_authorities = vec![authority.clone()])
+                        .map(|()| authority)
+                });
+            match parsed {
+                Ok(authority) => timestamp_authorities.push(authority),
+                Err(why) => {
+                    ignored_entries.push(describe_ignored_entry("timestampAuthorities", at, &entry, &why))
+                }
             }
         }
         root.tlogs = tlogs;
         root.certificate_authorities = authorities;
         root.ctlogs = ctlogs;
-        root.timestamp_authorities = stamps;
-        Ok(Self { root, operators, names_ct_log, left_out })
+        root.timestamp_authorities = timestamp_authorities;
+        Ok(Self { root, log_operators, has_ct_log, ignored_entries })
     }
 }
 
-fn typed<T: DeserializeOwned>(entry: &Value) -> Result<T, String> {
+fn deserialize_entry<T: DeserializeOwned>(entry: &Value) -> Result<T, String> {
     T::deserialize(entry).map_err(|error| error.to_string())
 }
 
 /// Adds an empty field if it is missing. Protobuf JSON omits empty fields: `cosign trusted-root create` writes no URL
 /// if it has only a key.
-fn or_empty(entry: &mut Value, field: &str) {
+fn insert_empty_if_missing(entry: &mut Value, field: &str) {
     if let Value::Object(entry) = entry {
         entry.entry(field).or_insert_with(|| "".into());
     }
 }
 
 /// Adds the URL and the ID of a log if they are missing. The ID is computed from the key.
-fn complete_log(entry: &mut Value) {
-    or_empty(entry, "baseUrl");
+fn fill_in_log_url_and_id(entry: &mut Value) {
+    insert_empty_if_missing(entry, "baseUrl");
     if entry["logId"]["keyId"].is_null()
-        && let Some(id) = id_of(entry)
+        && let Some(id) = derive_log_id(entry)
         && let Value::Object(entry) = entry
     {
         entry.insert("logId".to_owned(), json!({ "keyId": id }));
@@ -151,20 +158,23 @@ fn complete_log(entry: &mut Value) {
 
 /// The ID of a log whose entry has no `logId`: its `checkpointKeyId`. If that is missing or shortened, the ID is
 /// computed (rekor-tiles, `CLIENTS.md`, "`TrustedRoot` lookup by checkpoint key ID").
-fn id_of(entry: &Value) -> Option<String> {
+fn derive_log_id(entry: &Value) -> Option<String> {
     let stated = entry["checkpointKeyId"]["keyId"].as_str().map(str::to_owned);
     if let Some(id) = stated.filter(|id| STANDARD.decode(id).is_ok_and(|id| id.len() == 32)) {
         return Some(id);
     }
     let der = STANDARD.decode(entry["publicKey"]["rawBytes"].as_str()?).ok()?;
-    let name = name_of(entry["baseUrl"].as_str()?);
+    let name = log_name_from_url(entry["baseUrl"].as_str()?);
     let key = PublicKey::from_pem(&DerPublicKey::new(der.clone()).to_pem()).ok();
-    let id = key.and_then(|key| witness::log_id(name, &key)).unwrap_or_else(|| Digest::of(&der));
+    let id = key.and_then(|key| witness::compute_log_id(name, &key)).unwrap_or_else(|| Digest::of(&der));
     Some(STANDARD.encode(id.as_bytes()))
 }
 
 /// Two validity periods as one. An error if there is a gap between them.
-fn joined(one: Option<TimeRange>, other: Option<TimeRange>) -> Result<Option<TimeRange>, &'static str> {
+fn merge_validity_periods(
+    one: Option<TimeRange>,
+    other: Option<TimeRange>,
+) -> Result<Option<TimeRange>, &'static str> {
     let (Some(one), Some(other)) = (one, other) else { return Ok(None) };
     let (first, second) = if one.start <= other.start { (one, other) } else { (other, one) };
     if first.end.is_some_and(|end| end < second.start) {
@@ -174,11 +184,11 @@ fn joined(one: Option<TimeRange>, other: Option<TimeRange>) -> Result<Option<Tim
     Ok(Some(TimeRange::new(first.start, end)))
 }
 
-fn note(list: &str, at: usize, entry: &Value, why: &str) -> String {
+fn describe_ignored_entry(list: &str, index: usize, entry: &Value, why: &str) -> String {
     let address = ["baseUrl", "uri"].iter().find_map(|field| entry[*field].as_str());
     let address = address.filter(|address| !address.is_empty());
     let name = address.map_or(String::new(), |address| format!(" ({address})"));
-    shortened(in_line(&format!("`{list}[{at}]`{name}: {why}")))
+    shortened(in_line(&format!("`{list}[{index}]`{name}: {why}")))
 }
 
 /// Why a trusted root cannot be used.
@@ -211,34 +221,35 @@ pub enum TrustError {
 
 /// Narrows an authority's validity to the period in which all its certificates are valid. The verifier treats
 /// them as roots, and does not check their validity.
-fn narrow(authority: &mut CertificateAuthority) -> Result<(), TrustError> {
+fn narrow_authority_validity(authority: &mut CertificateAuthority) -> Result<(), TrustError> {
     for certificate in &authority.cert_chain.certificates {
-        let own = validity(&certificate.raw_bytes).map_err(TrustError::Malformed)?;
-        let window = authority.valid_for.unwrap_or(own);
-        let end = match (window.end, own.end) {
+        let certificate_period =
+            parse_validity_period(&certificate.raw_bytes).map_err(TrustError::Malformed)?;
+        let window = authority.valid_for.unwrap_or(certificate_period);
+        let end = match (window.end, certificate_period.end) {
             (Some(one), Some(other)) => Some(one.min(other)),
             (one, other) => one.or(other),
         };
-        authority.valid_for = Some(TimeRange::new(window.start.max(own.start), end));
+        authority.valid_for = Some(TimeRange::new(window.start.max(certificate_period.start), end));
     }
     Ok(())
 }
 
 /// The `notBefore` time of an unverified certificate.
-pub(super) fn starts(certificate: &[u8]) -> Option<Timestamp> {
-    validity(&DerCertificate::from_bytes(certificate)).ok().map(|window| window.start)
+pub(super) fn parse_not_before(certificate: &[u8]) -> Option<Timestamp> {
+    parse_validity_period(&DerCertificate::from_bytes(certificate)).ok().map(|window| window.start)
 }
 
-fn validity(certificate: &DerCertificate) -> Result<TimeRange, String> {
+fn parse_validity_period(certificate: &DerCertificate) -> Result<TimeRange, String> {
     let read = Certificate::from_der(certificate.as_bytes()).map_err(|error| error.to_string())?;
     let validity = read.tbs_certificate.validity;
-    let time = |time: x509_cert::time::Time| {
-        i64::try_from(time.to_unix_duration().as_secs())
+    let to_timestamp = |to_timestamp: x509_cert::time::Time| {
+        i64::try_from(to_timestamp.to_unix_duration().as_secs())
             .map_err(|error| error.to_string())
             // RFC 5280, section 4.1.2.5: the end of the year 9999 means no expiry.
             .map(|seconds| Timestamp::from_second(seconds).unwrap_or(Timestamp::MAX))
     };
-    Ok(TimeRange::new(time(validity.not_before)?, Some(time(validity.not_after)?)))
+    Ok(TimeRange::new(to_timestamp(validity.not_before)?, Some(to_timestamp(validity.not_after)?)))
 }
 
 #[cfg(test)]
@@ -249,14 +260,16 @@ mod tests {
     use super::*;
 
     /// The JSON pointers of all values in a document.
-    fn places(value: &Value, at: &str) -> Vec<String> {
+    fn list_json_pointers(value: &Value, prefix: &str) -> Vec<String> {
         let below: Vec<(String, &Value)> = match value {
             Value::Array(items) => items.iter().enumerate().map(|(i, item)| (i.to_string(), item)).collect(),
             Value::Object(fields) => fields.iter().map(|(name, field)| (name.clone(), field)).collect(),
             _ => Vec::new(),
         };
-        let below = below.into_iter().flat_map(|(name, value)| places(value, &format!("{at}/{name}")));
-        [at.to_owned()].into_iter().chain(below).collect()
+        let below = below
+            .into_iter()
+            .flat_map(|(name, value)| list_json_pointers(value, &format!("{prefix}/{name}")));
+        [prefix.to_owned()].into_iter().chain(below).collect()
     }
 
     proptest! {
@@ -266,7 +279,7 @@ mod tests {
             // Another test may have installed it.
             let _ = sigstore_crypto::install_default_provider(&crate::attestation::provider::RING);
             let mut root: Value = serde_json::from_str(SIGSTORE_PRODUCTION_TRUSTED_ROOT).unwrap();
-            let places: Vec<String> = places(&root, "").into_iter().filter(|at| at.matches('/').count() > 1).collect();
+            let places: Vec<String> = list_json_pointers(&root, "").into_iter().filter(|at| at.matches('/').count() > 1).collect();
             let place = pick.get(&places);
             *root.pointer_mut(place).unwrap() = match kind {
                 0 => Value::Null,
@@ -275,8 +288,8 @@ mod tests {
                 3 => json!({ text: 1 }),
                 _ => json!(-1),
             };
-            let read = Entries::read(root.to_string().as_bytes()).unwrap();
-            let Entries { root, left_out, operators, names_ct_log } = read;
+            let read = UsableTrustedRoot::parse(root.to_string().as_bytes()).unwrap();
+            let UsableTrustedRoot { root, ignored_entries: left_out, log_operators: operators, has_ct_log: names_ct_log } = read;
             prop_assert!(left_out.len() <= 1, "{place}: {left_out:?}");
             let used = root.tlogs.len() + root.certificate_authorities.len() + root.timestamp_authorities.len();
             // Two certificate transparency logs with one ID are joined.
@@ -286,7 +299,7 @@ mod tests {
 
         #[test]
         fn no_text_causes_a_panic(text in "\\PC{0,200}") {
-            let _ = Entries::read(text.as_bytes());
+            let _ = UsableTrustedRoot::parse(text.as_bytes());
         }
     }
 
@@ -294,10 +307,10 @@ mod tests {
     fn validity_periods_are_joined_only_without_a_gap() {
         let at = |second| jiff::Timestamp::from_second(second).unwrap();
         let window = |start, end: Option<i64>| Some(TimeRange::new(at(start), end.map(at)));
-        assert_eq!(joined(window(1, Some(3)), window(3, Some(5))), Ok(window(1, Some(5))));
-        assert_eq!(joined(window(3, None), window(1, Some(3))), Ok(window(1, None)));
-        assert_eq!(joined(window(1, Some(9)), window(3, Some(5))), Ok(window(1, Some(9))));
-        assert!(joined(window(1, Some(2)), window(3, Some(5))).is_err());
-        assert_eq!(joined(None, window(3, Some(5))), Ok(None));
+        assert_eq!(merge_validity_periods(window(1, Some(3)), window(3, Some(5))), Ok(window(1, Some(5))));
+        assert_eq!(merge_validity_periods(window(3, None), window(1, Some(3))), Ok(window(1, None)));
+        assert_eq!(merge_validity_periods(window(1, Some(9)), window(3, Some(5))), Ok(window(1, Some(9))));
+        assert!(merge_validity_periods(window(1, Some(2)), window(3, Some(5))).is_err());
+        assert_eq!(merge_validity_periods(None, window(3, Some(5))), Ok(None));
     }
 }

@@ -2,4 +2,5 @@
 //!
 //! A public module imports its old names with one line. An old method calls the new one.
 
+pub(crate) mod attestation;
 pub(crate) mod policy;

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use sigstore_types::Checkpoint;
 
 use super::Signed;
-use crate::attestation::observed::tree_of;
+use crate::attestation::observed::stable_tree_name;
 use crate::oci::json::{Shape, parse};
 use crate::oci::{Digest, Reference};
 use crate::reason::FindingCode;
@@ -168,7 +168,7 @@ impl State {
             let frontier = Frontier::new(tree.size, tree.nodes).ok_or_else(|| {
                 format!("a tree of {} entries has the wrong number of nodes: `{}`", tree.size, tree.origin)
             })?;
-            let origin = tree_of(&tree.origin).to_owned();
+            let origin = stable_tree_name(&tree.origin).to_owned();
             let tree = Tree { log: tree.log, origin, frontier, checkpoint: tree.checkpoint };
             let (size, root) = tree.head().ok_or_else(|| format!("`{}` has no checkpoint", tree.origin))?;
             let is_partial = is_v2 && tree.frontier.size() < size;

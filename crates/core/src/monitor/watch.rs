@@ -3,7 +3,7 @@
 use memchr::memmem::Finder;
 
 use super::entry::{self, By, Signed};
-use crate::attestation::{Identity, MaySign, Signer};
+use crate::attestation::{AcceptedSigner, CertificateIdentity, Signer};
 use crate::policy::Policy;
 
 /// The keys and certificate identities of all builders of a policy.
@@ -13,7 +13,7 @@ pub struct Watch {
     keys: Vec<(Vec<u8>, Who)>,
     /// The certificate identities, each with its builder and a searcher for the longest literal part of its
     /// SAN.
-    named: Vec<(MaySign, Who, Finder<'static>)>,
+    named: Vec<(AcceptedSigner, Who, Finder<'static>)>,
 }
 
 /// The builder that a signature belongs to.
@@ -45,8 +45,8 @@ impl Watch {
             for credential in &builder.credentials {
                 let who = Who { builder: builder.name.clone(), signer: credential.may_sign.to_string() };
                 match &credential.may_sign {
-                    MaySign::Key(key) => keys.push((key.to_der(), who)),
-                    MaySign::Certificate(matcher) => {
+                    AcceptedSigner::Key(key) => keys.push((key.to_der(), who)),
+                    AcceptedSigner::Certificate(matcher) => {
                         let parts = matcher.san.glob().as_str().split('*');
                         let longest = parts.max_by_key(|part| part.len()).unwrap_or_default();
                         named.push((credential.may_sign.clone(), who, Finder::new(longest).into_owned()));
@@ -70,8 +70,8 @@ impl Watch {
                 let has = |part: &Finder<'_>| part.find(&certificate).is_some();
                 let mut near = self.named.iter().filter(|(_, _, part)| has(part)).peekable();
                 near.peek()?;
-                let signer = Signer::Certificate(Box::new(Identity::from_der(&certificate).ok()?));
-                let (_, who, _) = near.find(|(may, ..)| may.is(&signer))?;
+                let signer = Signer::Certificate(Box::new(CertificateIdentity::from_der(&certificate).ok()?));
+                let (_, who, _) = near.find(|(may, ..)| may.accepts(&signer))?;
                 Some(Found { who: who.clone(), signed, certificate: Some(certificate) })
             }
         })

@@ -11,8 +11,8 @@ use super::tag::ReleaseOrder;
 use super::tag::{BuildFilter, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule};
 use super::version::{GitTagTemplate, ReleaseVersion};
 use super::vote::VoteGroup;
-use crate::attestation::summary::Input;
-use crate::attestation::{Commit, Summary, Verifier};
+use crate::attestation::summary::InputAttestation;
+use crate::attestation::{CommitHash, VerificationSummary, VerifierId};
 use crate::oci::{Digest, Repository, Tag};
 
 /// Permission to move the tags of the policy to one digest. Only [`decide`](super::decide()) creates it.
@@ -45,7 +45,7 @@ pub(super) struct ReportedCommit {
     /// A git tag that the quorum states, but that the policy reads no version from.
     pub unparsed_git_tag: Option<String>,
     /// The statements that were counted.
-    pub counted_statements: BTreeSet<Input>,
+    pub counted_statements: BTreeSet<InputAttestation>,
 }
 
 impl Approval {
@@ -65,7 +65,7 @@ impl Approval {
     }
 
     /// The commit that was built.
-    pub fn commit(&self) -> &Commit {
+    pub fn commit(&self) -> &CommitHash {
         &self.reported_commit.group.commit
     }
 
@@ -118,8 +118,8 @@ impl Approval {
     }
 
     /// A summary attestation of this approval, for verifiers that can only check one signature.
-    pub fn to_verification_summary(&self, verifier: &Verifier, time: Timestamp) -> Summary {
-        Summary {
+    pub fn to_verification_summary(&self, verifier: &VerifierId, time: Timestamp) -> VerificationSummary {
+        VerificationSummary {
             name: self.repository.clone(),
             index: self.digest,
             verifier: verifier.clone(),
@@ -199,8 +199,8 @@ impl Approval {
     pub fn other_commits_for<'a>(
         &self,
         tags: impl IntoIterator<Item = &'a Tag>,
-    ) -> BTreeMap<&Commit, Vec<Tag>> {
-        let mut commits: BTreeMap<&Commit, Vec<Tag>> = BTreeMap::new();
+    ) -> BTreeMap<&CommitHash, Vec<Tag>> {
+        let mut commits: BTreeMap<&CommitHash, Vec<Tag>> = BTreeMap::new();
         for tag in tags {
             if let Ok(position) = self.approved_commits.best_expected_position(tag) {
                 commits.entry(&position.group.commit).or_default().push(tag.clone());

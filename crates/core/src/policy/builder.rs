@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use serde::Deserialize;
 
-use crate::attestation::{MaySign, PublicKey, Signer};
+use crate::attestation::{AcceptedSigner, PublicKey, Signer};
 pub use crate::compat::renamed::policy::builder::*;
 use crate::oci::{Slot, System};
 
@@ -65,7 +65,7 @@ enum RawDomains {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BuilderCredential {
     /// The key, or the certificates that match.
-    pub may_sign: MaySign,
+    pub may_sign: AcceptedSigner,
     /// Which signed data proves the commit.
     pub claims: CommitClaimSource,
     /// The verified times at which signatures count.
@@ -113,15 +113,15 @@ impl Builder {
 
     /// The credential that made a signature, if it is one of this builder.
     pub fn find_credential(&self, signer: &Signer) -> Option<&BuilderCredential> {
-        self.credentials.iter().find(|credential| credential.may_sign.is(signer))
+        self.credentials.iter().find(|credential| credential.may_sign.accepts(signer))
     }
 
     /// Its keys that were not revoked.
     pub fn unrevoked_keys(&self) -> impl Iterator<Item = &PublicKey> {
         let valid = self.credentials.iter().filter(|credential| credential.revoked == Revocation::Never);
         valid.filter_map(|credential| match &credential.may_sign {
-            MaySign::Key(key) => Some(key),
-            MaySign::Certificate(_) => None,
+            AcceptedSigner::Key(key) => Some(key),
+            AcceptedSigner::Certificate(_) => None,
         })
     }
 
@@ -153,8 +153,8 @@ impl BuilderCredential {
     /// The issuer of the certificates. `None` for a key.
     pub fn issuer(&self) -> Option<&str> {
         match &self.may_sign {
-            MaySign::Key(_) => None,
-            MaySign::Certificate(matcher) => Some(&matcher.issuer),
+            AcceptedSigner::Key(_) => None,
+            AcceptedSigner::Certificate(matcher) => Some(&matcher.issuer),
         }
     }
 }

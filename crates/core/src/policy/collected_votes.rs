@@ -12,7 +12,7 @@ use super::tally::{JudgedGroup, PlatformTally};
 use super::verdict::{BuilderCell, IgnoredStatement, VoteStatus, WaivedStatement};
 use super::version::ReleaseVersion;
 use super::vote::{NotAVote, ProvenanceVote, Vote, VoteGroup};
-use crate::attestation::{Attestation, Claim, Commit, Provenance, Rejection};
+use crate::attestation::{Attestation, BundleRejection, CommitHash, Provenance, StatementClaim};
 use crate::oci::{Digest, Platform, Repository, System};
 use crate::reason::Reason;
 use crate::text::shortened;
@@ -97,7 +97,7 @@ impl<'a> CollectedVotes<'a> {
         match vote {
             Ok(mut vote) => {
                 // It does not count, but it can still be a dissent.
-                let manifest = vote.statement.manifest();
+                let manifest = vote.statement.manifest_digest();
                 if let Some(detail) =
                     self.describe_system_mismatch(manifest, Some(vote.statement.build.system))
                 {
@@ -120,7 +120,12 @@ impl<'a> CollectedVotes<'a> {
             Err(not_a_vote) => {
                 let statement = attestation.statement();
                 let group_and_system = (VoteGroup::from_statement(statement), statement.build.system);
-                self.add_non_vote(not_a_vote, attestation, statement.manifest(), Some(group_and_system));
+                self.add_non_vote(
+                    not_a_vote,
+                    attestation,
+                    statement.manifest_digest(),
+                    Some(group_and_system),
+                );
             }
         }
     }
@@ -162,7 +167,7 @@ impl<'a> CollectedVotes<'a> {
     /// Otherwise one builder could choose, with its own statement, which build the provenance of another
     /// builder supports.
     pub(super) fn reject_ambiguous_provenances(&mut self) {
-        let mut builds: BTreeMap<(&Repository, &Commit), BTreeSet<&VoteGroup>> = BTreeMap::new();
+        let mut builds: BTreeMap<(&Repository, &CommitHash), BTreeSet<&VoteGroup>> = BTreeMap::new();
         let groups: Vec<VoteGroup> = self.votes.iter().map(Vote::group).collect();
         for group in &groups {
             builds.entry((&group.name, &group.commit)).or_default().insert(group);
@@ -196,7 +201,7 @@ impl<'a> CollectedVotes<'a> {
     ) {
         if let (Reason::Waived, Some(builder)) = (not_a_vote.reason, not_a_vote.builder) {
             let waived = WaivedStatement {
-                statement: attestation.payload(),
+                statement: attestation.payload_digest(),
                 builder: builder.name.clone(),
                 manifest,
                 detail: not_a_vote.detail.clone(),
@@ -205,7 +210,7 @@ impl<'a> CollectedVotes<'a> {
         }
         self.record_rejection(
             not_a_vote.builder,
-            attestation.bundle(),
+            attestation.bundle_digest(),
             Some(manifest),
             not_a_vote.reason,
             not_a_vote.detail,
@@ -274,11 +279,11 @@ impl<'a> CollectedVotes<'a> {
     /// reported group.
     pub(super) fn ignore_other_builds(&mut self, reported_group: Option<&VoteGroup>) {
         let others = self.votes.iter().filter(|vote| reported_group != Some(&vote.group()));
-        let others = others.filter(|vote| !self.is_in_index(vote.statement.manifest()));
+        let others = others.filter(|vote| !self.is_in_index(vote.statement.manifest_digest()));
         let ignored: Vec<_> = others
             .map(|vote| IgnoredStatement {
                 bundle: vote.bundle_digest,
-                manifest: Some(vote.statement.manifest()),
+                manifest: Some(vote.statement.manifest_digest()),
                 reason: Reason::OtherManifest,
                 detail: self.describe_other_image(vote),
             })
@@ -318,9 +323,9 @@ impl<'a> CollectedVotes<'a> {
 
     /// Adds a statement that could not be verified. It is shown for the builder that its signature names, and
     /// never counts.
-    pub(super) fn add_rejection(&mut self, rejection: &Rejection) {
+    pub(super) fn add_rejection(&mut self, rejection: &BundleRejection) {
         let builder = rejection.signer.as_ref().and_then(|signer| self.policy.find_builder(signer));
-        let Rejection { bundle, manifest, reason, detail, .. } = rejection.clone();
+        let BundleRejection { bundle, manifest, reason, detail, .. } = rejection.clone();
         self.record_rejection(builder, bundle, manifest, reason, detail);
     }
 
@@ -354,7 +359,7 @@ impl<'a> CollectedVotes<'a> {
         builder: &Builder,
         RowInput { image, system, reported_group, tally }: RowInput<'_>,
         must_still_vote: bool,
-        is_expected: &dyn Fn(&Commit) -> bool,
+        is_expected: &dyn Fn(&CommitHash) -> bool,
     ) -> BuilderCell {
         let new_cell = |status, reason: Option<Reason>, detail: Option<String>| BuilderCell {
             builder: builder.name.clone(),
@@ -383,12 +388,12 @@ impl<'a> CollectedVotes<'a> {
         };
         let other_group_votes = self.votes.iter().filter(|vote| {
             vote.builder.name == builder.name
-                && vote.statement.manifest() == image.digest
+                && vote.statement.manifest_digest() == image.digest
                 && Some(vote.statement.build.system) == system
         });
         // The newest group is shown, so that the order of the statements does not matter.
         if let Some((group, disputes)) =
-            other_group_votes.map(|v| (v.group(), v.statement.claim != Claim::Build)).max()
+            other_group_votes.map(|v| (v.group(), v.statement.claim != StatementClaim::Build)).max()
         {
             let reason =
                 if is_expected(&group.commit) { Reason::OtherGroup } else { Reason::CommitUnexpected };
@@ -442,7 +447,7 @@ impl<'a> CollectedVotes<'a> {
 
     /// Another builder that signed with this builder's name. This happens if a CI job uses the wrong key.
     fn find_signer_using_name(&self, builder: &Builder, manifest: Digest) -> Option<&'a Builder> {
-        let manifest_votes = self.votes.iter().filter(|vote| vote.statement.manifest() == manifest);
+        let manifest_votes = self.votes.iter().filter(|vote| vote.statement.manifest_digest() == manifest);
         let named = manifest_votes.filter(|vote| builder.has_name_or_id(&vote.statement.build.builder));
         named
             .map(|vote| vote.builder)

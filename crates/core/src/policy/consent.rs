@@ -6,7 +6,7 @@ use super::builder::Builder;
 use super::model::{ImageRule, Policy};
 use super::question::ImageEvidence;
 use super::vote::{ProvenanceVote, Vote, VoteGroup};
-use crate::attestation::{Claim, Provenance, Statement};
+use crate::attestation::{Provenance, Statement, StatementClaim};
 pub use crate::compat::renamed::policy::consent::*;
 use crate::oci::Repository;
 
@@ -62,17 +62,17 @@ fn is_confirmed_under_rule(
         // It only adds to votes that state a content.
         AnyStatement::Other(own) => {
             return votes.any(|vote| {
-                vote.statement.claim == Claim::Build
-                    && vote.statement.manifest() == own.manifest
+                vote.statement.claim == StatementClaim::Build
+                    && vote.statement.manifest_digest() == own.manifest
                     && own.matches_group(&vote.group())
             });
         }
     };
     let (group, content) = (VoteGroup::from_statement(own), rule.agree.compared_part(own.build.content));
-    let is_dissent = |statement: &Statement| statement.claim != Claim::Build;
+    let is_dissent = |statement: &Statement| statement.claim != StatementClaim::Build;
     let is_agreeing = |vote: &Vote<'_>| {
         let theirs = vote.statement;
-        (theirs.manifest(), is_dissent(theirs)) == (own.manifest(), is_dissent(own))
+        (theirs.manifest_digest(), is_dissent(theirs)) == (own.manifest_digest(), is_dissent(own))
             && vote.group() == group
             && rule.agree.compared_part(theirs.build.content) == content
     };
@@ -92,7 +92,7 @@ fn is_confirmed_under_rule(
         && others.any(|other| {
             other.rejection.is_none()
                 && is_other_operator(other.builder)
-                && other.statement.manifest == own.manifest()
+                && other.statement.manifest == own.manifest_digest()
                 && other.statement.matches_group(&group)
         })
 }

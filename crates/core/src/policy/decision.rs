@@ -19,7 +19,7 @@ use super::tally::{GroupOutcome, JudgedGroup, judge_group};
 use super::verdict::{PlatformRow, Verdict, VerdictOutcome};
 use super::version::ReleaseVersion;
 use super::vote::{ProvenanceVote, Vote, VoteGroup};
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::oci::{Digest, Platform, Tag};
 use crate::reason::Reason;
 
@@ -84,7 +84,7 @@ impl DecisionInput<'_> {
         let required = highest_required_quorum(rule, expected, extra.quorum);
         let required_operators = required.quorum.get() as usize;
         let mut collected = self.collect_votes(rule, &images, extra.version);
-        let is_expected = |commit: &Commit| {
+        let is_expected = |commit: &CommitHash| {
             expected.commit.as_ref().is_none_or(|expected| expected == commit)
                 && extra.commit.is_none_or(|digits| commit.as_str().starts_with(digits))
         };
@@ -202,7 +202,7 @@ fn build_platform_rows(
     facts: &CommitFactFinder<'_>,
     platforms: &PlatformRules<'_>,
     judged: Option<(&VoteGroup, &JudgedGroup<'_>)>,
-    is_expected: &dyn Fn(&Commit) -> bool,
+    is_expected: &dyn Fn(&CommitHash) -> bool,
 ) -> Vec<PlatformRow> {
     let CommitFactFinder { images, release_quorum: need, .. } = *facts;
     let no_tallies = BTreeMap::new();
@@ -242,13 +242,13 @@ fn judge_commits<'a>(
     platforms: &PlatformRules<'_>,
     required_operators: usize,
     expected: &ReleaseExpectations,
-    is_expected: &dyn Fn(&Commit) -> bool,
+    is_expected: &dyn Fn(&CommitHash) -> bool,
 ) -> Vec<JudgedCommit<'a>> {
     let mut groups: BTreeMap<VoteGroup, Vec<&Vote<'_>>> = BTreeMap::new();
     for vote in &collected.votes {
         groups.entry(vote.group()).or_default().push(vote);
     }
-    let mut provenances: BTreeMap<&Commit, Vec<&ProvenanceVote<'_>>> = BTreeMap::new();
+    let mut provenances: BTreeMap<&CommitHash, Vec<&ProvenanceVote<'_>>> = BTreeMap::new();
     for provenance in &collected.provenances {
         provenances.entry(&provenance.statement.commit).or_default().push(provenance);
     }

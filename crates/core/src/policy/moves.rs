@@ -10,7 +10,7 @@ use super::question::{ImageEvidence, ReleaseExpectations};
 use super::tag::{TagKind, TagMismatch};
 use super::verdict::{Approval, Verdict};
 use super::version::ReleaseVersion;
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 pub use crate::compat::renamed::policy::moves::*;
 use crate::oci::{Digest, Tag};
 use crate::reason::Reason;
@@ -29,7 +29,7 @@ pub enum CurrentTagTarget {
         /// The sequence of the release.
         sequence: u64,
         /// The commit of the release.
-        commit: Commit,
+        commit: CommitHash,
         /// The version that counts for the tag, if the quorum states one.
         version: Option<ReleaseVersion>,
     },
@@ -234,7 +234,7 @@ pub fn plan_tag_move(
 struct CurrentlyTaggedRelease<'a> {
     digest: Digest,
     sequence: u64,
-    commit: &'a Commit,
+    commit: &'a CommitHash,
     version: Option<&'a ReleaseVersion>,
 }
 

@@ -11,7 +11,7 @@ use super::question::{ImageEvidence, ReleaseExpectations};
 use super::tag::{TagMismatch, is_commit_hash};
 use super::verdict::Verdict;
 use super::version::ReleaseVersion;
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::oci::Tag;
 
 /// The fewest hex digits in a tag that are compared with the commits of the votes.
@@ -23,7 +23,7 @@ pub struct CommitHints {
     /// The tag by which the request names the image, such as `git-5f1c2d9`.
     pub candidate_tag: Option<Tag>,
     /// The commit that is checked out in the current folder.
-    pub checked_out_commit: Option<Commit>,
+    pub checked_out_commit: Option<CommitHash>,
 }
 
 /// What a promotion does if the image is approved, but the commit that the request names is not.
@@ -132,7 +132,7 @@ impl CommitHints {
         by_tag.or_else(|| {
             checkout
                 .filter(|commit| would_add_or_advance_tag(approval, commit, expected.named_tags()))
-                .map(Commit::as_str)
+                .map(CommitHash::as_str)
         })
     }
 }
@@ -158,7 +158,7 @@ fn find_commit_in_tag<'a>(approval: &'a Approval, tag: &'a Tag) -> Option<&'a st
 }
 
 /// Whether the quorum for a pending commit would give the image another tag, or a better position for a tag.
-fn would_add_or_advance_tag(approval: &Approval, commit: &Commit, requested: &[Tag]) -> bool {
+fn would_add_or_advance_tag(approval: &Approval, commit: &CommitHash, requested: &[Tag]) -> bool {
     let pending = &approval.pending_commits;
     pending.expected_commits().filter(|facts| facts.group.commit == *commit).any(|facts| {
         let derived = pending.highest_version_tags(&facts.group);

@@ -19,7 +19,10 @@ use super::{
     decide,
 };
 use crate::anchor::Release;
-use crate::attestation::{Attestation, Build, Claim, Content, Provenance, Rejection, Remarks, Statement};
+use crate::attestation::{
+    Attestation, BuildContent, BuildPredicate, BuildRemarks, BundleRejection, Provenance, Statement,
+    StatementClaim,
+};
 use crate::oci::{Digest, System, media_type};
 use crate::reason::Reason;
 
@@ -137,7 +140,7 @@ impl GeneratedProvenance {
         }
         .payload();
         let bundle = Digest::of(format!("{self:?}").as_bytes());
-        Attestation::unproven_provenance(
+        Attestation::unsigned_provenance(
             payload.as_bytes(),
             sample_key(&builder_name(self.signer)).into(),
             vec![timestamp_at(NEW_VOTE_TIME)],
@@ -428,13 +431,13 @@ fn timestamp_at(second: i64) -> Timestamp {
 }
 
 impl GeneratedVote {
-    fn content(&self) -> Content {
+    fn content(&self) -> BuildContent {
         let nar_hash = sample_nar_hash(&format!("{} of {}", self.nar_hash_number, self.system));
         let config_digest = match self.config_number {
             0 => image_for_platform(self.system, 1).config_digest(),
             other => Digest::of(format!("configuration {other} of {}", self.system).as_bytes()),
         };
-        Content { nar_hash, config_digest }
+        BuildContent { nar_hash, config_digest }
     }
 
     /// The statement, signed `delay_seconds` seconds later and in another bundle.
@@ -444,15 +447,15 @@ impl GeneratedVote {
         let system: System =
             PLATFORMS[self.system].parse().map(|p| System::for_platform(&p).unwrap()).unwrap();
         let (claim, subject) = if self.is_dissent {
-            (Claim::Dissent { disputes: about }, content.config_digest)
+            (StatementClaim::Dissent { disputes: about }, content.config_digest)
         } else {
-            (Claim::Build, about)
+            (StatementClaim::Build, about)
         };
         let statement = Statement {
             name: if self.has_own_repository { REPOSITORY } else { "ghcr.io/acme/other" }.parse().unwrap(),
             subject,
             claim,
-            build: Build {
+            build: BuildPredicate {
                 commit: sample_commit(self.commit),
                 system,
                 content,
@@ -465,18 +468,18 @@ impl GeneratedVote {
                 source_uri: Some(format!("git+{SOURCE}")),
                 git_ref: None,
                 target: None,
-                remarks: Remarks::default(),
+                remarks: BuildRemarks::default(),
             },
         };
         let at = timestamp_at(self.signed_at) + SignedDuration::from_secs(delay_seconds);
         let bundle = Digest::of(format!("{delay_seconds} {self:?}").as_bytes());
-        Attestation::unproven(statement, sample_key(&builder_name(self.signer)).into(), vec![at], bundle)
+        Attestation::unsigned(statement, sample_key(&builder_name(self.signer)).into(), vec![at], bundle)
     }
 }
 
 impl UnverifiedStatement {
-    fn to_rejection(&self) -> Rejection {
-        Rejection {
+    fn to_rejection(&self) -> BundleRejection {
+        BundleRejection {
             bundle: Digest::of(format!("{self:?}").as_bytes()),
             reason: self.reason,
             detail: self.reason.text().to_owned(),
@@ -649,14 +652,14 @@ proptest! {
     #[test]
     fn a_waived_statement_counts_as_absent(world in any_scenario(), which in any::<prop::sample::Index>()) {
         if !world.votes.is_empty() {
-            let statement = which.get(&world.votes).to_attestation(0).payload();
+            let statement = which.get(&world.votes).to_attestation(0).payload_digest();
             let waiver = |until: &str| {
                 let tables =
                     format!("[[waive]]\nstatement = \"{statement}\"\nreason = \"r\"\nuntil = {until}\n");
                 world.policy_with("", None, &tables).unwrap()
             };
             let mut without = world.clone();
-            without.votes.retain(|vote| vote.to_attestation(0).payload() != statement);
+            without.votes.retain(|vote| vote.to_attestation(0).payload_digest() != statement);
             let verdict = world.decide_with_policy(&waiver("2000-01-01T00:00:00Z"), &world.evidence());
             prop_assert_eq!(outcome_and_counts(&verdict), outcome_and_counts(&without.decide(&without.evidence())));
             prop_assert!(without.has_quorum() || !is_approved(&verdict));
@@ -816,7 +819,7 @@ fn ignored_statements_have_a_fixed_order() {
         votes: vec![],
         unverified: vec![],
     };
-    let rejection = |detail: &str| Rejection {
+    let rejection = |detail: &str| BundleRejection {
         bundle: Digest::of(b"bundle"),
         reason: Reason::BundleManifest,
         detail: detail.to_owned(),

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 
-use crate::attestation::{Attestation, Commit, Provenance, Rejection};
+use crate::attestation::{Attestation, BundleRejection, CommitHash, Provenance};
 pub use crate::compat::renamed::policy::question::*;
 use crate::oci::{Platform, Tag};
 
@@ -16,14 +16,14 @@ pub struct ImageEvidence {
     /// Verified statements of other types, such as SLSA provenance.
     pub provenances: Vec<Attestation<Provenance>>,
     /// Statements that could not be verified, each with the reason.
-    pub rejections: Vec<Rejection>,
+    pub rejections: Vec<BundleRejection>,
 }
 
 /// What the caller expects of the release.
 #[derive(Debug, Clone, Default)]
 pub struct ReleaseExpectations {
     /// The commit that the release must be built from.
-    pub commit: Option<Commit>,
+    pub commit: Option<CommitHash>,
     /// A higher quorum than the policy requires. A lower one changes nothing.
     pub quorum: Option<NonZeroU32>,
     /// The environment that requires `quorum`, if it belongs to one.

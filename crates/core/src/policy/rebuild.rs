@@ -11,8 +11,8 @@ use super::candidate::{Candidate, PlatformImage};
 use super::model::{ImageRule, Policy};
 use super::question::ImageEvidence;
 use super::vote::{ProvenanceVote, Vote};
-use crate::attestation::source::source;
-use crate::attestation::{Attestation, Claim, Commit, Content};
+use crate::attestation::source::normalize_source;
+use crate::attestation::{Attestation, BuildContent, CommitHash, StatementClaim};
 use crate::oci::{Digest, System};
 use crate::reason::Reason;
 use crate::text::shortened;
@@ -27,7 +27,7 @@ pub struct RefToRebuild<'a> {
     /// The full name of the branch or tag.
     pub git_ref: &'a str,
     /// The commit that the ref names now.
-    pub commit: &'a Commit,
+    pub commit: &'a CommitHash,
     /// All branches and tags that name this commit now.
     pub refs_of_commit: &'a [&'a str],
     /// The committer time.
@@ -65,7 +65,7 @@ pub struct RebuildOrder {
     /// The configuration of that manifest.
     pub config_digest: Digest,
     /// The results of the other builders.
-    pub other_results: BTreeSet<Content>,
+    pub other_results: BTreeSet<BuildContent>,
     /// Whether the image is known to be a build of this ref. If it may be the build of another ref of the commit, a
     /// different result contradicts no builder.
     pub is_build_of_ref: bool,
@@ -93,9 +93,9 @@ pub fn plan_rebuild_actions(
     let (votes, mut actions) = search.collect_votes(evidence);
     let (own, others): (Vec<_>, Vec<_>) =
         votes.iter().partition(|(vote, _)| vote.builder.name == checkout.builder);
-    let mut results: BTreeMap<Option<&str>, BTreeSet<Content>> = BTreeMap::new();
+    let mut results: BTreeMap<Option<&str>, BTreeSet<BuildContent>> = BTreeMap::new();
     let others: Vec<_> =
-        others.into_iter().filter(|(vote, _)| vote.statement.claim == Claim::Build).collect();
+        others.into_iter().filter(|(vote, _)| vote.statement.claim == StatementClaim::Build).collect();
     for (vote, rule) in others.iter().filter(|(vote, _)| vote.rejection.is_none()) {
         let build = &vote.statement.build;
         if build.git_ref.as_deref() == Some(checkout.git_ref) {
@@ -146,7 +146,7 @@ impl<'a> RebuildPlanner<'a> {
         // A registry can point the candidate's tag to any other release. That is no fault of a builder.
         let is_about_checkout = |attestation: &&Attestation| {
             let statement = attestation.statement();
-            (statement.manifest(), &statement.build.commit, statement.build.system)
+            (statement.manifest_digest(), &statement.build.commit, statement.build.system)
                 == (self.image.digest, self.checkout.commit, self.checkout.system)
         };
         for attestation in evidence.attestations.iter().filter(is_about_checkout) {
@@ -157,7 +157,7 @@ impl<'a> RebuildPlanner<'a> {
                     Err(no_vote) => refusal = Some(no_vote),
                 }
             }
-            let is_waived = self.policy.find_waiver(attestation.payload(), self.now).is_some();
+            let is_waived = self.policy.find_waiver(attestation.payload_digest(), self.now).is_some();
             if let Some(refusal) = refusal.filter(|_| votes.len() == earlier_count && !is_waived)
                 && let Some(builder) = refusal.builder
                 && let Reason::SourceMissing
@@ -175,7 +175,7 @@ impl<'a> RebuildPlanner<'a> {
     }
 
     fn is_checkout_source(&self, stated: Option<&str>) -> bool {
-        stated.map(source).as_deref() == self.checkout.source
+        stated.map(normalize_source).as_deref() == self.checkout.source
     }
 
     /// Compares a vote with git and the options. The error is `None` for an allowed build that this run leaves out.
@@ -230,7 +230,7 @@ impl<'a> RebuildPlanner<'a> {
         &self,
         own_votes: &[&Vote<'_>],
         target: Option<&str>,
-        results: BTreeSet<Content>,
+        results: BTreeSet<BuildContent>,
         is_of_ref: bool,
     ) -> RebuildAction {
         let agree = self.policy.agreement(self.candidate.repository());
@@ -241,7 +241,7 @@ impl<'a> RebuildPlanner<'a> {
                 && (build.sequence, build.target.as_deref()) == (self.checkout.sequence, target);
             let agrees = results.is_empty()
                 || results.iter().any(|one| agree.compared_part(*one) == agree.compared_part(build.content));
-            if is_same_build && (vote.statement.claim != Claim::Build || !agrees) {
+            if is_same_build && (vote.statement.claim != StatementClaim::Build || !agrees) {
                 return RebuildAction::Dissented;
             }
             has_voted |= is_same_build

@@ -7,7 +7,7 @@ use super::model::Policy;
 use super::question::ImageEvidence;
 use super::rebuild::RefToRebuild;
 use super::vote::Vote;
-use crate::attestation::{Attestation, Rejection};
+use crate::attestation::{Attestation, BundleRejection};
 use crate::reason::Reason;
 
 /// A statement about the image of a checkout that does not count.
@@ -42,7 +42,7 @@ pub fn find_rejected_votes(
         .iter()
         .find_map(|rule| candidate.check_platform_images(Some(rule)).0.remove(&checkout.system.platform()));
     let Some(image) = image else { return Vec::new() };
-    let is_vote_on_image = |rejection: &&Rejection| {
+    let is_vote_on_image = |rejection: &&BundleRejection| {
         rejection.manifest == Some(image.digest)
             && !matches!(
                 rejection.reason,
@@ -59,7 +59,7 @@ pub fn find_rejected_votes(
     });
     let is_about_checkout = |attestation: &&Attestation| {
         let (statement, build) = (attestation.statement(), &attestation.statement().build);
-        (statement.manifest(), &build.commit) == (image.digest, checkout.commit)
+        (statement.manifest_digest(), &build.commit) == (image.digest, checkout.commit)
             && build.git_ref.as_deref().is_none_or(|git_ref| git_ref == checkout.git_ref)
     };
     let uncounted = evidence.attestations.iter().filter(is_about_checkout).filter_map(|attestation| {

@@ -7,7 +7,9 @@ use super::vectors::{
     sample_nar_hash,
 };
 use super::{Candidate, DecisionInput, ImageEvidence, Policy, ReleaseExpectations};
-use crate::attestation::{Attestation, Build, Claim, Content, Remarks, Statement};
+use crate::attestation::{
+    Attestation, BuildContent, BuildPredicate, BuildRemarks, Statement, StatementClaim,
+};
 use crate::oci::{Digest, media_type};
 
 const REPOSITORY: &str = "ghcr.io/acme/app";
@@ -54,10 +56,10 @@ impl SampleImage {
             let (digit, refs) = line.as_ref().split_once(' ').unwrap();
             for (builder, git_ref) in BUILDERS.into_iter().zip(refs.split(' ')) {
                 let kind = if git_ref.starts_with('v') { "tags" } else { "heads" };
-                let build = Build {
+                let build = BuildPredicate {
                     commit: sample_commit(digit.parse().unwrap()),
                     system: "x86_64-linux".parse().unwrap(),
-                    content: Content {
+                    content: BuildContent {
                         nar_hash: sample_nar_hash(name),
                         config_digest: image.config_digest(),
                     },
@@ -66,13 +68,14 @@ impl SampleImage {
                     source_uri: None,
                     git_ref: Some(format!("refs/{kind}/{git_ref}")),
                     target: None,
-                    remarks: Remarks::default(),
+                    remarks: BuildRemarks::default(),
                 };
                 let name = REPOSITORY.parse().unwrap();
-                let statement = Statement { name, subject: image.digest(), claim: Claim::Build, build };
+                let statement =
+                    Statement { name, subject: image.digest(), claim: StatementClaim::Build, build };
                 let bundle = Digest::of(format!("{statement:?}").as_bytes());
                 let vote =
-                    Attestation::unproven(statement, sample_key(builder).into(), vec![sample_time()], bundle);
+                    Attestation::unsigned(statement, sample_key(builder).into(), vec![sample_time()], bundle);
                 evidence.attestations.push(vote);
             }
         }

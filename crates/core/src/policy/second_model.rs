@@ -18,7 +18,10 @@ use super::vectors::{
 use super::{
     Candidate, ImageEvidence, Policy, ReleaseExpectations, TagKind, Verdict, VerdictPurpose, decide,
 };
-use crate::attestation::{Attestation, Build, Claim, Content, Provenance, Rejection, Remarks, Statement};
+use crate::attestation::{
+    Attestation, BuildContent, BuildPredicate, BuildRemarks, BundleRejection, Provenance, Statement,
+    StatementClaim,
+};
 use crate::oci::{Digest, Platform, System, Tag, media_type};
 use crate::reason::Reason;
 
@@ -99,7 +102,7 @@ impl ModelProvenance {
     fn to_attestation(&self) -> Attestation<Provenance> {
         let signer = sample_key(&self.signer).into();
         let (payload, times) = (self.payload.as_bytes(), self.times.clone());
-        Attestation::unproven_provenance(payload, signer, times, self.bundle_digest())
+        Attestation::unsigned_provenance(payload, signer, times, self.bundle_digest())
     }
 }
 
@@ -200,7 +203,7 @@ fn random_case(rng: &mut SeededRng) -> Option<(Value, Verdict)> {
         }
     }
 
-    let rejections: Vec<(Option<String>, Rejection)> = (0..if rng.chance_percent(20) { 2 } else { 0 })
+    let rejections: Vec<(Option<String>, BundleRejection)> = (0..if rng.chance_percent(20) { 2 } else { 0 })
         .map(|_| {
             let about = &images[rng.next_below(images.len())];
             rejection_for(
@@ -214,7 +217,7 @@ fn random_case(rng: &mut SeededRng) -> Option<(Value, Verdict)> {
         attestations: signed
             .iter()
             .map(|s| {
-                Attestation::unproven(
+                Attestation::unsigned(
                     s.statement.clone(),
                     sample_key(&s.signer).into(),
                     s.times.clone(),
@@ -438,7 +441,7 @@ fn random_statement(
     is_faultless: bool,
 ) -> ModelStatement {
     let mut has_fault = |likely| !is_faultless && rng.chance_percent(likely);
-    let content = Content {
+    let content = BuildContent {
         nar_hash: sample_nar_hash(if has_fault(3) { "other" } else { image.system.as_str() }),
         config_digest: if has_fault(3) { Digest::of(b"other") } else { image.image.config_digest() },
     };
@@ -464,9 +467,9 @@ fn random_statement(
         times.sort();
     }
     let (claim, subject) = if dissent {
-        (Claim::Dissent { disputes: manifest }, content.config_digest)
+        (StatementClaim::Dissent { disputes: manifest }, content.config_digest)
     } else {
-        (Claim::Build, manifest)
+        (StatementClaim::Build, manifest)
     };
     let named = |there: bool, prefix: &str, other: usize| {
         there.then(|| if other == 0 { format!("{prefix}1") } else { format!("{prefix}0") })
@@ -477,7 +480,7 @@ fn random_statement(
         name: if own_name { REPOSITORY } else { MIRROR }.parse().unwrap(),
         subject,
         claim,
-        build: Build {
+        build: BuildPredicate {
             commit: sample_commit(if group == 0 || rng.chance_percent(20) { 'a' } else { 'b' }),
             system,
             content,
@@ -486,7 +489,7 @@ fn random_statement(
             source_uri: named(source, "git+https://git.example/s", which[0]),
             git_ref: named(git_ref, "refs/heads/r", which[1]),
             target: named(target, "t", which[2]),
-            remarks: Remarks {
+            remarks: BuildRemarks {
                 built_at: built_at.then(|| timestamp_at(at - 5)),
                 flake_lock_hash: remarked[0].then(|| "sha256:0".to_owned()),
                 closure_manifest: remarked[1].then(|| "sha256:1".to_owned()),
@@ -630,8 +633,10 @@ fn random_policy(
         }
     }
     if !is_minimal && !signed.is_empty() && rng.chance_percent(25) {
-        let odd =
-            signed.iter().filter(|s| matches!(s.statement.claim, Claim::Dissent { .. })).collect::<Vec<_>>();
+        let odd = signed
+            .iter()
+            .filter(|s| matches!(s.statement.claim, StatementClaim::Dissent { .. }))
+            .collect::<Vec<_>>();
         let waived = if odd.is_empty() {
             &signed[rng.next_below(signed.len())]
         } else {
@@ -645,9 +650,9 @@ fn random_policy(
     (text, keys)
 }
 
-fn rejection_for(signer: Option<String>, manifest: Digest) -> (Option<String>, Rejection) {
+fn rejection_for(signer: Option<String>, manifest: Digest) -> (Option<String>, BundleRejection) {
     let reason = Reason::LogProof;
-    let rejection = Rejection {
+    let rejection = BundleRejection {
         bundle: Digest::of(format!("{signer:?} {manifest}").as_bytes()),
         reason,
         detail: reason.text().to_owned(),

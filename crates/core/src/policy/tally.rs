@@ -8,8 +8,8 @@ use super::distinct_builders::count_distinct_builders;
 use super::model::{AgreementLevel, ImageRule};
 use super::verdict::VoteStatus;
 use super::vote::{PROVENANCE_NOTE, ProvenanceVote, Vote};
-use crate::attestation::summary::Input;
-use crate::attestation::{Claim, Content};
+use crate::attestation::summary::InputAttestation;
+use crate::attestation::{BuildContent, StatementClaim};
 use crate::nix::NarHash;
 use crate::oci::{Digest, Platform, System};
 use crate::reason::Reason;
@@ -19,7 +19,7 @@ pub(super) struct BuilderVoteResult {
     pub status: VoteStatus,
     pub reason: Option<Reason>,
     pub detail: Option<String>,
-    pub content: Option<Content>,
+    pub content: Option<BuildContent>,
     /// Whether the result comes from a full vote, not only from provenances.
     is_full_vote: bool,
 }
@@ -37,7 +37,7 @@ pub(super) struct CountedVote<'a> {
     /// Whether the statement states the release order. Provenances do not.
     pub states_sequence: bool,
     pub git_ref: Option<&'a str>,
-    pub summary_input: Input,
+    pub summary_input: InputAttestation,
 }
 
 /// The result of one platform: how each builder counts, and how many operators agree.
@@ -45,7 +45,7 @@ pub(super) struct CountedVote<'a> {
 pub(super) struct PlatformTally<'a> {
     pub results: BTreeMap<&'a str, BuilderVoteResult>,
     /// The SHA-256 of each statement about this platform, by builder, with the content that it states.
-    pub statements: BTreeMap<&'a str, BTreeMap<Digest, Option<Content>>>,
+    pub statements: BTreeMap<&'a str, BTreeMap<Digest, Option<BuildContent>>>,
     /// The statements that count.
     pub counted_votes: Vec<CountedVote<'a>>,
     /// How many distinct operators agree.
@@ -54,14 +54,15 @@ pub(super) struct PlatformTally<'a> {
 
 impl<'a> CountedVote<'a> {
     fn from_vote(vote: &Vote<'a>) -> Self {
-        let (manifest, git_ref) = (vote.statement.manifest(), vote.statement.build.git_ref.as_deref());
-        let input = Input { manifest, builder: vote.builder.name.clone(), statement: vote.payload_digest };
+        let (manifest, git_ref) = (vote.statement.manifest_digest(), vote.statement.build.git_ref.as_deref());
+        let input =
+            InputAttestation { manifest, builder: vote.builder.name.clone(), statement: vote.payload_digest };
         Self { builder: vote.builder, states_sequence: true, git_ref, summary_input: input }
     }
 
     fn from_provenance(provenance: &ProvenanceVote<'a>) -> Self {
         let (manifest, git_ref) = (provenance.statement.manifest, provenance.statement.git_ref.as_deref());
-        let input = Input {
+        let input = InputAttestation {
             manifest,
             builder: provenance.builder.name.clone(),
             statement: provenance.payload_digest,
@@ -204,11 +205,11 @@ fn tally_platform<'a>(
     let is_disputing = |vote: &Vote<'_>| match vote.statement.claim {
         // If the index does not have the platform, a dissent counts unless it is about another manifest of
         // the index.
-        Claim::Dissent { disputes } => match image {
+        StatementClaim::Dissent { disputes } => match image {
             Some(image) => image.digest == disputes,
             None => images.values().all(|image| image.digest != disputes),
         },
-        Claim::Build => false,
+        StatementClaim::Build => false,
     };
     let is_for_system = |vote: &Vote<'_>| vote.statement.build.system == system;
     // A dissent about this manifest counts here, even if its builder states another system.
@@ -226,7 +227,7 @@ fn tally_platform<'a>(
         let part = compared_content(vote);
         let contents = contents.entry(&vote.builder.name).or_default();
         contents.contents.insert(part);
-        let about = manifest.unwrap_or_else(|| vote.statement.manifest());
+        let about = manifest.unwrap_or_else(|| vote.statement.manifest_digest());
         contents.nar_hashes.entry(about).or_default().extend(part.1);
     }
     for provenance in &provenances {
@@ -366,7 +367,8 @@ fn judge_provenance(
 }
 
 fn approves_image(vote: &Vote<'_>, image: Option<&PlatformImage>) -> bool {
-    vote.statement.claim == Claim::Build && image.is_some_and(|image| image.digest == vote.statement.subject)
+    vote.statement.claim == StatementClaim::Build
+        && image.is_some_and(|image| image.digest == vote.statement.subject)
 }
 
 fn has_config_digest(image: Option<&PlatformImage>, content: ComparedContent) -> bool {
@@ -410,7 +412,7 @@ struct ResultSeverity<'a> {
     is_full_vote: bool,
     reason: Option<Reason>,
     detail: Option<&'a str>,
-    content: Option<Content>,
+    content: Option<BuildContent>,
 }
 
 fn result_severity(result: &BuilderVoteResult) -> ResultSeverity<'_> {

@@ -12,7 +12,8 @@ use quorate_vectors::{Absent, Case, Claim, Expect, Kind};
 
 use super::{Candidate, ImageEvidence, Policy, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::attestation::{
-    Attestation, Build, Commit, Content, Provenance, PublicKey, Rejection, Remarks, Statement,
+    Attestation, BuildContent, BuildPredicate, BuildRemarks, BundleRejection, CommitHash, Provenance,
+    PublicKey, Statement,
 };
 use crate::nix::NarHash;
 use crate::oci::{Digest, System, media_type};
@@ -51,8 +52,8 @@ fn run_case(folder: &Path) -> Result<(), String> {
     let mut text = read(&case.policy)?;
     for (number, statement) in case.statement.iter().enumerate() {
         let payload = match statement.kind {
-            Some(kind) => provenance_for_case(&case, statement, kind).payload(),
-            None => attestation_for_case(&case, statement).payload(),
+            Some(kind) => provenance_for_case(&case, statement, kind).payload_digest(),
+            None => attestation_for_case(&case, statement).payload_digest(),
         };
         let payload = payload.to_string();
         text = text.replace(&format!("sha256:statement-{number}"), &payload);
@@ -168,8 +169,8 @@ fn reordered_evidence(evidence: &ImageEvidence) -> Vec<(String, ImageEvidence)> 
 
 /// The same statement, signed with a key that no policy has.
 fn signed_by_stranger(attestation: &Attestation) -> Attestation {
-    let bundle = Digest::of(format!("a stranger's {}", attestation.bundle()).as_bytes());
-    Attestation::unproven(
+    let bundle = Digest::of(format!("a stranger's {}", attestation.bundle_digest()).as_bytes());
+    Attestation::unsigned(
         attestation.statement().clone(),
         sample_key("nobody at all").into(),
         attestation.times().to_vec(),
@@ -258,7 +259,7 @@ pub(super) fn sample_key(nickname: &str) -> PublicKey {
 }
 
 /// A commit hash that repeats one digit.
-pub(super) fn sample_commit(digit: char) -> Commit {
+pub(super) fn sample_commit(digit: char) -> CommitHash {
     digit.to_string().repeat(40).parse().unwrap()
 }
 
@@ -388,7 +389,7 @@ fn evidence_for_case(case: &Case) -> ImageEvidence {
             let reason = Reason::ALL.iter().find(|reason| reason.code() == rejected.reason);
             let reason = *reason.expect("`reason` is a reason code");
             let image = rejected.image.as_ref();
-            Rejection {
+            BundleRejection {
                 bundle: Digest::of(format!("{rejected:?}").as_bytes()),
                 reason,
                 detail: reason.text().to_owned(),
@@ -420,7 +421,7 @@ fn provenance_for_case(
     let bundle = Digest::of(format!("{spec:?}").as_bytes());
     let times = std::iter::once(&spec.signed_at).chain(&spec.and_at);
     let times = times.map(|time| time.parse().expect("`signed_at` and `and_at` are times")).collect();
-    Attestation::unproven_provenance(
+    Attestation::unsigned_provenance(
         foreign.payload().as_bytes(),
         sample_key(&spec.signer).into(),
         times,
@@ -436,18 +437,18 @@ fn attestation_for_case(case: &Case, spec: &quorate_vectors::Statement) -> Attes
         None => image_for_case(case, built, 1, &spec.system).config_digest(),
     };
     let content =
-        Content { nar_hash: sample_nar_hash(spec.nar_hash.as_ref().unwrap_or(built)), config_digest };
+        BuildContent { nar_hash: sample_nar_hash(spec.nar_hash.as_ref().unwrap_or(built)), config_digest };
     let (claim, subject) = match spec.claim {
-        Claim::Build => (crate::attestation::Claim::Build, subject_image.digest()),
+        Claim::Build => (crate::attestation::StatementClaim::Build, subject_image.digest()),
         Claim::Dissent => {
-            (crate::attestation::Claim::Dissent { disputes: subject_image.digest() }, config_digest)
+            (crate::attestation::StatementClaim::Dissent { disputes: subject_image.digest() }, config_digest)
         }
     };
     let statement = Statement {
         name: spec.name.as_ref().unwrap_or(&case.repository).parse().unwrap(),
         subject,
         claim,
-        build: Build {
+        build: BuildPredicate {
             commit: sample_commit(spec.commit),
             system: spec.system.parse().unwrap(),
             content,
@@ -456,7 +457,7 @@ fn attestation_for_case(case: &Case, spec: &quorate_vectors::Statement) -> Attes
             source_uri: spec.source.clone(),
             git_ref: spec.git_ref.clone(),
             target: spec.target.clone(),
-            remarks: Remarks {
+            remarks: BuildRemarks {
                 built_at: spec.says("builtAt").map(|_| spec.signed_at.parse().unwrap()),
                 flake_lock_hash: spec.says("flakeLockHash"),
                 closure_manifest: spec.says("closureManifest"),
@@ -469,5 +470,5 @@ fn attestation_for_case(case: &Case, spec: &quorate_vectors::Statement) -> Attes
     let bundle = Digest::of(format!("{spec:?}").as_bytes());
     let times = std::iter::once(&spec.signed_at).chain(&spec.and_at);
     let times = times.map(|time| time.parse().expect("`signed_at` and `and_at` are times")).collect();
-    Attestation::unproven(statement, sample_key(&spec.signer).into(), times, bundle)
+    Attestation::unsigned(statement, sample_key(&spec.signer).into(), times, bundle)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::attestation::Content;
+use crate::attestation::BuildContent;
 use crate::oci::{Digest, Platform, Repository, System};
 use crate::reason::Reason;
 
@@ -102,9 +102,9 @@ pub struct BuilderCell {
     /// The reason in words, or a remark about a counted vote.
     pub detail: Option<String>,
     /// The content that the builder's vote states.
-    pub content: Option<Content>,
+    pub content: Option<BuildContent>,
     /// The SHA-256 of each statement of the builder in the judged group, with the content that it states.
-    pub statements: BTreeMap<Digest, Option<Content>>,
+    pub statements: BTreeMap<Digest, Option<BuildContent>>,
     /// Whether another statement of the builder could count here.
     pub able: bool,
 }

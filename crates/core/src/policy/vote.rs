@@ -7,9 +7,10 @@ use jiff::{SignedDuration, Timestamp};
 use super::builder::{Builder, BuilderCredential, CommitClaimSource, Revocation};
 use super::model::{ImageRule, OptionalVoteField, Policy};
 use super::question::VerdictPurpose;
-use crate::attestation::source::source;
+use crate::attestation::source::normalize_source;
 use crate::attestation::{
-    Attestation, Build, CertificateClaim, Claim, Commit, Provenance, PublicKey, Remarks, Signer, Statement,
+    Attestation, BuildPredicate, BuildRemarks, CertificateClaim, CommitHash, Provenance, PublicKey, Signer,
+    Statement, StatementClaim,
 };
 pub use crate::compat::renamed::policy::vote::*;
 use crate::oci::{Digest, Repository, System};
@@ -31,7 +32,7 @@ pub struct VoteGroup {
     /// The release order. It is the first field, because groups sort by it.
     pub sequence: u64,
     /// The commit that was built.
-    pub commit: Commit,
+    pub commit: CommitHash,
     /// The repository that the statements name.
     pub name: Repository,
     /// The source repository, if the statements name it.
@@ -46,7 +47,7 @@ impl VoteGroup {
             sequence: statement.build.sequence,
             commit: statement.build.commit.clone(),
             name: statement.name.clone(),
-            source: statement.build.source_uri.as_deref().map(|named| source(named).into_owned()),
+            source: statement.build.source_uri.as_deref().map(|named| normalize_source(named).into_owned()),
             target: statement.build.target.clone(),
         }
     }
@@ -126,7 +127,9 @@ impl Provenance {
     pub(super) fn matches_group(&self, group: &VoteGroup) -> bool {
         let Provenance { name, commit, source_uri, .. } = self;
         (name, commit) == (&group.name, &group.commit)
-            && source_uri.as_deref().is_none_or(|named| group.source.as_deref() == Some(&source(named)))
+            && source_uri
+                .as_deref()
+                .is_none_or(|named| group.source.as_deref() == Some(&normalize_source(named)))
     }
 }
 
@@ -162,7 +165,7 @@ pub(super) struct StatedFields<'a> {
     /// The predicate type, if it is not quorate's own. The rule must accept it.
     foreign_predicate_type: Option<&'a str>,
     repository: &'a Repository,
-    commit: &'a Commit,
+    commit: &'a CommitHash,
     system: Option<System>,
     sequence: Option<u64>,
     source: Option<&'a str>,
@@ -170,7 +173,7 @@ pub(super) struct StatedFields<'a> {
     type_has_source: bool,
     git_ref: Option<&'a str>,
     target: Option<&'a str>,
-    remarks: Option<&'a Remarks>,
+    remarks: Option<&'a BuildRemarks>,
     builder_id: &'a str,
 }
 
@@ -202,7 +205,7 @@ impl<'a> From<&'a Provenance> for StatedFields<'a> {
             system: provenance.system,
             sequence: None,
             source: provenance.source_uri.as_deref(),
-            type_has_source: Provenance::names_source(provenance.predicate_type),
+            type_has_source: Provenance::type_has_source(provenance.predicate_type),
             git_ref: provenance.git_ref.as_deref(),
             target: None,
             remarks: None,
@@ -250,24 +253,24 @@ where
             return Err(NotAVote { builder: None, reason: Reason::SignerUnknown, detail });
         };
         check_subject(fields, rule, repository)
-            .and_then(|()| check_revocation(attestation.earliest(), credential))
+            .and_then(|()| check_revocation(attestation.earliest_time(), credential))
             .and_then(|()| check_certificate(fields, signer, credential.claims))
-            .and_then(|()| match policy.find_waiver(attestation.payload(), now) {
+            .and_then(|()| match policy.find_waiver(attestation.payload_digest(), now) {
                 Some(waiver) => Err((Reason::Waived, format!("until {}: {}", waiver.until, waiver.reason))),
                 None => Ok(()),
             })
             .map_err(|(reason, detail)| NotAVote { builder: Some(builder), reason, detail })?;
-        let times = attestation.earliest().zip(attestation.latest());
+        let times = attestation.earliest_time().zip(attestation.latest_time());
         let rejection = check_builder_and_time(times, fields, builder, credential, now)
             .and_then(|()| check_ref_and_required_fields(fields, rule))
-            .and_then(|()| check_age_and_sequence(attestation.earliest(), fields, rule, now, purpose))
+            .and_then(|()| check_age_and_sequence(attestation.earliest_time(), fields, rule, now, purpose))
             .err()
             .map(|(reason, detail)| (reason, shortened(detail)));
         let note = match (signer, credential.claims) {
             (Signer::Certificate(_), CommitClaimSource::Workflow) => Some(COMMIT_NOT_IN_CERTIFICATE),
             _ => None,
         };
-        let (bundle, payload) = (attestation.bundle(), attestation.payload());
+        let (bundle, payload) = (attestation.bundle_digest(), attestation.payload_digest());
         Ok(Self { builder, statement, bundle_digest: bundle, payload_digest: payload, rejection, note })
     }
 }
@@ -279,12 +282,12 @@ type VoteCheckResult = Result<(), (Reason, String)>;
 pub fn predict_vote_rejection(
     policy: &Policy,
     repository: &Repository,
-    build: &Build,
+    build: &BuildPredicate,
     key: Option<&PublicKey>,
 ) -> Option<(Reason, String)> {
     let subject = build.content.config_digest;
     let statement =
-        Statement { name: repository.clone(), subject, claim: Claim::Build, build: build.clone() };
+        Statement { name: repository.clone(), subject, claim: StatementClaim::Build, build: build.clone() };
     let fields = &StatedFields::from(&statement);
     let named_builder = policy.builders().iter().find(|builder| builder.has_name_or_id(&build.builder));
     let signer = key.map(|key| Signer::from(key.clone()));
@@ -335,7 +338,7 @@ fn check_subject(fields: &StatedFields<'_>, rule: &ImageRule, repository: &Repos
         // Statements of this type only support full votes, and these name an allowed source.
         None if !fields.type_has_source => {}
         None => return Err((Reason::SourceMissing, "the statement has no `sourceUri`".to_owned())),
-        Some(named) if !rule.sources.contains(source(named).as_ref()) => {
+        Some(named) if !rule.sources.contains(normalize_source(named).as_ref()) => {
             let allowed: Vec<&str> = rule.sources.iter().map(String::as_str).collect();
             let detail = format!("`sourceUri` is {named:?}, and the policy allows {}", allowed.join(", "));
             return Err((Reason::SourceNotAllowed, detail));
@@ -429,7 +432,9 @@ fn check_certificate(
         let claimed = identity.claim(claim);
         // A statement has the repository as a Nix source, the certificate as a web address.
         let is_same = match claim {
-            CertificateClaim::SourceRepositoryUri => stated.map(source) == claimed.map(source),
+            CertificateClaim::SourceRepositoryUri => {
+                stated.map(normalize_source) == claimed.map(normalize_source)
+            }
             _ => stated == claimed,
         };
         if stated.is_none() || !is_same {
@@ -463,7 +468,7 @@ fn check_ref_and_required_fields(fields: &StatedFields<'_>, rule: &ImageRule) ->
         return Err((Reason::RefNotAllowed, detail));
     }
     // Statements of other types have none of these fields.
-    let has_remark = |of: fn(&Remarks) -> bool| fields.remarks.is_some_and(of);
+    let has_remark = |of: fn(&BuildRemarks) -> bool| fields.remarks.is_some_and(of);
     for field in &rule.required_fields {
         let is_stated = match field {
             OptionalVoteField::SourceUri => fields.source.is_some(),
@@ -529,7 +534,9 @@ mod tests {
     };
     use super::super::{Candidate, ImageEvidence, ReleaseExpectations, decide};
     use super::*;
-    use crate::attestation::{Build, Claim, Content, Identity, San};
+    use crate::attestation::{
+        BuildContent, BuildPredicate, CertificateIdentity, StatementClaim, SubjectAlternativeName,
+    };
     use crate::oci::media_type;
 
     #[test]
@@ -558,17 +565,20 @@ mod tests {
         let statement = Statement {
             name: "ghcr.io/acme/app".parse().unwrap(),
             subject: image.digest(),
-            claim: Claim::Build,
-            build: Build {
+            claim: StatementClaim::Build,
+            build: BuildPredicate {
                 commit: sample_commit('a'),
                 system: "x86_64-linux".parse().unwrap(),
-                content: Content { nar_hash: sample_nar_hash("app"), config_digest: image.config_digest() },
+                content: BuildContent {
+                    nar_hash: sample_nar_hash("app"),
+                    config_digest: image.config_digest(),
+                },
                 builder: "garnix".to_owned(),
                 sequence: 1,
                 source_uri: Some("git+https://git.example/app".to_owned()),
                 git_ref: None,
                 target: None,
-                remarks: Remarks::default(),
+                remarks: BuildRemarks::default(),
             },
         };
         let payload = Foreign {
@@ -583,20 +593,20 @@ mod tests {
             builder: "ci",
         }
         .payload();
-        let job = Signer::Certificate(Box::new(Identity {
+        let job = Signer::Certificate(Box::new(CertificateIdentity {
             issuer: "https://ci.example".to_owned(),
-            san: San::Uri(JOB.to_owned()),
+            san: SubjectAlternativeName::Uri(JOB.to_owned()),
             claims: [].into(),
         }));
         let bundle = Digest::of(b"bundle");
         let evidence = ImageEvidence {
-            attestations: vec![Attestation::unproven(
+            attestations: vec![Attestation::unsigned(
                 statement,
                 sample_key("garnix").into(),
                 vec![now],
                 bundle,
             )],
-            provenances: vec![Attestation::unproven_provenance(payload.as_bytes(), job, vec![now], bundle)],
+            provenances: vec![Attestation::unsigned_provenance(payload.as_bytes(), job, vec![now], bundle)],
             ..ImageEvidence::default()
         };
         let verdict = decide(&policy, &candidate, &evidence, now, &ReleaseExpectations::default());

@@ -7,7 +7,7 @@ use unicode_security::skeleton;
 
 use super::builder::{Builder, CommitClaimSource, IndependenceDomain};
 use super::model::{ImageRule, Policy};
-use crate::attestation::{CertificateClaim, Matcher, MaySign, Transparency};
+use crate::attestation::{AcceptedSigner, CertificateClaim, CertificateMatcher, TransparencyRequirement};
 pub use crate::compat::renamed::policy::weak::*;
 use crate::glob::Glob;
 use crate::reason::WeakSpotCode;
@@ -108,8 +108,8 @@ pub fn find_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
         let name = &builder.name;
         for (matcher, claims) in
             builder.credentials.iter().filter_map(|credential| match &credential.may_sign {
-                MaySign::Certificate(matcher) => Some((matcher, credential.claims)),
-                MaySign::Key(_) => None,
+                AcceptedSigner::Certificate(matcher) => Some((matcher, credential.claims)),
+                AcceptedSigner::Key(_) => None,
             })
         {
             if matcher.san.is_uri() && !requires_stable_id(matcher) {
@@ -142,7 +142,7 @@ pub fn find_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
 fn report_monitoring_gaps(policy: &Policy, builder: &Builder, report: &mut impl FnMut(WeakSpotCode, String)) {
     let name = &builder.name;
     let trust = policy.trusts().get(&builder.trust);
-    if let Some(Transparency::Rekor { witnesses, .. }) = trust.map(|trust| &trust.transparency) {
+    if let Some(TransparencyRequirement::Rekor { witnesses, .. }) = trust.map(|trust| &trust.transparency) {
         // The version of Rekor is only known once there is an entry.
         if builder.credentials.iter().any(|credential| is_ed25519(&credential.may_sign)) {
             report(
@@ -152,13 +152,13 @@ fn report_monitoring_gaps(policy: &Policy, builder: &Builder, report: &mut impl 
                 ),
             );
         }
-        if witnesses.may_part() {
+        if witnesses.allows_split_view() {
             report(
                 WeakSpotCode::WitnessesApart,
                 format!(
                     "{name}: {} of {} witnesses are enough, so a log can show two different histories",
-                    witnesses.wanted(),
-                    witnesses.known().len()
+                    witnesses.required_count(),
+                    witnesses.trusted().len()
                 ),
             );
         }
@@ -256,7 +256,7 @@ fn find_shared_workflow_repositories<'a>(builders: &[&'a Builder]) -> BTreeSet<(
     let mut pairs = BTreeSet::new();
     for builder in builders {
         for credential in &builder.credentials {
-            let MaySign::Certificate(matcher) = &credential.may_sign else { continue };
+            let AcceptedSigner::Certificate(matcher) = &credential.may_sign else { continue };
             // GitHub and Forgejo have workflows in a folder that begins with a dot, GitLab in such a file.
             let Some((repository, _)) = matcher.san.glob().as_str().split_once("/.") else { continue };
             let first = *seen.entry((&matcher.issuer, repository)).or_insert(builder);
@@ -268,31 +268,31 @@ fn find_shared_workflow_repositories<'a>(builders: &[&'a Builder]) -> BTreeSet<(
     pairs
 }
 
-fn is_ed25519(signer: &MaySign) -> bool {
-    matches!(signer, MaySign::Key(key) if key.algorithm() == KeyAlgorithm::Ed25519)
+fn is_ed25519(signer: &AcceptedSigner) -> bool {
+    matches!(signer, AcceptedSigner::Key(key) if key.algorithm() == KeyAlgorithm::Ed25519)
 }
 
 /// Whether `require` contains an id. Unlike a name, an id is never given to another owner.
-fn requires_stable_id(matcher: &Matcher) -> bool {
+fn requires_stable_id(matcher: &CertificateMatcher) -> bool {
     [CertificateClaim::SourceRepositoryOwnerIdentifier, CertificateClaim::SourceRepositoryIdentifier]
         .iter()
         .any(|claim| matcher.claims.contains_key(claim))
 }
 
 /// Whether any git ref is accepted: `san` has none after its `@`, and `require` has none.
-fn accepts_any_ref(matcher: &Matcher) -> bool {
+fn accepts_any_ref(matcher: &CertificateMatcher) -> bool {
     let pattern = matcher.san.glob();
     let has_fixed_ref = pattern.as_str().rsplit_once('@').is_some_and(|(_, git_ref)| !git_ref.contains('*'));
     matcher.san.is_uri() && !pattern.is_exact() && !has_fixed_ref && !requires_ref(matcher)
 }
 
-fn requires_ref(matcher: &Matcher) -> bool {
+fn requires_ref(matcher: &CertificateMatcher) -> bool {
     matcher.claims.contains_key(&CertificateClaim::SourceRepositoryRef)
 }
 
 /// Whether the workflow in `san` belongs to one of the sources, if the rule has any. For a reusable workflow,
 /// `san` contains the ref of the workflow, not of the code that was built.
-fn is_workflow_in_sources(matcher: &Matcher, sources: &BTreeSet<String>) -> bool {
+fn is_workflow_in_sources(matcher: &CertificateMatcher, sources: &BTreeSet<String>) -> bool {
     let name = matcher.san.glob();
     let contains_workflow = |source: &String| {
         let source = source.strip_prefix("git+").unwrap_or(source);

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use url::Url;
 
-use crate::attestation::source_uri;
+use crate::attestation::to_source_uri;
 use crate::text::is_hidden;
 
 /// A repository on a forge, such as `https://github.com/Acme/app`. It has no characters that need escaping in
@@ -62,7 +62,7 @@ impl FromStr for Home {
             !part.is_empty() && part.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
         };
         // A URL parser silently drops line breaks, so refuse hidden characters.
-        let source = source_uri(given).filter(|_| !given.contains(is_hidden));
+        let source = to_source_uri(given).filter(|_| !given.contains(is_hidden));
         if let (None, Some(likely)) = (&source, without_ssh_port(given)) {
             return Err(HomeError::SshPort(likely.url));
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Home;
-use crate::attestation::source_uri;
+use crate::attestation::to_source_uri;
 
 /// The submodules and LFS files of a project, according to the files at the top of its checkout.
 #[doc(hidden)]
@@ -42,7 +42,7 @@ fn list_urls(settings: &str) -> impl Iterator<Item = &str> {
 }
 
 fn extract_host(url: &str) -> Option<String> {
-    let source = source_uri(url)?;
+    let source = to_source_uri(url)?;
     let host = source.split('/').nth(2)?;
     let is_plain =
         host.chars().all(|c| c.is_ascii_alphanumeric() || ".-:".contains(c)) && !host.starts_with('-');

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use super::{Home, HomeError};
-use crate::attestation::{Commit, predicate::CommitError};
+use crate::attestation::{CommitHash, predicate::CommitHashError};
 use crate::oci::Repository;
 
 /// A package of a flake, `packages.<system>.<package>`.
@@ -19,7 +19,7 @@ pub struct PackageError(String);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pieces {
     home: Home,
-    commit: Commit,
+    commit: CommitHash,
 }
 
 /// Why a value of `--pieces` is invalid.
@@ -30,7 +30,7 @@ pub enum PiecesError {
     NoCommit(String),
     /// The revision is not a full commit hash. Branches and tags are refused because they can move.
     #[error(transparent)]
-    Commit(#[from] CommitError),
+    Commit(#[from] CommitHashError),
     /// The repository URL is invalid.
     #[error(transparent)]
     Home(#[from] HomeError),
@@ -72,7 +72,7 @@ impl Pieces {
     }
 
     /// The pinned commit.
-    pub fn commit(&self) -> &Commit {
+    pub fn commit(&self) -> &CommitHash {
         &self.commit
     }
 }

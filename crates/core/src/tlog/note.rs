@@ -58,7 +58,7 @@ impl Note {
         let (body, _) = self.text.split_once("\n\n")?;
         let is_valid = |line: &&str| {
             let with_line_only = Self::parse(&format!("{body}\n\n{line}\n"));
-            with_line_only.is_some_and(|note| witness.seen(&note.checkpoint).is_some())
+            with_line_only.is_some_and(|note| witness.cosigned_at(&note.checkpoint).is_some())
         };
         let line = response.lines().take(MAX_RESPONSE_LINES).find(is_valid)?;
         Self::parse(&format!("{}{line}\n", self.text))

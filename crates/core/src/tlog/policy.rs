@@ -7,7 +7,7 @@ use std::str::FromStr;
 use jiff::Timestamp;
 use sigstore_types::Checkpoint;
 
-use crate::attestation::witness::{Cosignature, cosignature_time};
+use crate::attestation::witness::{CosignatureStatus, cosignature_time};
 use crate::attestation::{LogKey, Witness};
 
 /// The limit for the number of logs, of witnesses, and of groups in a file.
@@ -80,7 +80,7 @@ impl LogPolicy {
 
     /// Whether a trusted log signed the checkpoint.
     pub fn signed(&self, checkpoint: &Checkpoint) -> bool {
-        self.logs.iter().any(|log| log.signed(checkpoint))
+        self.logs.iter().any(|log| log.has_signed(checkpoint))
     }
 
     /// The time at which the quorum of witnesses had cosigned a checkpoint. `None` if the policy requires no
@@ -97,10 +97,10 @@ impl LogPolicy {
         }
         let (mut times, mut missing) = (Vec::new(), Vec::new());
         for Known { witness, .. } in &self.witnesses {
-            let time = match witness.cosignature(checkpoint) {
-                Cosignature::At(time) => Some(time),
-                Cosignature::Invalid => return Err(format!("the cosignature of {witness} is invalid")),
-                Cosignature::Missing => None,
+            let time = match witness.check_cosignatures(checkpoint) {
+                CosignatureStatus::ValidAt(time) => Some(time),
+                CosignatureStatus::Invalid => return Err(format!("the cosignature of {witness} is invalid")),
+                CosignatureStatus::Missing => None,
             };
             if time.is_none() {
                 missing.push(witness.to_string());

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use crate::attestation::{Content, MaySign, PublicKey, Signer, Statement, Summary, Trust, Trusts, Verifier};
+use crate::attestation::{
+    AcceptedSigner, BuildContent, NamedTrusts, PublicKey, Signer, SigstoreTrust, Statement,
+    VerificationSummary, VerifierId,
+};
 use crate::nix::NarHash;
 use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository, System, Tag};
 use crate::policy::Approval;
@@ -96,7 +99,7 @@ impl Approval {
     }
 
     /// The released name of [`Self::to_verification_summary`].
-    pub fn summary(&self, verifier: &Verifier, time: Timestamp) -> Summary {
+    pub fn summary(&self, verifier: &VerifierId, time: Timestamp) -> VerificationSummary {
         self.to_verification_summary(verifier, time)
     }
 
@@ -232,7 +235,7 @@ impl ReleaseLogRule {
 
 impl AgreementLevel {
     /// The released name of [`Self::compared_part`].
-    pub fn part(self, content: Content) -> (Digest, Option<NarHash>) {
+    pub fn part(self, content: BuildContent) -> (Digest, Option<NarHash>) {
         self.compared_part(content)
     }
 }
@@ -306,7 +309,10 @@ impl Policy {
     }
 
     /// The released name of [`Self::accepted_signers`].
-    pub fn may_sign<'a>(&'a self, trusts: &'a Trusts) -> impl Iterator<Item = (&'a MaySign, &'a Trust)> {
+    pub fn may_sign<'a>(
+        &'a self,
+        trusts: &'a NamedTrusts,
+    ) -> impl Iterator<Item = (&'a AcceptedSigner, &'a SigstoreTrust)> {
         self.accepted_signers(trusts)
     }
 

@@ -6,7 +6,7 @@ use std::num::NonZeroU32;
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
-use crate::attestation::{Commit, Content};
+use crate::attestation::{BuildContent, CommitHash};
 use crate::nix::NarHash;
 use crate::oci::pattern::RepositoryPattern;
 use crate::oci::{Config, Digest, Platform, Repository, System, Tag};
@@ -37,7 +37,7 @@ impl AgreementLevel {
     }
 
     /// The part of a content that must be equal in all votes.
-    pub fn compared_part(self, content: Content) -> (Digest, Option<NarHash>) {
+    pub fn compared_part(self, content: BuildContent) -> (Digest, Option<NarHash>) {
         (content.config_digest, Some(content.nar_hash).filter(|_| self == Self::Build))
     }
 }
@@ -101,7 +101,7 @@ pub struct Withdrawal {
     /// changing the image.
     pub configs: BTreeSet<Digest>,
     /// The commit of the release. Every build of it is withdrawn too.
-    pub commit: Option<Commit>,
+    pub commit: Option<CommitHash>,
     /// The reason, which the verdict shows.
     pub reason: String,
 }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::builder::Builder;
-use crate::attestation::{MaySign, Signer, Trust, Trusts};
+use crate::attestation::{AcceptedSigner, NamedTrusts, Signer, SigstoreTrust};
 use crate::oci::{Digest, Repository, Slot, Tag};
 pub(crate) use anchor::RepositoryScope;
 pub use anchor::{ContractRule, ReleaseLogRule};
@@ -97,8 +97,8 @@ impl Policy {
     /// All keys and certificate identities that may sign for a builder, each with the builder's trust.
     pub fn accepted_signers<'a>(
         &'a self,
-        trusts: &'a Trusts,
-    ) -> impl Iterator<Item = (&'a MaySign, &'a Trust)> {
+        trusts: &'a NamedTrusts,
+    ) -> impl Iterator<Item = (&'a AcceptedSigner, &'a SigstoreTrust)> {
         self.builders
             .iter()
             .filter_map(|builder| Some((builder, trusts.get(&builder.trust)?)))

@@ -1,6 +1,6 @@
 //! The trusted root for signatures, and the logs, timestamps and witnesses that they need.
 
-use crate::attestation::{Operators, Transparency};
+use crate::attestation::{LogOperators, TransparencyRequirement};
 
 /// The trusted root for signatures, and the proofs that a signature needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -8,9 +8,9 @@ pub struct TrustRule {
     /// The source of the trusted root.
     pub source: TrustedRootSource,
     /// The proofs that a signature needs.
-    pub transparency: Transparency,
+    pub transparency: TransparencyRequirement,
     /// How many operators must run the logs of a signature.
-    pub operators: Operators,
+    pub operators: LogOperators,
     /// Whether only entries of a Rekor v2 count.
     pub only_v2: bool,
 }

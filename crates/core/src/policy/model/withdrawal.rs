@@ -2,7 +2,7 @@
 
 use super::Policy;
 use super::image::{ImageRule, Withdrawal};
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::oci::Digest;
 
 /// Everything by which a withdrawal can name a release.
@@ -10,7 +10,7 @@ pub(crate) struct ReleaseIdentity<'a> {
     pub(crate) index: Digest,
     pub(crate) images: Vec<ImageDigests>,
     /// The commits that are approved for the images.
-    pub(crate) commits: Vec<&'a Commit>,
+    pub(crate) commits: Vec<&'a CommitHash>,
 }
 
 /// The image of one platform.
@@ -44,7 +44,7 @@ impl Policy {
                 by_digest(index)?
             ))
         };
-        let by_commit = |commit: &&Commit| {
+        let by_commit = |commit: &&CommitHash| {
             let mut withdrawals = rules.iter().flat_map(|rule| &rule.withdrawn);
             let withdrawal = withdrawals.find(|withdrawal| withdrawal.commit.as_ref() == Some(*commit))?;
             Some(format!("commit {commit}: {}", withdrawal.reason))

@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::error::{PolicyError, check_name, check_text, table_error};
 use crate::attestation::signer::SanPattern;
-use crate::attestation::{CertificateClaim, Matcher, MaySign, PublicKey, Trusts};
+use crate::attestation::{AcceptedSigner, CertificateClaim, CertificateMatcher, NamedTrusts, PublicKey};
 use crate::oci::{Slot, System};
 use crate::policy::builder::{
     Builder, BuilderCredential, CommitClaimSource, IndependenceDomain, Revocation, ValidityPeriod,
@@ -75,7 +75,7 @@ enum RawRevocation {
 /// Checks that each name, id, key, certificate and slot belongs to one builder.
 pub(super) fn check_builders_are_distinct(builders: &[Builder]) -> Result<(), PolicyError> {
     let mut ids: BTreeMap<&str, &str> = BTreeMap::new();
-    let mut credentials: Vec<(&MaySign, &str)> = Vec::new();
+    let mut credentials: Vec<(&AcceptedSigner, &str)> = Vec::new();
     let mut slots: BTreeMap<&Slot, &str> = BTreeMap::new();
     for builder in builders {
         let table = format!("[[builder]] {:?}", builder.name);
@@ -87,10 +87,10 @@ pub(super) fn check_builders_are_distinct(builders: &[Builder]) -> Result<(), Po
             }
         }
         for BuilderCredential { may_sign, .. } in &builder.credentials {
-            if let Some((_, other)) = credentials.iter().find(|(other, _)| other.meets(may_sign)) {
+            if let Some((_, other)) = credentials.iter().find(|(other, _)| other.overlaps(may_sign)) {
                 let what = match may_sign {
-                    MaySign::Key(key) => format!("the {key:?}"),
-                    MaySign::Certificate(matcher) => format!("some certificate of {matcher}"),
+                    AcceptedSigner::Key(key) => format!("the {key:?}"),
+                    AcceptedSigner::Certificate(matcher) => format!("some certificate of {matcher}"),
                 };
                 return Err(duplicate_error(what, other));
             }
@@ -162,7 +162,7 @@ impl RawBuilder {
             let (matcher, label) = (identity.to_matcher(table)?, format!("san `{}`", identity.san));
             let window = parse_validity_period(table, &label, identity.from, identity.until)?;
             let revoked = builder_revocation.min(identity.revoked.into());
-            let may_sign = MaySign::Certificate(matcher);
+            let may_sign = AcceptedSigner::Certificate(matcher);
             credentials.push(BuilderCredential { may_sign, claims: identity.claims, window, revoked });
         }
         if credentials.is_empty() {
@@ -207,7 +207,7 @@ impl RawBuilder {
             name: self.name,
             operator: self.operator,
             credentials,
-            trust: self.trust.unwrap_or_else(|| Trusts::DEFAULT.to_owned()),
+            trust: self.trust.unwrap_or_else(|| NamedTrusts::DEFAULT.to_owned()),
             slots,
             ids: self.ids.into_iter().collect(),
             systems,
@@ -244,7 +244,7 @@ impl RawBuilderKey {
         &self,
         table: &str,
         read_key_file: &mut impl FnMut(&str) -> Result<String, String>,
-    ) -> Result<MaySign, PolicyError> {
+    ) -> Result<AcceptedSigner, PolicyError> {
         let file;
         let pem = if self.key.contains("-----BEGIN") {
             &self.key
@@ -254,12 +254,12 @@ impl RawBuilderKey {
         };
         let public =
             PublicKey::from_text(pem).map_err(|error| table_error(table, format!("key: {error}")))?;
-        Ok(MaySign::Key(public))
+        Ok(AcceptedSigner::Key(public))
     }
 }
 
 impl RawBuilderIdentity {
-    fn to_matcher(&self, table: &str) -> Result<Matcher, PolicyError> {
+    fn to_matcher(&self, table: &str) -> Result<CertificateMatcher, PolicyError> {
         check_text(table, "issuer", &self.issuer, MAX_CLAIM_BYTES)?;
         check_text(table, "san", &self.san, MAX_CLAIM_BYTES)?;
         for (claim, value) in &self.require {
@@ -284,7 +284,7 @@ impl RawBuilderIdentity {
                 "san: an email address does not name a source: it needs `claims = \"workflow\"`",
             ));
         }
-        Ok(Matcher { issuer: self.issuer.clone(), san, claims: self.require.clone() })
+        Ok(CertificateMatcher { issuer: self.issuer.clone(), san, claims: self.require.clone() })
     }
 }
 

@@ -9,7 +9,7 @@ use super::error::{PolicyError, check_name, check_vote_values, table_error};
 use super::git_refs::add_full_ref_names;
 use super::tag::{self, RawTagRule, RawWithdrawal};
 use crate::attestation::Provenance;
-use crate::attestation::source::source;
+use crate::attestation::source::normalize_source;
 use crate::oci::pattern::RepositoryPattern;
 use crate::oci::{Platform, System};
 use crate::policy::builder::{Builder, IndependenceDomain, IndependenceDomains};
@@ -244,7 +244,7 @@ impl RawImageRule {
             agree: self.agree,
             hear_all: self.hear_all,
             voices: fewest_possible_votes,
-            sources: self.sources.iter().map(|named| source(named).into_owned()).collect(),
+            sources: self.sources.iter().map(|named| normalize_source(named).into_owned()).collect(),
             targets: self.targets.into_iter().collect(),
             refs: refs.into_iter().collect(),
             required_fields: self.required_fields,
@@ -272,7 +272,7 @@ impl RawImageRule {
             })
         };
         let types = self.types.iter().map(find_supported).collect::<Result<BTreeSet<_>, _>>()?;
-        let all_have_source = types.iter().all(|kind| Provenance::names_source(kind));
+        let all_have_source = types.iter().all(|kind| Provenance::type_has_source(kind));
         let needs_full_votes = self.hear_all || self.min_sequence > 0 || !self.since.is_empty();
         let why = match (types.is_empty(), self.unbound) {
             (true, true) => "unbound: it has no effect without `types`",

@@ -18,7 +18,7 @@ use toml::Spanned;
 use super::builder::{Builder, BuilderCredential};
 use super::model::{AgreementLevel, ContractRule, ImageRule, Policy, ReleaseLogRule, TrustRule, Waiver};
 use super::time_values::PolicyTimestamp;
-use crate::attestation::{Transparency, Trusts, pem};
+use crate::attestation::{NamedTrusts, TransparencyRequirement, pem};
 use crate::oci::Digest;
 use anchor::RawAnchor;
 use builder::RawBuilder;
@@ -93,7 +93,7 @@ impl Policy {
             let table = format!("[[builder]] {:?}", builder.name);
             let builder = builder
                 .parse(&table, |path| {
-                    pem::text(read_and_pin(path)?).ok_or_else(|| format!("`{path}` is not PEM"))
+                    pem::decode_key_file(read_and_pin(path)?).ok_or_else(|| format!("`{path}` is not PEM"))
                 })
                 .and_then(|builder| {
                     builders.push(builder);
@@ -206,13 +206,13 @@ fn keep_used_trusts(
     mut trusts: BTreeMap<String, TrustRule>,
     builders: &[Builder],
 ) -> Result<BTreeMap<String, TrustRule>, PolicyError> {
-    trusts.entry(Trusts::DEFAULT.to_owned()).or_default();
+    trusts.entry(NamedTrusts::DEFAULT.to_owned()).or_default();
     for builder in builders {
         let table = format!("[[builder]] {:?}", builder.name);
         let Some(trust) = trusts.get(&builder.trust) else {
             return Err(table_error(&table, format!("trust: there is no [trust.{}]", builder.trust)));
         };
-        if trust.transparency != Transparency::None {
+        if trust.transparency != TransparencyRequirement::None {
             continue;
         }
         let no_time_reason = "its trust has `transparency = \"none\"`, where no time is verified";
@@ -234,13 +234,15 @@ fn keep_used_trusts(
 }
 
 fn has_no_verified_time(trusts: &BTreeMap<String, TrustRule>, builder: &Builder) -> bool {
-    trusts.get(&builder.trust).is_none_or(|trust| trust.transparency == Transparency::None)
+    trusts.get(&builder.trust).is_none_or(|trust| trust.transparency == TransparencyRequirement::None)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::attestation::{CertificateClaim, Identity, PublicKey, San, Signer, Witnesses};
+    use crate::attestation::{
+        CertificateClaim, CertificateIdentity, PublicKey, Signer, SubjectAlternativeName, WitnessQuorum,
+    };
     use crate::policy::builder::Revocation;
     use crate::policy::{IndependenceDomain, TrustedRootSource};
 
@@ -452,9 +454,9 @@ mod tests {
 
     fn workflow_signer(org: &str) -> Signer {
         let san = format!("https://git.test/{org}/app/.ci/build.yml@refs/heads/main");
-        Signer::Certificate(Box::new(Identity {
+        Signer::Certificate(Box::new(CertificateIdentity {
             issuer: "https://ci.test".to_owned(),
-            san: San::Uri(san),
+            san: SubjectAlternativeName::Uri(san),
             claims: [(CertificateClaim::RunnerEnvironment, "hosted".to_owned())].into(),
         }))
     }
@@ -492,22 +494,23 @@ mod tests {
             ));
             policy.unwrap().trusts()["own"].clone()
         };
-        let rekor = |logs| Transparency::Rekor {
+        let rekor = |logs| TransparencyRequirement::Rekor {
             logs: std::num::NonZeroUsize::new(logs).unwrap(),
-            witnesses: Witnesses::default(),
+            witnesses: WitnessQuorum::default(),
         };
         let given = trust("[trust.own]\n");
         assert_eq!(given, TrustRule { transparency: rekor(1), ..TrustRule::default() });
         let file = trust("[trust.own]\ntrusted_root = \"c.pub\"\ntransparency = \"timestamp\"\n");
         assert_eq!(file.source, TrustedRootSource::Json(sample_pem(3).into_bytes()));
-        assert_eq!(file.transparency, Transparency::Timestamp);
+        assert_eq!(file.transparency, TransparencyRequirement::Timestamp);
         let tuf = trust("[trust.own]\ntuf = \"https://tuf.test\"\ntuf_root = \"c.pub\"\nlogs = 2\n");
         let (url, root) = ("https://tuf.test".to_owned(), sample_pem(3).into_bytes());
         assert_eq!((tuf.source, tuf.transparency), (TrustedRootSource::Tuf { url, root }, rekor(2)));
         let watched = trust(&format!("[trust.own]\nwitnesses = 1\nwitness_keys = [\"{WITNESS}\"]\n"));
-        let witnesses = Witnesses::new(std::num::NonZeroUsize::MIN, vec![WITNESS.parse().unwrap()]).unwrap();
+        let witnesses =
+            WitnessQuorum::new(std::num::NonZeroUsize::MIN, vec![WITNESS.parse().unwrap()]).unwrap();
         let logs = std::num::NonZeroUsize::MIN;
-        assert_eq!(watched.transparency, Transparency::Rekor { logs, witnesses });
+        assert_eq!(watched.transparency, TransparencyRequirement::Rekor { logs, witnesses });
         assert_eq!(trust("[trust.own]\ntuf = \"staging\"\n").source, TrustedRootSource::Staging);
         // The default trust is only present if a builder uses it.
         assert_eq!(parse_policy(&sample_policy_text()).unwrap().trusts().len(), 1);

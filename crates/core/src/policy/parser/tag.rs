@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 use super::error::{PolicyError, check_name, check_vote_values, table_error};
 use super::git_refs::add_full_ref_names;
-use crate::attestation::Commit;
+use crate::attestation::CommitHash;
 use crate::oci::Digest;
 use crate::policy::model::Withdrawal;
 use crate::policy::tag::{BuildFilter, Glob, RequiredQuorum, TagKind, TagPattern, TagRule};
@@ -37,7 +37,7 @@ enum RawTagKind {
 #[serde(deny_unknown_fields)]
 pub(super) struct RawWithdrawal {
     configs: Vec<Digest>,
-    commit: Option<Commit>,
+    commit: Option<CommitHash>,
     reason: String,
 }
 

@@ -6,7 +6,7 @@ use std::num::NonZeroUsize;
 use serde::Deserialize;
 
 use super::error::{PolicyError, check_text, table_error};
-use crate::attestation::{Operators, Transparency, Witness, Witnesses};
+use crate::attestation::{LogOperators, TransparencyRequirement, Witness, WitnessQuorum};
 use crate::policy::model::{TrustRule, TrustedRootSource};
 
 /// The maximum number of logs that a signature must be in.
@@ -85,7 +85,7 @@ impl RawTrust {
                 }
                 let witnesses =
                     parse_witness_quorum(self.witnesses, keys).map_err(|why| table_error(table, why))?;
-                Transparency::Rekor { logs, witnesses }
+                TransparencyRequirement::Rekor { logs, witnesses }
             }
             (_, Some(field)) => {
                 return Err(table_error(
@@ -93,8 +93,8 @@ impl RawTrust {
                     format!("{field}: only allowed with `transparency = \"rekor\"` or `\"rekor-v2\"`"),
                 ));
             }
-            (RawTransparency::Timestamp, None) => Transparency::Timestamp,
-            (RawTransparency::None, None) => Transparency::None,
+            (RawTransparency::Timestamp, None) => TransparencyRequirement::Timestamp,
+            (RawTransparency::None, None) => TransparencyRequirement::None,
         };
         let operators = parse_log_operators(table, self.operators, self.log_operators)?;
         Ok(TrustRule { source, transparency, operators, only_v2 })
@@ -105,9 +105,9 @@ fn parse_log_operators(
     table: &str,
     required_count: Option<NonZeroUsize>,
     operator_by_log: Option<BTreeMap<String, String>>,
-) -> Result<Operators, PolicyError> {
+) -> Result<LogOperators, PolicyError> {
     let required_count = match (required_count, &operator_by_log) {
-        (None, None) => return Ok(Operators::default()),
+        (None, None) => return Ok(LogOperators::default()),
         // A policy that names operators expects that they count.
         (None, Some(_)) => {
             return Err(table_error(
@@ -125,20 +125,20 @@ fn parse_log_operators(
         check_text(table, "log_operators", log, MAX_NAME_BYTES)?;
         check_text(table, "log_operators", operator, MAX_NAME_BYTES)?;
     }
-    Ok(Operators::new(required_count, operator_by_log))
+    Ok(LogOperators::new(required_count, operator_by_log))
 }
 
 fn parse_witness_quorum(
     required_count: Option<NonZeroUsize>,
     keys: Option<&[String]>,
-) -> Result<Witnesses, String> {
+) -> Result<WitnessQuorum, String> {
     match (required_count, keys) {
-        (None, None) => Ok(Witnesses::default()),
+        (None, None) => Ok(WitnessQuorum::default()),
         (None, _) | (_, None) => Err("`witnesses` and `witness_keys` must be set together".to_owned()),
         (Some(required_count), Some(keys)) => {
             let known = keys.iter().map(|key| key.parse::<Witness>());
             let known = known.collect::<Result<_, _>>().map_err(|error| format!("witness_keys: {error}"))?;
-            Witnesses::new(required_count, known).map_err(|error| format!("witnesses: {error}"))
+            WitnessQuorum::new(required_count, known).map_err(|error| format!("witnesses: {error}"))
         }
     }
 }

@@ -1,0 +1,308 @@
+//! The released names of renamed items of `attestation`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use sigstore_types::{Checkpoint, DsseEnvelope, TransparencyLogEntry};
+
+use crate::attestation::bundle::Bundle;
+use crate::attestation::identity::CertificateIdentity;
+use crate::attestation::key::{PublicKey, PublicKeyError};
+use crate::attestation::observed::{MonitoredLog, TreeHead};
+use crate::attestation::operators::LogOperators;
+use crate::attestation::provenance::Provenance;
+use crate::attestation::signer::{AcceptedSigner, CertificateMatch, CertificateMatcher, Signer};
+use crate::attestation::statement::Statement;
+use crate::attestation::summary::VerificationSummary;
+use crate::attestation::trust::{NamedTrusts, SigstoreTrust};
+use crate::attestation::verify::{Attestation, BundleRejection};
+use crate::attestation::witness::{LogKey, Witness, WitnessQuorum};
+use crate::oci::Digest;
+use crate::reason::Reason;
+
+pub(crate) mod bundle {
+    pub use crate::attestation::bundle::RawBundle as Sealed;
+}
+
+pub(crate) mod envelope {
+    pub use crate::attestation::envelope::{build_envelope as seal, pre_auth_encoding as pae};
+}
+
+pub(crate) mod identity {
+    pub use crate::attestation::identity::{CertificateIdentity as Identity, SubjectAlternativeName as San};
+}
+
+pub(crate) mod root {
+    pub use crate::attestation::{
+        AcceptedSigner as MaySign, BuildContent as Content, BuildPredicate as Build, BuildRemarks as Remarks,
+        BundleRejection as Rejection, CertificateIdentity as Identity, CertificateMatcher as Matcher,
+        CommitHash as Commit, LogOperators as Operators, MonitoredLog as Observed, NamedTrusts as Trusts,
+        RawBundle as Sealed, SigstoreTrust as Trust, StatementClaim as Claim, SubjectAlternativeName as San,
+        TransparencyRequirement as Transparency, TreeHead as Head, VerificationSummary as Summary,
+        VerifierId as Verifier, WitnessQuorum as Witnesses, to_source_uri as source_uri,
+    };
+}
+
+pub(crate) mod observed {
+    pub use crate::attestation::observed::{
+        MonitoredLog as Observed, TreeHead as Head, stable_tree_name as tree_of,
+    };
+}
+
+pub(crate) mod operators {
+    pub use crate::attestation::operators::LogOperators as Operators;
+}
+
+pub(crate) mod predicate {
+    pub use crate::attestation::predicate::{
+        BuildContent as Content, BuildPredicate as Build, BuildRemarks as Remarks, CommitHash as Commit,
+        CommitHashError as CommitError,
+    };
+}
+
+pub(crate) mod provider {
+    pub use crate::attestation::provider::RingProvider as Ring;
+}
+
+pub(crate) mod signer {
+    pub use crate::attestation::signer::{
+        AcceptedSigner as MaySign, CertificateMatch as Likeness, CertificateMatcher as Matcher,
+    };
+}
+
+pub(crate) mod source {
+    pub use crate::attestation::source::to_source_uri as source_uri;
+}
+
+pub(crate) mod statement {
+    pub use crate::attestation::statement::StatementClaim as Claim;
+}
+
+pub(crate) mod summary {
+    pub use crate::attestation::summary::{
+        InputAttestation as Input, VerificationSummary as Summary, VerifierId as Verifier,
+        VerifierIdError as VerifierError,
+    };
+}
+
+pub(crate) mod trust {
+    pub use crate::attestation::trust::{
+        NamedTrusts as Trusts, SigstoreTrust as Trust, TransparencyRequirement as Transparency,
+    };
+}
+
+pub(crate) mod verify {
+    pub use crate::attestation::verify::{
+        BundleRejection as Rejection, VerifiedSignature as Proven, verify_attestation as verify,
+        verify_signature as prove,
+    };
+}
+
+pub(crate) mod witness {
+    pub use crate::attestation::witness::WitnessQuorum as Witnesses;
+}
+
+impl Bundle {
+    /// The released name of [`Self::from_key_signature`].
+    pub fn keyed(
+        envelope: DsseEnvelope,
+        key: &PublicKey,
+        entries: Vec<TransparencyLogEntry>,
+        timestamps: Vec<Vec<u8>>,
+    ) -> sigstore_types::Bundle {
+        Self::from_key_signature(envelope, key, entries, timestamps)
+    }
+
+    /// The released name of [`Self::from_certificate_signature`].
+    pub fn certified(
+        envelope: DsseEnvelope,
+        certificate: Vec<u8>,
+        entries: Vec<TransparencyLogEntry>,
+        timestamps: Vec<Vec<u8>>,
+    ) -> sigstore_types::Bundle {
+        Self::from_certificate_signature(envelope, certificate, entries, timestamps)
+    }
+
+    /// The released name of [`Self::payload_digest`].
+    pub fn payload(&self) -> Digest {
+        self.payload_digest()
+    }
+}
+
+impl PublicKey {
+    /// The released name of [`Self::from_p256_point`].
+    pub fn from_point(point: &[u8]) -> Result<Self, PublicKeyError> {
+        Self::from_p256_point(point)
+    }
+
+    /// The released name of [`Self::is_valid_signature`].
+    pub fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
+        self.is_valid_signature(message, signature)
+    }
+}
+
+impl NamedTrusts {
+    /// The released name of [`Self::monitored_logs`].
+    pub fn logs(&self) -> (Vec<MonitoredLog<'_>>, BTreeSet<&str>) {
+        self.monitored_logs()
+    }
+
+    /// The released name of [`Self::verify_certificate_start`].
+    pub fn issued(&self, certificate: &[u8]) -> Option<Timestamp> {
+        self.verify_certificate_start(certificate)
+    }
+
+    /// The released name of [`Self::from_default_trust`].
+    pub fn only(trust: SigstoreTrust) -> Self {
+        Self::from_default_trust(trust)
+    }
+}
+
+impl MonitoredLog<'_> {
+    /// The released name of [`Self::valid_until`].
+    pub fn until(&self) -> Option<Timestamp> {
+        self.valid_until()
+    }
+
+    /// The released name of [`Self::valid_from`].
+    pub fn since(&self) -> Option<Timestamp> {
+        self.valid_from()
+    }
+
+    /// The released name of [`Self::verify_checkpoint`].
+    pub fn head(&self, note: &str) -> Result<TreeHead, String> {
+        self.verify_checkpoint(note)
+    }
+}
+
+impl LogOperators {
+    /// The released name of [`Self::required_count`].
+    pub fn wanted(&self) -> usize {
+        self.required_count()
+    }
+
+    /// The released name of [`Self::operator_by_log`].
+    pub fn named(&self) -> &BTreeMap<String, String> {
+        self.operator_by_log()
+    }
+}
+
+impl Provenance {
+    /// The released name of [`Self::type_has_source`].
+    pub fn names_source(predicate_type: &str) -> bool {
+        Self::type_has_source(predicate_type)
+    }
+}
+
+impl AcceptedSigner {
+    /// The released name of [`Self::accepts`].
+    pub fn is(&self, signer: &Signer) -> bool {
+        self.accepts(signer)
+    }
+
+    /// The released name of [`Self::overlaps`].
+    pub fn meets(&self, other: &Self) -> bool {
+        self.overlaps(other)
+    }
+}
+
+impl CertificateMatcher {
+    /// The released name of [`Self::from_issuer_and_name`].
+    pub fn named(identity: &CertificateIdentity) -> Self {
+        Self::from_issuer_and_name(identity)
+    }
+
+    /// The released name of [`Self::match_identity`].
+    pub fn likeness(&self, identity: &CertificateIdentity) -> CertificateMatch {
+        self.match_identity(identity)
+    }
+}
+
+impl Statement {
+    /// The released name of [`Self::manifest_digest`].
+    pub fn manifest(&self) -> Digest {
+        self.manifest_digest()
+    }
+}
+
+impl VerificationSummary {
+    /// The released name of [`Self::equals_ignoring_time`].
+    pub fn says_what(&self, other: &Self) -> bool {
+        self.equals_ignoring_time(other)
+    }
+}
+
+impl<S> Attestation<S> {
+    /// The released name of [`Self::earliest_time`].
+    pub fn earliest(&self) -> Option<Timestamp> {
+        self.earliest_time()
+    }
+
+    /// The released name of [`Self::latest_time`].
+    pub fn latest(&self) -> Option<Timestamp> {
+        self.latest_time()
+    }
+
+    /// The released name of [`Self::payload_digest`].
+    pub fn payload(&self) -> Digest {
+        self.payload_digest()
+    }
+
+    /// The released name of [`Self::message_digest`].
+    pub fn message(&self) -> Digest {
+        self.message_digest()
+    }
+
+    /// The released name of [`Self::bundle_digest`].
+    pub fn bundle(&self) -> Digest {
+        self.bundle_digest()
+    }
+}
+
+impl BundleRejection {
+    /// The released name of [`Self::from_unreadable_bytes`].
+    pub fn of_bytes(bytes: &[u8], why: (Reason, String)) -> Self {
+        Self::from_unreadable_bytes(bytes, why)
+    }
+}
+
+impl LogKey {
+    /// The released name of [`Self::to_verifier_key`].
+    pub fn line(&self) -> String {
+        self.to_verifier_key()
+    }
+
+    /// The released name of [`Self::checkpoint_body`].
+    pub fn body(&self, size: usize, root: &Digest) -> String {
+        self.checkpoint_body(size, root)
+    }
+
+    /// The released name of [`Self::format_signed_note`].
+    pub fn note(&self, body: &str, signature: &[u8]) -> String {
+        self.format_signed_note(body, signature)
+    }
+}
+
+impl Witness {
+    /// The released name of [`Self::cosigned_at`].
+    pub fn seen(&self, checkpoint: &Checkpoint) -> Option<Timestamp> {
+        self.cosigned_at(checkpoint)
+    }
+}
+
+impl WitnessQuorum {
+    /// The released name of [`Self::required_count`].
+    pub fn wanted(&self) -> usize {
+        self.required_count()
+    }
+
+    /// The released name of [`Self::trusted`].
+    pub fn known(&self) -> &[Witness] {
+        self.trusted()
+    }
+
+    /// The released name of [`Self::allows_split_view`].
+    pub fn may_part(&self) -> bool {
+        self.allows_split_view()
+    }
+}
