@@ -10,7 +10,9 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 use url::Url;
 
-use crate::anchor::contract::{Block, Proven, proven, slot, whose};
+use crate::anchor::contract::{
+    EthereumBlock, ProvenContractState, encode_operator_call, release_storage_slot, verify_state_proof,
+};
 use crate::clock;
 use crate::error::Error;
 use crate::http::service::{Body, Service, Trouble};
@@ -32,7 +34,7 @@ const MAX_MESSAGE_CHARS: usize = 300;
 pub struct Settled<'a> {
     contract: &'a ContractRule,
     service: &'a Service,
-    block: Block,
+    block: EthereumBlock,
     endpoints: Vec<&'a Url>,
 }
 
@@ -74,15 +76,15 @@ impl<'a> Settled<'a> {
     ///
     /// # Errors
     /// When no endpoint returns a valid proof.
-    pub async fn proven(&self, roots: &[Digest]) -> Result<Proven, Error> {
+    pub async fn proven(&self, roots: &[Digest]) -> Result<ProvenContractState, Error> {
         let address = shown(&self.contract.address);
-        let slots: Vec<String> = roots.iter().map(|root| slot(root).to_string()).collect();
+        let slots: Vec<String> = roots.iter().map(|root| release_storage_slot(root).to_string()).collect();
         let asked = json!([address, slots, format!("{:#x}", self.block.number)]);
         let mut why = Vec::new();
         for endpoint in &self.endpoints {
             let answer = ask(self.service, endpoint, "eth_getProof", &asked).await;
             let verify = |answer| {
-                proven(self.contract, &self.block, roots, &answer)
+                verify_state_proof(self.contract, &self.block, roots, &answer)
                     .map_err(|why| Error::undecided(format!("{}: {why}", host(endpoint))))
             };
             match answer.and_then(verify) {
@@ -111,7 +113,7 @@ pub async fn operators(
     let mut why = Vec::new();
     for url in &contract.rpc {
         let asked = keys.iter().map(async |key| {
-            let call = json!([{ "to": address, "data": shown(&whose(key)) }, "latest"]);
+            let call = json!([{ "to": address, "data": shown(&encode_operator_call(key)) }, "latest"]);
             let answer = ask(service, url, "eth_call", &call).await?;
             let operator = answer.as_str().and_then(|text| Digest::from_hex(text.strip_prefix("0x")?).ok());
             operator.map(|operator| (key.clone(), operator)).ok_or_else(|| {
@@ -138,7 +140,7 @@ async fn agreed<'a>(
     service: &Service,
     contract: &'a ContractRule,
     enough: bool,
-) -> Result<(Block, Vec<&'a Url>), Error> {
+) -> Result<(EthereumBlock, Vec<&'a Url>), Error> {
     let heads = contract.rpc.iter().map(async |url| {
         let chain = ask(service, url, "eth_chainId", &json!([])).await?;
         let chain = chain.as_str().and_then(|text| u64::from_str_radix(text.strip_prefix("0x")?, 16).ok());
@@ -166,7 +168,7 @@ async fn agreed<'a>(
     });
     let (mut agreeing, failures) = answers_in_time(service, agreeing, known.len()).await;
     why.extend(failures);
-    let count = |of: &Block| agreeing.iter().filter(|(_, block)| block == of).count();
+    let count = |of: &EthereumBlock| agreeing.iter().filter(|(_, block)| block == of).count();
     let most = agreeing.iter().map(|(_, block)| (count(block), block)).max_by_key(|(count, _)| *count);
     match most.map(|(count, block)| (count, block.clone())) {
         Some((count, block)) if count >= contract.agree && block.number == at => {
@@ -221,9 +223,10 @@ fn request_timeout(service: &Service) -> Duration {
     MAX_REQUEST_TIME.min(service.time_left() / TIME_SHARES)
 }
 
-async fn block(service: &Service, url: &Url, which: &str) -> Result<Block, Error> {
+async fn block(service: &Service, url: &Url, which: &str) -> Result<EthereumBlock, Error> {
     let answer = ask(service, url, "eth_getBlockByNumber", &json!([which, false])).await?;
-    Block::parse(&answer).ok_or_else(|| Trouble::Malformed.with(format!("`{}` returned no block", host(url))))
+    EthereumBlock::parse(&answer)
+        .ok_or_else(|| Trouble::Malformed.with(format!("`{}` returned no block", host(url))))
 }
 
 async fn ask(service: &Service, url: &Url, method: &str, parameters: &Value) -> Result<Value, Error> {

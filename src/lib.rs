@@ -29,7 +29,7 @@
 //! | candidate | an image index that no release tag names yet |
 //! | sequence | the order of releases: by default, the time of the commit |
 //! | slot | a tag of a builder's own for votes, for registries without the referrers API ([`oci::Slot`]) |
-//! | release log | a witnessed log of releases, `[[anchor]]` in the policy ([`anchor::Log`]) |
+//! | release log | a witnessed log of releases, `[[anchor]]` in the policy ([`anchor::ReleaseLog`]) |
 //! | offline bundle | the manifests and votes of an image in one file, written by `quorate pack` |
 //! | release page | one HTML file that verifies an offline bundle in a browser (`crates/page`) |
 

@@ -13,7 +13,7 @@ use std::{env, fs, thread};
 use alloy_primitives::{B256, keccak256};
 use data_encoding::HEXLOWER;
 use libtest_mimic::{Arguments, Failed, Trial};
-use quorate::anchor::contract::{self, Proven};
+use quorate::anchor::contract::{self, ProvenContractState};
 use quorate::oci::Digest;
 use quorate_bed::client;
 use quorate_support::waiting::{poll_until, wait_for_message, wait_until};
@@ -210,16 +210,19 @@ fn proven(tools: &Path) {
     let pinned = policy.contracts_for(&repository)[0];
     let block = chain.ask("eth_getBlockByNumber", &json!(["latest", false])).unwrap();
     let proof = |root: &Digest| {
-        let slot = contract::slot(root).to_string();
+        let slot = contract::release_storage_slot(root).to_string();
         chain.ask("eth_getProof", &json!([address, [slot], block["number"]])).unwrap()
     };
-    let at = contract::Block::parse(&block).unwrap();
+    let at = contract::EthereumBlock::parse(&block).unwrap();
     let (there, other) = (proof(&root), Digest::of(b"another"));
-    assert_eq!(contract::proven(pinned, &at, &[root], &there), Ok(Proven::Stored));
-    assert_eq!(contract::proven(pinned, &at, &[other], &proof(&other)), Ok(Proven::Nothing));
+    assert_eq!(contract::verify_state_proof(pinned, &at, &[root], &there), Ok(ProvenContractState::Stored));
+    assert_eq!(
+        contract::verify_state_proof(pinned, &at, &[other], &proof(&other)),
+        Ok(ProvenContractState::Nothing)
+    );
     // The proof of one is none of another, and neither is a time that is not there.
-    assert!(contract::proven(pinned, &at, &[other], &there).is_err());
-    assert!(contract::proven(pinned, &at, &[root, other], &there).is_err());
+    assert!(contract::verify_state_proof(pinned, &at, &[other], &there).is_err());
+    assert!(contract::verify_state_proof(pinned, &at, &[root, other], &there).is_err());
     // Endpoints that lie about the state as well may lead further than any path.
     let far = |child: &[u8]| {
         let key = [&[0][..], &[7; 20]].concat();
@@ -235,8 +238,8 @@ fn proven(tools: &Path) {
     let first = far(keccak256(&last).as_slice());
     let mut forged = there.clone();
     forged["accountProof"] = json!([hex(&first), hex(&last)]);
-    let lied = contract::Block { state: keccak256(&first), ..at.clone() };
-    assert!(contract::proven(pinned, &lied, &[root], &forged).is_err());
+    let lied = contract::EthereumBlock { state: keccak256(&first), ..at.clone() };
+    assert!(contract::verify_state_proof(pinned, &lied, &[root], &forged).is_err());
     let text = there.to_string();
     let mut tried = 0;
     for at_byte in (0..text.len()).filter(|at| text.as_bytes()[*at].is_ascii_hexdigit()).step_by(7) {
@@ -246,7 +249,7 @@ fn proven(tools: &Path) {
         // The key that is repeated there, and the address, say nothing.
         let [was, is] = [&there, &changed].map(|proof| [&proof["address"], &proof["storageProof"][0]["key"]]);
         if was == is {
-            assert!(contract::proven(pinned, &at, &[root], &changed).is_err(), "{at_byte}");
+            assert!(contract::verify_state_proof(pinned, &at, &[root], &changed).is_err(), "{at_byte}");
             tried += 1;
         }
     }
@@ -292,11 +295,12 @@ fn counted(tools: &Path) {
         .collect();
     let known: Vec<(&str, &PublicKey)> =
         operators_of.iter().zip(&keys).take(4).map(|(operator, (_, key))| (*operator, key)).collect();
-    let address = chain.create(&hex(&contract::creation(2, &known).unwrap())).unwrap();
+    let address = chain.create(&hex(&contract::encode_creation_code(2, &known).unwrap())).unwrap();
     let vote = |who: usize, part: &Digest| {
         let (pair, key) = &keys[who];
-        let signature = pair.sign(&random, &vote::message(part)).unwrap();
-        vote::read(&vote::written(signature.as_ref()).unwrap(), key, part).unwrap()
+        let signature = pair.sign(&random, &vote::contract_vote_message(part)).unwrap();
+        vote::verify_contract_vote(&vote::encode_contract_signature(signature.as_ref()).unwrap(), key, part)
+            .unwrap()
     };
 
     let (mut dice, mut seen) = (Dice(7), BTreeMap::new());
@@ -304,7 +308,7 @@ fn counted(tools: &Path) {
         let head = format!("release {round}").into_bytes();
         let count = 1 + dice.below(5);
         let parts: Vec<Digest> =
-            (0..count).map(|at| merkle::leaf(format!("{round} {at}").as_bytes())).collect();
+            (0..count).map(|at| merkle::hash_leaf(format!("{round} {at}").as_bytes())).collect();
         let mut good = true;
         let signed: Vec<(Digest, Vec<Vec<u8>>)> = parts
             .iter()
@@ -316,9 +320,9 @@ fn counted(tools: &Path) {
                     while operators_of[who[0]] == operators_of[who[1]] {
                         who[1] = dice.below(4);
                     }
-                    who.sort_by_key(|who| contract::operator(operators_of[*who]));
+                    who.sort_by_key(|who| contract::hash_operator_name(operators_of[*who]));
                 }
-                let order = who.map(|who| contract::operator(operators_of[who]));
+                let order = who.map(|who| contract::hash_operator_name(operators_of[who]));
                 good &= order[0] < order[1] && !who.contains(&4);
                 let mut votes = who.map(|who| vote(who, part)).to_vec();
                 if dice.below(40) == 0 {
@@ -329,17 +333,17 @@ fn counted(tools: &Path) {
                 (*part, votes)
             })
             .collect();
-        let data = hex(&contract::call(&head, &signed));
+        let data = hex(&contract::encode_release_call(&head, &signed));
         let call = json!([{ "to": address, "data": data }, "latest"]);
         let answer = chain.ask("eth_call", &call);
         assert_eq!(answer.is_ok(), good, "{round}: {answer:?}");
         if let Ok(root) = answer {
-            let leaves: Vec<Digest> = [merkle::leaf(&head)].into_iter().chain(parts.clone()).collect();
-            assert_eq!(root, hex(merkle::all(&leaves).as_bytes()), "{round}");
+            let leaves: Vec<Digest> = [merkle::hash_leaf(&head)].into_iter().chain(parts.clone()).collect();
+            assert_eq!(root, hex(merkle::tree_hash(&leaves).as_bytes()), "{round}");
         }
         *seen.entry((good, count)).or_insert(0) += 1;
         // Less than whole votes, and a part without any.
-        let cut = hex(&contract::call(&head, &[(parts[0], vec![vote(0, &parts[0])])]));
+        let cut = hex(&contract::encode_release_call(&head, &[(parts[0], vec![vote(0, &parts[0])])]));
         assert!(chain.ask("eth_call", &json!([{ "to": address, "data": cut }, "latest"])).is_err());
     }
     assert!(
@@ -349,14 +353,16 @@ fn counted(tools: &Path) {
 
     // The costs in docs/contract.md.
     for (systems, operators, said) in [(2, 2, 106_000_u64), (4, 3, 205_000)] {
-        let address = chain.create(&hex(&contract::creation(operators, &known).unwrap())).unwrap();
+        let address =
+            chain.create(&hex(&contract::encode_creation_code(operators, &known).unwrap())).unwrap();
         let mut who: Vec<usize> = (1..4).collect();
-        who.sort_by_key(|who| contract::operator(operators_of[*who]));
+        who.sort_by_key(|who| contract::hash_operator_name(operators_of[*who]));
         let parts: Vec<(Digest, Vec<Vec<u8>>)> = (0..systems)
-            .map(|at| merkle::leaf(format!("cost {at}").as_bytes()))
+            .map(|at| merkle::hash_leaf(format!("cost {at}").as_bytes()))
             .map(|part| (part, who.iter().take(operators).map(|who| vote(*who, &part)).collect()))
             .collect();
-        let receipt = chain.send(Some(&address), &hex(&contract::call(&[7; 170], &parts))).unwrap();
+        let receipt =
+            chain.send(Some(&address), &hex(&contract::encode_release_call(&[7; 170], &parts))).unwrap();
         let gas = u64::from_str_radix(&receipt["gasUsed"].as_str().unwrap()[2..], 16).unwrap();
         // Zeros in signatures cost less.
         assert!(gas.abs_diff(said) * 100 < said, "{systems} systems, {operators} operators: {gas}");
@@ -364,7 +370,10 @@ fn counted(tools: &Path) {
 
     // Quorums that could never be met, keys that are there twice, and an order that is none.
     for (quorum, keys) in [(0, &known[..]), (4, &known), (1, &[known[0], known[0]]), (1, &[])] {
-        assert!(chain.create(&hex(&contract::creation(quorum, keys).unwrap())).is_err(), "{quorum}");
+        assert!(
+            chain.create(&hex(&contract::encode_creation_code(quorum, keys).unwrap())).is_err(),
+            "{quorum}"
+        );
     }
 }
 

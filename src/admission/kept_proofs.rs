@@ -1,12 +1,12 @@
 //! The proofs from release logs that a cluster keeps together with the votes on an image.
 
-use crate::anchor::log::proven;
+use crate::anchor::log::verify_release_proof;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::pack::{Part, Parts};
-use crate::ops::log_check::{log_proofs, names, proofs_in, read};
+use crate::ops::log_check::{collect_repository_names, log_proofs, proofs_in, read};
 use crate::policy::{Policy, ReleaseLogRule, Verdict};
 use crate::registry::Registry;
-use crate::tlog::Proof;
+use crate::tlog::InclusionProof;
 
 /// The log proofs among the parts of an image.
 pub(super) fn proofs(parts: &Parts) -> impl Iterator<Item = &Part> {
@@ -20,9 +20,10 @@ pub(super) fn proofs(parts: &Parts) -> impl Iterator<Item = &Part> {
 /// are added, because they are kept and never expire.
 pub(super) async fn add_proofs(registry: &Registry, policy: &Policy, verdict: &Verdict, parts: &mut Parts) {
     let repository = &verdict.repository;
-    let (names, known) = (names(policy, verdict), log_proofs(parts));
-    let proves =
-        |proof: &Proof, anchor: &ReleaseLogRule| proven(proof, verdict.digest, &names, anchor).is_ok();
+    let (names, known) = (collect_repository_names(policy, verdict), log_proofs(parts));
+    let proves = |proof: &InclusionProof, anchor: &ReleaseLogRule| {
+        verify_release_proof(proof, verdict.digest, &names, anchor).is_ok()
+    };
     let mut anchors = policy.release_logs_for(repository);
     anchors.retain(|anchor| !known.iter().any(|proof| proves(proof, anchor)));
     if anchors.is_empty() {
@@ -37,7 +38,8 @@ pub(super) async fn add_proofs(registry: &Registry, policy: &Policy, verdict: &V
             && verdict.approval().is_some()
             && let Ok(log) = read(registry, anchor).await
         {
-            let proof = log.place(verdict.digest, &names).and_then(|index| log.proof(index as u64));
+            let proof =
+                log.find_index(verdict.digest, &names).and_then(|index| log.inclusion_proof(index as u64));
             text = proof.filter(|proof| proves(proof, anchor)).map(|proof| proof.to_string());
         }
         if let Some(text) = text {

@@ -8,20 +8,20 @@ use std::time::{Duration, Instant};
 
 use super::shared_read::SharedRead;
 use super::vote_cache::{Generation, READ_TIMEOUT, REGISTRY_RETRY_AFTER, VoteCache};
-use crate::anchor::Log;
+use crate::anchor::ReleaseLog;
 use crate::cluster::Cluster;
 use crate::cluster::file::STALE;
 use crate::error::{Error, Kind};
 use crate::oci::{Reference, Tag};
 #[cfg(feature = "anchor-evm")]
 use crate::ops::log_check::ContractAnswer;
-use crate::ops::log_check::{LogProblem, ReleaseLogSource, read};
+use crate::ops::log_check::{ReleaseLogProblem, ReleaseLogSource, read};
 #[cfg(feature = "anchor-evm")]
 use crate::policy::{ContractRule, Policy};
 use crate::policy::{ReleaseLogRule, Verdict};
 use crate::registry::Registry;
 use crate::sync::lock;
-use crate::tlog::Proof;
+use crate::tlog::InclusionProof;
 
 /// After this, a request waits until the log is read again.
 const LOG_MAX_AGE: Duration = Duration::from_secs(60);
@@ -30,8 +30,8 @@ const LOG_MAX_AGE_IF_MISSING: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 struct Cached {
-    log: Option<(Arc<Log>, Instant)>,
-    read: Option<SharedRead<Log, LogProblem>>,
+    log: Option<(Arc<ReleaseLog>, Instant)>,
+    read: Option<SharedRead<ReleaseLog, ReleaseLogProblem>>,
     /// When its registry was last down, if it has not answered since.
     outage: Option<Instant>,
 }
@@ -56,7 +56,7 @@ impl LogCache {
         registry: Registry,
         anchor: &ReleaseLogRule,
         limits: Limits,
-    ) -> Result<Arc<Log>, LogProblem> {
+    ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
         let cached = lock(&self.0).entry(anchor.key().to_verifier_key()).or_default().clone();
         let (old, read) = {
             let mut cached_now = lock(&cached);
@@ -77,15 +77,17 @@ impl LogCache {
             Some(Err(unread)) => unread,
             None => {
                 let why = format!("the log `{}` could not be read in time", anchor.key());
-                Arc::new(LogProblem::Unavailable(
+                Arc::new(ReleaseLogProblem::Unavailable(
                     Error::outage(why).hint("the next request may find it read"),
                 ))
             }
         };
         match (&*unread, old) {
-            (LogProblem::Unavailable(error), Some(log)) if error.is_outage() => Ok(log),
-            (LogProblem::Unavailable(error), _) => Err(LogProblem::Unavailable(error.repeated())),
-            (LogProblem::Refused(refusal), _) => Err(LogProblem::Refused(refusal.clone())),
+            (ReleaseLogProblem::Unavailable(error), Some(log)) if error.is_outage() => Ok(log),
+            (ReleaseLogProblem::Unavailable(error), _) => {
+                Err(ReleaseLogProblem::Unavailable(error.repeated()))
+            }
+            (ReleaseLogProblem::Refused(refusal), _) => Err(ReleaseLogProblem::Refused(refusal.clone())),
         }
     }
 }
@@ -95,12 +97,12 @@ fn begin(
     registry: Registry,
     anchor: &ReleaseLogRule,
     cached: Arc<Mutex<Cached>>,
-) -> SharedRead<Log, LogProblem> {
+) -> SharedRead<ReleaseLog, ReleaseLogProblem> {
     let anchor = anchor.clone();
     let task = async move {
         let found = read(&registry, &anchor).await.map(Arc::new);
         let mut cached = lock(&cached);
-        let is_outage = matches!(&found, Err(LogProblem::Unavailable(error)) if error.is_outage());
+        let is_outage = matches!(&found, Err(ReleaseLogProblem::Unavailable(error)) if error.is_outage());
         cached.outage = is_outage.then(Instant::now);
         let found = found.map(|log| match &cached.log {
             // A log never becomes shorter: the registry returned an old one.
@@ -112,7 +114,9 @@ fn begin(
         });
         found.map_err(Arc::new)
     };
-    SharedRead::start(task, || LogProblem::Unavailable(Error::undecided("reading the log was interrupted")))
+    SharedRead::start(task, || {
+        ReleaseLogProblem::Unavailable(Error::undecided("reading the log was interrupted"))
+    })
 }
 
 /// Data for the release log check of a request from a cluster.
@@ -126,15 +130,19 @@ pub(super) struct InCluster<'a> {
     pub(super) namespace: &'a str,
     pub(super) until: tokio::time::Instant,
     /// While the registry of the image is down: the log proofs that were kept.
-    pub(super) kept: Option<&'a Vec<Proof>>,
+    pub(super) kept: Option<&'a Vec<InclusionProof>>,
 }
 
 impl ReleaseLogSource for InCluster<'_> {
-    async fn log(&self, anchor: &ReleaseLogRule, lacks_release: bool) -> Result<Arc<Log>, LogProblem> {
+    async fn log(
+        &self,
+        anchor: &ReleaseLogRule,
+        lacks_release: bool,
+    ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
         if self.kept.is_some() {
             let key = anchor.key();
             let why = format!("the registry is down, and no kept proof shows what the log `{key}` has");
-            return Err(LogProblem::Unavailable(
+            return Err(ReleaseLogProblem::Unavailable(
                 Error::outage(why).hint("try again when the registry answers"),
             ));
         }
@@ -149,7 +157,7 @@ impl ReleaseLogSource for InCluster<'_> {
         self.logs.log(registry, anchor, limits).await
     }
 
-    async fn proofs(&self, image: &Reference) -> Result<Vec<Proof>, Error> {
+    async fn proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
         if let Some(kept) = self.kept {
             return Ok(kept.clone());
         }

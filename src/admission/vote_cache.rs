@@ -32,7 +32,7 @@ use crate::ops::log_check::log_proofs;
 use crate::policy::{Candidate, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::Registry;
 use crate::sync::lock;
-use crate::tlog::Proof;
+use crate::tlog::InclusionProof;
 
 /// Refresh a cached approval in the background after this.
 const APPROVAL_REFRESH_AFTER: Duration = Duration::from_secs(300);
@@ -64,7 +64,7 @@ pub(super) struct CachedImage {
     candidate: Candidate,
     evidence: ImageEvidence,
     /// Proofs that the image is in the release logs of the policy.
-    pub(super) proofs: Vec<Proof>,
+    pub(super) proofs: Vec<InclusionProof>,
     bytes: usize,
     /// When it was read from the registry. `None` if it comes from disk.
     read_at: Option<Instant>,

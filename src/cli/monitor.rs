@@ -22,7 +22,7 @@ use crate::attestation::MonitoredLog;
 use crate::error::Error;
 use crate::files;
 use crate::http::service::Service;
-use crate::monitor::{Record, State, gossip};
+use crate::monitor::{MonitorState, SignatureRecord, gossip};
 use crate::oci::Repository;
 use crate::ops::monitor::{Request, run};
 use crate::report::monitor::{self as report, Round};
@@ -154,7 +154,7 @@ impl Arguments {
     }
 
     /// Sends notifications about new findings. After an error, the next run sends them again.
-    async fn tell(&self, service: &Service, state: &mut State, round: &Round) -> Result<(), Error> {
+    async fn tell(&self, service: &Service, state: &mut MonitorState, round: &Round) -> Result<(), Error> {
         let found = round.names();
         state.told.retain(|name| found.contains(name));
         if self.service.notifies() && !found.is_subset(&state.told) {
@@ -164,10 +164,10 @@ impl Arguments {
         Ok(())
     }
 
-    fn records(&self) -> Result<Record, Error> {
-        let mut record = Record::default();
+    fn records(&self) -> Result<SignatureRecord, Error> {
+        let mut record = SignatureRecord::default();
         for path in &members(&self.record) {
-            record.add(&text(path)?).map_err(|why| refused(path, &why))?;
+            record.add_file_text(&text(path)?).map_err(|why| refused(path, &why))?;
         }
         Ok(record)
     }
@@ -176,7 +176,7 @@ impl Arguments {
     fn checkpoints(&self, logs: &[MonitoredLog<'_>]) -> Result<Vec<String>, Error> {
         let mut all = Vec::new();
         for path in &members(&self.checkpoint) {
-            for given in gossip::checkpoints(&text(path)?).map_err(|why| refused(path, &why))? {
+            for given in gossip::extract_checkpoints(&text(path)?).map_err(|why| refused(path, &why))? {
                 let why: Vec<String> =
                     logs.iter().filter_map(|log| log.verify_checkpoint(&given).err()).collect();
                 if why.len() == logs.len() {
@@ -220,9 +220,9 @@ fn refused(path: &Path, why: &str) -> Error {
 }
 
 /// The saved state, if there is one.
-fn state(path: &Path) -> Result<Option<State>, Error> {
+fn state(path: &Path) -> Result<Option<MonitorState>, Error> {
     match files::read(path) {
-        Ok(bytes) => State::parse(&bytes).map(Some).map_err(|why| {
+        Ok(bytes) => MonitorState::parse(&bytes).map(Some).map_err(|why| {
             refused(path, &why).hint("if the file is damaged, remove it and start again with `--first`")
         }),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

@@ -11,10 +11,12 @@ use super::expected::expected;
 use super::gather::{Gathered, resolve};
 #[cfg(feature = "anchor-evm")]
 use super::log_check::check_contracts;
-use super::log_check::{LogProblem, Logs, Online, check_logs, names, read, read_proof};
+use super::log_check::{
+    Logs, Online, ReleaseLogProblem, check_logs, collect_repository_names, read, read_proof,
+};
 use super::log_writer::{LogWriteError, WitnessConflict, Writer, index_of};
-use crate::anchor::log::{Held, Log, proven, seen};
-use crate::anchor::{Names, Release};
+use crate::anchor::log::{ReleaseLog, ReleaseLogEntry, verify_checkpoint_time, verify_release_proof};
+use crate::anchor::{ReleaseRecord, RepositoryNameHashes};
 use crate::attestation::NamedTrusts;
 use crate::clock;
 use crate::error::{Error, Kind};
@@ -26,7 +28,7 @@ use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::report::anchor::{Action, Anchored, Report, Shown};
 use crate::sigstore::signer::KeyPair;
-use crate::tlog::Proof;
+use crate::tlog::InclusionProof;
 
 /// After a witness conflict, the run gives up if the log has not grown for this long.
 const GIVE_UP_WITHOUT_PROGRESS: Duration = Duration::from_secs(20);
@@ -39,7 +41,7 @@ pub struct Anchoring {
 
 /// A release log after a run.
 struct Written {
-    log: Log,
+    log: ReleaseLog,
     /// The index of the release, if one was given.
     index: Option<u64>,
     action: Action,
@@ -62,7 +64,7 @@ impl Anchoring {
         &self,
         registry: &Registry,
         anchor: &ReleaseLogRule,
-        release: Option<&Release>,
+        release: Option<&ReleaseRecord>,
         agree: AgreementLevel,
     ) -> Result<Written, Error> {
         let mut conflict = None;
@@ -76,7 +78,7 @@ impl Anchoring {
         &self,
         registry: &Registry,
         anchor: &ReleaseLogRule,
-        release: Option<&Release>,
+        release: Option<&ReleaseRecord>,
         agree: AgreementLevel,
         conflict: &mut Option<Error>,
     ) -> Result<Written, Error> {
@@ -163,7 +165,7 @@ impl Anchoring {
         subject: &Descriptor,
     ) -> Result<Vec<Anchored>, Error> {
         let repository = &verdict.repository;
-        let release = Release::of(verdict).ok_or_else(|| {
+        let release = ReleaseRecord::from_verdict(verdict).ok_or_else(|| {
             Error::request("this release cannot be added to a log: too few votes state the build result")
                 .hint("let as many builders as the quorum requires attest with `quorate attest`")
         })?;
@@ -178,10 +180,13 @@ impl Anchoring {
         for anchor in anchors {
             let done = self.add(registry, anchor, Some(&release), policy.agreement(repository)).await?;
             let Written { log, index: Some(index), action, notes } = done else { continue };
-            let proof = log.proof(index);
+            let proof = log.inclusion_proof(index);
             let held = proof.as_ref().and_then(|proof| {
-                let (log, seen) = (anchor.key().name().to_owned(), seen(proof.note(), anchor).ok()?);
-                Some(Held { log, index, size: proof.note().size(), seen })
+                let (log, seen) = (
+                    anchor.key().name().to_owned(),
+                    verify_checkpoint_time(proof.signed_checkpoint(), anchor).ok()?,
+                );
+                Some(ReleaseLogEntry { log, index, size: proof.signed_checkpoint().tree_size(), seen })
             });
             let held = held.ok_or_else(|| {
                 Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
@@ -239,7 +244,7 @@ pub(super) async fn ensure_logged(
                 if let Some(held) = there.iter().find(|held| held.log == log).cloned() {
                     return Anchored { held, action: Action::Already, proof: None, notes: Vec::new() };
                 }
-                let held = Held { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
+                let held = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
                 Anchored { held, action: Action::Planned, proof: None, notes: Vec::new() }
             };
             return Ok(anchors.iter().map(planned).collect());
@@ -274,21 +279,23 @@ fn unavailable_error(log: &str) -> Error {
 }
 
 /// The current log, or an empty one if the registry has none.
-async fn current_log(registry: &Registry, anchor: &ReleaseLogRule) -> Result<Log, Error> {
+async fn current_log(registry: &Registry, anchor: &ReleaseLogRule) -> Result<ReleaseLog, Error> {
     match read(registry, anchor).await {
         Ok(log) => Ok(log),
-        Err(LogProblem::Refused(refusal)) if refusal.reason == Reason::AnchorMissing => Ok(Log::default()),
-        Err(LogProblem::Refused(refusal)) => {
+        Err(ReleaseLogProblem::Refused(refusal)) if refusal.reason == Reason::AnchorMissing => {
+            Ok(ReleaseLog::default())
+        }
+        Err(ReleaseLogProblem::Refused(refusal)) => {
             Err(Error::undecided(format!("{} ({})", refusal.detail, refusal.reason))
                 .hint("the log was tampered with, or is signed with another key than the policy names"))
         }
-        Err(LogProblem::Unavailable(error)) => Err(error),
+        Err(ReleaseLogProblem::Unavailable(error)) => Err(error),
     }
 }
 
 /// Whether witnesses signed the log within half of `max_age`.
-fn is_fresh(log: &Log, anchor: &ReleaseLogRule) -> bool {
-    let seen = log.last().and_then(|note| seen(note, anchor).ok());
+fn is_fresh(log: &ReleaseLog, anchor: &ReleaseLogRule) -> bool {
+    let seen = log.latest_checkpoint().and_then(|note| verify_checkpoint_time(note, anchor).ok());
     seen.is_some_and(|seen| clock::now().duration_since(seen) < anchor.max_age / 2)
 }
 
@@ -302,25 +309,26 @@ async fn attach(
     let repository = &verdict.repository;
     let before = registry.proofs(repository, subject.digest).await?;
     let before = before.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
-    let before: Vec<(Option<Proof>, Descriptor)> = before
+    let before: Vec<(Option<InclusionProof>, Descriptor)> = before
         .into_iter()
         .flatten()
         .map(|layer| {
             (layer.data.as_deref().filter(|_| layer.media_type == LOG_PROOF).and_then(read_proof), layer)
         })
         .collect();
-    let (names, anchors) = (names(policy, verdict), policy.release_logs_for(repository));
+    let (names, anchors) = (collect_repository_names(policy, verdict), policy.release_logs_for(repository));
     let is_there = |new: &Anchored| {
         let anchor = anchors.iter().find(|anchor| anchor.key().name() == new.held.log);
         let proofs = before.iter().filter_map(|(proof, _)| proof.as_ref());
-        let holds =
-            |anchor| proofs.clone().any(|proof| proven(proof, subject.digest, &names, anchor).is_ok());
+        let holds = |anchor| {
+            proofs.clone().any(|proof| verify_release_proof(proof, subject.digest, &names, anchor).is_ok())
+        };
         new.action == Action::Already && anchor.is_some_and(|anchor| holds(anchor))
     };
     if added.iter().all(is_there) {
         return Ok(());
     }
-    let is_new = |proof: &Proof| added.iter().any(|new| new.held.log == proof.checkpoint().origin());
+    let is_new = |proof: &InclusionProof| added.iter().any(|new| new.held.log == proof.checkpoint().origin());
     let others =
         before.iter().filter(|(proof, layer)| layer.data.is_some() && !proof.as_ref().is_some_and(is_new));
     let others = others.map(|(_, layer)| layer.clone());
@@ -389,8 +397,8 @@ pub async fn status(registry: &Registry, policy: &Policy) -> Result<Report, Erro
     for anchor in policy.release_logs() {
         match read(registry, anchor).await {
             Ok(log) => logs.push(shown(policy, anchor, &log)),
-            Err(LogProblem::Unavailable(error)) => return Err(error),
-            Err(LogProblem::Refused(refusal)) => {
+            Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
+            Err(ReleaseLogProblem::Refused(refusal)) => {
                 return Err(Error::new(Kind::No, format!("{} ({})", refusal.detail, refusal.reason)).hint(
                     match refusal.reason {
                         Reason::AnchorMissing => {
@@ -417,13 +425,13 @@ pub async fn proofs(registry: &Registry, policy: &Policy, image: &Reference) -> 
     for anchor in policy.release_logs_for(&image.repository) {
         let log = match read(registry, anchor).await {
             Ok(log) => log,
-            Err(LogProblem::Unavailable(error)) => return Err(error),
-            Err(LogProblem::Refused(refusal)) => {
+            Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
+            Err(ReleaseLogProblem::Refused(refusal)) => {
                 return Err(Error::no(format!("{} ({})", refusal.detail, refusal.reason)));
             }
         };
-        let index = log.place(digest, &names);
-        let proof = index.and_then(|index| log.proof(index as u64)).ok_or_else(|| {
+        let index = log.find_index(digest, &names);
+        let proof = index.and_then(|index| log.inclusion_proof(index as u64)).ok_or_else(|| {
             Error::no(format!(
                 "the log `{}` does not have `{}` ({})",
                 anchor.key(),
@@ -432,11 +440,11 @@ pub async fn proofs(registry: &Registry, policy: &Policy, image: &Reference) -> 
             ))
             .hint("`quorate anchor submit` adds it, if it is approved")
         })?;
-        let seen = seen(proof.note(), anchor).map_err(|why| {
+        let seen = verify_checkpoint_time(proof.signed_checkpoint(), anchor).map_err(|why| {
             Error::no(format!("the log `{}`: {why} ({})", anchor.key(), Reason::AnchorInvalid))
         })?;
-        let (index, size) = (proof.index(), proof.note().size());
-        let held = Held { log: anchor.key().name().to_owned(), index, size, seen };
+        let (index, size) = (proof.index(), proof.signed_checkpoint().tree_size());
+        let held = ReleaseLogEntry { log: anchor.key().name().to_owned(), index, size, seen };
         anchored.push(Anchored {
             held,
             action: Action::Already,
@@ -447,28 +455,29 @@ pub async fn proofs(registry: &Registry, policy: &Policy, image: &Reference) -> 
     Ok(Report { anchored, ..Report::default() })
 }
 
-fn shown(policy: &Policy, anchor: &ReleaseLogRule, log: &Log) -> Shown {
+fn shown(policy: &Policy, anchor: &ReleaseLogRule, log: &ReleaseLog) -> Shown {
     let known = policy.image_rules().iter().flat_map(|rule| {
         let own = rule.repository().parse::<Repository>().ok();
         rule.accepted_names().iter().cloned().chain(own).collect::<Vec<_>>()
     });
-    let known: Vec<(Names, Repository)> = known.map(|name| ([&name].into_iter().collect(), name)).collect();
-    let repository = |release: &Release| {
-        known.iter().find(|(names, _)| release.is_of(names)).map(|(_, name)| name.clone())
+    let known: Vec<(RepositoryNameHashes, Repository)> =
+        known.map(|name| ([&name].into_iter().collect(), name)).collect();
+    let repository = |release: &ReleaseRecord| {
+        known.iter().find(|(names, _)| release.has_name_in(names)).map(|(_, name)| name.clone())
     };
-    let head = log.last();
+    let head = log.latest_checkpoint();
     let witnesses = anchor.log.witnesses().iter().map(|known| {
         let at = head.and_then(|head| known.witness.cosigned_at(head.checkpoint()));
         (known.witness.to_string(), at)
     });
-    let seen = head.and_then(|head| seen(head, anchor).ok());
+    let seen = head.and_then(|head| verify_checkpoint_time(head, anchor).ok());
     Shown {
         log: anchor.key().name().to_owned(),
         place: anchor.reference().clone(),
         seen,
         is_stale: seen.is_none_or(|seen| clock::now().duration_since(seen) > anchor.max_age),
         witnesses: witnesses.collect(),
-        settled: log.settled(anchor, clock::now()).len(),
+        settled: log.releases_past_grace_period(anchor, clock::now()).len(),
         releases: log.releases().iter().map(|release| (release.clone(), repository(release))).collect(),
     }
 }

@@ -7,7 +7,7 @@ use sigstore_crypto::KeyAlgorithm;
 
 use super::gather::{PREDICATE_TYPES, resolve};
 use super::sign::{BundleTarget, Signing, attach, legacy};
-use crate::anchor::release::part_of;
+use crate::anchor::release::hash_image_leaf;
 use crate::anchor::vote;
 use crate::attestation::bundle::Bundle;
 use crate::attestation::envelope::pre_auth_encoding;
@@ -166,9 +166,9 @@ async fn sign_and_store_vote(
     prepared: &Ready,
 ) -> Result<Report, Error> {
     let mut statement = prepared.statement.clone();
-    if let (Some(_), Some(part)) = (&statement.build.remarks.vote, part_of(&statement)) {
-        let signature = signing.signing_key(None).await?.sign(&vote::message(&part)).await?;
-        statement.build.remarks.vote = vote::written(&signature);
+    if let (Some(_), Some(part)) = (&statement.build.remarks.vote, hash_image_leaf(&statement)) {
+        let signature = signing.signing_key(None).await?.sign(&vote::contract_vote_message(&part)).await?;
+        statement.build.remarks.vote = vote::encode_contract_signature(&signature);
     }
     let (pending, earlier_run) = unattached(request, may_sign, prepared, signing.services.logs.len());
     let payload = match &earlier_run {
@@ -251,7 +251,8 @@ async fn prepare(
         build: build.clone(),
     };
     // A placeholder: the signature is added when the statement is signed.
-    statement.build.remarks.vote = part_of(&statement).filter(|_| request.votes).map(|_| String::new());
+    statement.build.remarks.vote =
+        hash_image_leaf(&statement).filter(|_| request.votes).map(|_| String::new());
     Ok(Preparation::Ready(Ready { statement, subject, found: found? }))
 }
 

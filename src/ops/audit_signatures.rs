@@ -12,7 +12,7 @@ use crate::attestation::{Bundle, Provenance, RawBundle};
 use crate::clock;
 use crate::error::Error;
 use crate::limits::MAX_CHILDREN;
-use crate::monitor::{Open, Signed};
+use crate::monitor::{OpenSignature, SignedDigest};
 use crate::oci::{Digest, ImageIndex, Repository, Tag, Target, media_type};
 use crate::policy::consent::{AnyStatement, is_confirmed_by_other_operator};
 use crate::policy::{ImageEvidence, Policy};
@@ -29,8 +29,8 @@ const MAX_ERRORS: usize = 20;
 pub(super) async fn remove_corroborated(
     context: &Context<'_>,
     repositories: &[Repository],
-    open: &mut Vec<Open>,
-    due: &dyn Fn(&Open) -> bool,
+    open: &mut Vec<OpenSignature>,
+    due: &dyn Fn(&OpenSignature) -> bool,
 ) -> Vec<Error> {
     let mut errors = Vec::new();
     let known: BTreeSet<_> = open.iter().filter_map(|open| open.image.clone()).collect();
@@ -46,7 +46,7 @@ pub(super) async fn remove_corroborated(
             }
         }
     }
-    let is_missing = |open: &[Open]| open.iter().any(|open| open.image.is_none() && due(open));
+    let is_missing = |open: &[OpenSignature]| open.iter().any(|open| open.image.is_none() && due(open));
     if !is_missing(open) {
         return errors;
     }
@@ -88,8 +88,8 @@ async fn search_repository(
     context: &Context<'_>,
     place: &Repository,
     unlisted: bool,
-    open: &mut Vec<Open>,
-    is_missing: &dyn Fn(&[Open]) -> bool,
+    open: &mut Vec<OpenSignature>,
+    is_missing: &dyn Fn(&[OpenSignature]) -> bool,
     unread: &mut Vec<Error>,
 ) -> Result<(), Error> {
     context.registry.announce(place, Access::Pull)?;
@@ -166,7 +166,7 @@ async fn attached_bundles(
 
 /// Removes the corroborated signatures in these bundles, and notes the image of the others.
 fn match_bundles(
-    open: &mut Vec<Open>,
+    open: &mut Vec<OpenSignature>,
     context: &Context<'_>,
     place: &Repository,
     image: Digest,
@@ -177,8 +177,8 @@ fn match_bundles(
         let Ok(sealed) = RawBundle::parse(bytes) else { continue };
         let payload = sealed.payload();
         let names = [
-            Signed::Message(Digest::of(&pre_auth_encoding(payload))),
-            Signed::Statement(Digest::of(payload)),
+            SignedDigest::Message(Digest::of(&pre_auth_encoding(payload))),
+            SignedDigest::Statement(Digest::of(payload)),
         ];
         let Some(builder) = open.iter().find(|open| names.contains(&open.signed)).map(|open| &open.builder)
         else {

@@ -6,10 +6,10 @@ use super::context::{Context, Judged};
 use super::expected::expected;
 use super::gather::{Gathered, Proof, resolve};
 use super::log_check::ContractAnswer;
-use crate::anchor::check::{LogProblem, names};
-use crate::anchor::contract::{self, Creation, Proven};
-use crate::anchor::release::part_of;
-use crate::anchor::{Names, Release, vote};
+use crate::anchor::check::{ReleaseLogProblem, collect_repository_names};
+use crate::anchor::contract::{self, ContractCreation, ProvenContractState};
+use crate::anchor::release::hash_image_leaf;
+use crate::anchor::{ReleaseRecord, RepositoryNameHashes, vote};
 use crate::attestation::{NamedTrusts, PublicKey, Signer};
 use crate::error::Error;
 use crate::ethereum::{Settled, operators, shown};
@@ -34,32 +34,33 @@ pub(crate) async fn has(
     verdict: &Verdict,
 ) -> Result<ContractAnswer, Error> {
     let service = Service::with_client(registry.http());
-    let own: Vec<Digest> = Release::of(verdict).iter().map(Release::root).collect();
+    let own: Vec<Digest> =
+        ReleaseRecord::from_verdict(verdict).iter().map(ReleaseRecord::merkle_root).collect();
     // A yes is certain when as many endpoints as `agree` answer. Before a no, all endpoints are asked.
     if contract.agree < contract.rpc.len()
         && let Ok(settled) = Settled::now(&service, contract, true).await
         && settled.young().is_ok()
-        && let Ok(Proven::Stored) = settled.proven(&own).await
+        && let Ok(ProvenContractState::Stored) = settled.proven(&own).await
     {
         return Ok(ContractAnswer::Counted);
     }
     let settled = match Settled::now(&service, contract, false).await {
         Ok(settled) => settled,
-        Err(error) => return Ok(ContractAnswer::Unusable(LogProblem::Unavailable(error))),
+        Err(error) => return Ok(ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error))),
     };
     if let Err(error) = settled.young() {
-        return Ok(ContractAnswer::Unusable(LogProblem::Unavailable(error)));
+        return Ok(ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error)));
     }
     match settled.proven(&own).await {
-        Ok(Proven::Nothing) => {}
+        Ok(ProvenContractState::Nothing) => {}
         answered => return Ok(is_stored(contract, &settled, answered)),
     }
     // The contract may have counted the same builds for another commit, or in another repository.
-    let names = names(policy, verdict);
+    let names = collect_repository_names(policy, verdict);
     let attached = registry.proofs(&verdict.repository, verdict.digest).await?.unwrap_or_default();
     let matching = records(attached).into_iter().filter(|release| is_record_of(release, &names, verdict));
     let roots: BTreeSet<Digest> =
-        matching.map(|release| release.root()).filter(|root| !own.contains(root)).collect();
+        matching.map(|release| release.merkle_root()).filter(|root| !own.contains(root)).collect();
     let roots: Vec<Digest> = roots.into_iter().take(MAX_RECORDS).collect();
     if roots.is_empty() {
         return Ok(ContractAnswer::NotCounted);
@@ -70,33 +71,34 @@ pub(crate) async fn has(
 fn is_stored(
     contract: &ContractRule,
     settled: &Settled<'_>,
-    answered: Result<Proven, Error>,
+    answered: Result<ProvenContractState, Error>,
 ) -> ContractAnswer {
     let address = shown(&contract.address);
-    let refused = |reason, detail| ContractAnswer::Unusable(LogProblem::Refused(Refusal { reason, detail }));
+    let refused =
+        |reason, detail| ContractAnswer::Unusable(ReleaseLogProblem::Refused(Refusal { reason, detail }));
     match answered {
-        Ok(Proven::Stored) => ContractAnswer::Counted,
-        Ok(Proven::Nothing) => ContractAnswer::NotCounted,
-        Ok(Proven::Absent) => {
+        Ok(ProvenContractState::Stored) => ContractAnswer::Counted,
+        Ok(ProvenContractState::Nothing) => ContractAnswer::NotCounted,
+        Ok(ProvenContractState::Absent) => {
             let at = settled.number();
             refused(Reason::AnchorMissing, format!("there is no contract at {address}, as of the block {at}"))
         }
-        Ok(Proven::Other(code)) => {
+        Ok(ProvenContractState::Other(code)) => {
             let why = format!(
                 "another contract is at {address}, or one with another quorum than {}: its code has the hash {code}",
                 contract.quorum
             );
             refused(Reason::AnchorInvalid, why)
         }
-        Err(error) => ContractAnswer::Unusable(LogProblem::Unavailable(error)),
+        Err(error) => ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error)),
     }
 }
 
 /// Whether a record is of the judged release, with all its platforms.
-fn is_record_of(release: &Release, names: &Names, verdict: &Verdict) -> bool {
+fn is_record_of(release: &ReleaseRecord, names: &RepositoryNameHashes, verdict: &Verdict) -> bool {
     let mut rows = verdict.platforms.iter().filter_map(|row| Some((row.system, row.digest?)));
-    release.index() == verdict.digest
-        && release.is_of(names)
+    release.index_digest() == verdict.digest
+        && release.has_name_in(names)
         && rows.all(|(system, digest)| {
             system
                 .and_then(|system| release.images().get(system.as_str()))
@@ -105,15 +107,15 @@ fn is_record_of(release: &Release, names: &Names, verdict: &Verdict) -> bool {
 }
 
 /// The release records that are attached to an image, with or without a log proof.
-fn records(manifest: Vec<u8>) -> Vec<Release> {
+fn records(manifest: Vec<u8>) -> Vec<ReleaseRecord> {
     let layers = Manifest::parse(manifest).map(|manifest| manifest.layers).unwrap_or_default();
     let record = |layer: Descriptor| {
         let bytes = layer.data?;
         match layer.media_type.as_str() {
-            LOG_RECORD => Release::parse(&bytes).ok(),
+            LOG_RECORD => ReleaseRecord::parse(&bytes).ok(),
             LOG_PROOF => {
-                let proof: tlog::Proof = std::str::from_utf8(&bytes).ok()?.parse().ok()?;
-                Release::parse(proof.entry()).ok()
+                let proof: tlog::InclusionProof = std::str::from_utf8(&bytes).ok()?.parse().ok()?;
+                ReleaseRecord::parse(proof.entry()).ok()
             }
             _ => None,
         }
@@ -153,11 +155,11 @@ pub async fn calls(
     if verdict.approval().is_none() {
         return Ok((verdict, Vec::new()));
     }
-    let release = Release::of(&verdict).ok_or_else(|| {
+    let release = ReleaseRecord::from_verdict(&verdict).ok_or_else(|| {
         Error::request("this release has no record: too few votes state the build result")
             .hint("let as many builders as the quorum requires attest with `quorate attest`")
     })?;
-    let (head, hashes) = release.parts();
+    let (head, hashes) = release.first_leaf_and_image_hashes();
     let votes = votes(policy, &verdict, &gathered);
     let keys: BTreeSet<Vec<u8>> = votes.values().flatten().map(|vote| key_of(vote).to_vec()).collect();
     let keys: Vec<Vec<u8>> = keys.into_iter().collect();
@@ -183,7 +185,11 @@ pub async fn calls(
             }
             parts.push((*hash, of.into_values().take(contract.quorum).cloned().collect()));
         }
-        calls.push(Call { to: contract.address, chain: contract.chain, data: contract::call(&head, &parts) });
+        calls.push(Call {
+            to: contract.address,
+            chain: contract.chain,
+            data: contract::encode_release_call(&head, &parts),
+        });
     }
     attach(registry, repository, &subject, vec![release]).await?;
     Ok((verdict, calls))
@@ -208,7 +214,7 @@ async fn attach(
     registry: &Registry,
     repository: &Repository,
     subject: &Descriptor,
-    mut releases: Vec<Release>,
+    mut releases: Vec<ReleaseRecord>,
 ) -> Result<(), Error> {
     let before = registry.proofs(repository, subject.digest).await?;
     let known = before.clone().map(records).unwrap_or_default();
@@ -218,7 +224,7 @@ async fn attach(
     }
     let others = before.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
     let new = releases.iter().map(|release| {
-        let record = release.record();
+        let record = release.to_bytes();
         Descriptor { data: Some(record.clone()), ..Descriptor::of(LOG_RECORD, &record) }
     });
     let layers = others.unwrap_or_default().into_iter().filter(|layer| layer.data.is_some()).chain(new);
@@ -243,10 +249,10 @@ fn votes(policy: &Policy, verdict: &Verdict, gathered: &Gathered) -> BTreeMap<Di
     for proven in &gathered.proven {
         let Proof::Statement(attestation) = &proven.attestation else { continue };
         let (statement, signer) = (attestation.statement(), attestation.signer());
-        let (Signer::Key(key), Some(part)) = (signer, part_of(statement)) else { continue };
+        let (Signer::Key(key), Some(part)) = (signer, hash_image_leaf(statement)) else { continue };
         let builder = policy.find_builder(signer).filter(|builder| counted.contains(&builder.name.as_str()));
         let written = statement.build.remarks.vote.as_deref();
-        let vote = builder.and(written).and_then(|written| vote::read(written, key, &part));
+        let vote = builder.and(written).and_then(|written| vote::verify_contract_vote(written, key, &part));
         votes.entry(part).or_default().extend(vote);
     }
     votes
@@ -256,7 +262,7 @@ fn votes(policy: &Policy, verdict: &Verdict, gathered: &Gathered) -> BTreeMap<Di
 ///
 /// # Errors
 /// If fewer operators have such keys than the quorum needs.
-pub fn creation(policy: &Policy, quorum: usize) -> Result<(Creation, Vec<String>), Error> {
+pub fn creation(policy: &Policy, quorum: usize) -> Result<(ContractCreation, Vec<String>), Error> {
     let (mut keys, mut without): (Vec<(&str, &PublicKey)>, Vec<String>) = Default::default();
     for builder in policy.builders() {
         let own = builder.unrevoked_keys().filter(|key| key.p256_coordinates().is_some());
@@ -276,8 +282,8 @@ pub fn creation(policy: &Policy, quorum: usize) -> Result<(Creation, Vec<String>
         ))
         .hint("a contract counts votes that are signed with long-lived keys, not with certificates"));
     }
-    let data = contract::creation(quorum, &keys).ok_or_else(|| {
+    let data = contract::encode_creation_code(quorum, &keys).ok_or_else(|| {
         Error::undecided("the built-in code of the contract is invalid; please report this bug")
     })?;
-    Ok((contract::made(&data), without))
+    Ok((contract::plan_contract_creation(&data), without))
 }

@@ -8,9 +8,9 @@ pub(crate) use quorate_core::offline::{LogCheck, log_proofs, read_proof};
 use tokio::sync::OnceCell;
 
 use super::context::Context;
-pub(crate) use crate::anchor::check::{LogProblem, names};
-use crate::anchor::check::{LogQuery, MAX_NEWER_RELEASES_JUDGED, TagToConfirm, passes_unread};
-use crate::anchor::log::{Held, Log, LogError};
+use crate::anchor::check::{MAX_NEWER_RELEASES_JUDGED, ReleaseLogQuery, TagToConfirm, can_pass_without_log};
+pub(crate) use crate::anchor::check::{ReleaseLogProblem, collect_repository_names};
+use crate::anchor::log::{ReleaseLog, ReleaseLogEntry, ReleaseLogError};
 use crate::clock;
 use crate::error::Error;
 use crate::oci::media_type::LOG_PROOF;
@@ -20,7 +20,7 @@ use crate::policy::ContractRule;
 use crate::policy::{Policy, Refusal, ReleaseExpectations, ReleaseLogRule, Verdict};
 use crate::reason::Reason;
 use crate::registry::Registry;
-use crate::tlog::Proof;
+use crate::tlog::InclusionProof;
 
 const MAX_LAYER_BYTES: u64 = 4 << 20;
 
@@ -30,7 +30,7 @@ pub(crate) enum ContractAnswer {
     Counted,
     NotCounted,
     /// The contract cannot be reached, or is not the contract of the policy.
-    Unusable(LogProblem),
+    Unusable(ReleaseLogProblem),
 }
 
 /// Data for the release log check: online, or from the webhook's cache.
@@ -41,9 +41,9 @@ pub(crate) trait ReleaseLogSource: Sync {
         &self,
         anchor: &ReleaseLogRule,
         lacks_release: bool,
-    ) -> impl Future<Output = Result<Arc<Log>, LogProblem>> + Send;
+    ) -> impl Future<Output = Result<Arc<ReleaseLog>, ReleaseLogProblem>> + Send;
     /// The log proofs that are attached to an image.
-    fn proofs(&self, image: &Reference) -> impl Future<Output = Result<Vec<Proof>, Error>> + Send;
+    fn proofs(&self, image: &Reference) -> impl Future<Output = Result<Vec<InclusionProof>, Error>> + Send;
     /// Judges an image as the release that `tag` is to leave. `None` if the registry does not have the image.
     fn verdict_on_leaving(
         &self,
@@ -80,8 +80,8 @@ pub(crate) async fn check_logs(
         match check_log(source, policy, anchor, tag, &verdict).await {
             Ok(Some(entry)) => held.push(entry),
             Ok(None) => unavailable.push(anchor.key().name().to_owned()),
-            Err(LogProblem::Refused(refusal)) => verdict = verdict.with_refusal(refusal),
-            Err(LogProblem::Unavailable(error)) => return Err(error),
+            Err(ReleaseLogProblem::Refused(refusal)) => verdict = verdict.with_refusal(refusal),
+            Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
         }
     }
     #[cfg(feature = "anchor-evm")]
@@ -115,9 +115,11 @@ pub(crate) async fn check_contracts(
                 let detail = format!("the contract {address} has not counted the votes of this release");
                 verdict = verdict.with_refusal(Refusal { reason: Reason::AnchorMissing, detail });
             }
-            ContractAnswer::Unusable(LogProblem::Refused(refusal)) => verdict = verdict.with_refusal(refusal),
-            ContractAnswer::Unusable(LogProblem::Unavailable(error)) => {
-                if !passes_unread(contract.may_be_missed, &error) {
+            ContractAnswer::Unusable(ReleaseLogProblem::Refused(refusal)) => {
+                verdict = verdict.with_refusal(refusal)
+            }
+            ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error)) => {
+                if !can_pass_without_log(contract.may_be_missed, &error) {
                     return Err(error);
                 }
                 unavailable.push(address);
@@ -134,8 +136,8 @@ async fn check_log(
     anchor: &ReleaseLogRule,
     tag: Option<&Tag>,
     verdict: &Verdict,
-) -> Result<Option<Held>, LogProblem> {
-    let query = &LogQuery::new(policy, anchor, verdict);
+) -> Result<Option<ReleaseLogEntry>, ReleaseLogProblem> {
+    let query = &ReleaseLogQuery::new(policy, anchor, verdict);
     let image = &verdict.repository.at_digest(verdict.digest);
     let tag = tag.and_then(|tag| query.tag_to_confirm(tag));
     let mut log = match source.log(anchor, false).await {
@@ -145,7 +147,9 @@ async fn check_log(
                 if tag.is_none() { source.proofs(image).await.unwrap_or_default() } else { Vec::new() };
             return match (query.find_in_proofs(&proofs), problem) {
                 (Some(entry), _) => Ok(Some(entry)),
-                (None, LogProblem::Unavailable(error)) if passes_unread(anchor.may_be_missed, &error) => {
+                (None, ReleaseLogProblem::Unavailable(error))
+                    if can_pass_without_log(anchor.may_be_missed, &error) =>
+                {
                     Ok(None)
                 }
                 (None, problem) => Err(problem),
@@ -165,16 +169,16 @@ async fn check_log(
         log = newer_copy;
         entry = entry.map_or_else(|| query.find_in_log(&log), |entry| Ok(Some(entry)))?;
     }
-    let entry = entry.ok_or_else(|| query.missing_in(&log))?;
+    let entry = entry.ok_or_else(|| query.refusal_for_missing_entry(&log))?;
     query.check_contradictions(&log, &entry)?;
     match tag {
         None => {}
         Some(TagToConfirm::OtherVersion(tag)) => {
-            query.check_age(&log, tag, clock::now())?;
+            query.check_checkpoint_age(&log, tag, clock::now())?;
             query.check_version_tag(&log, tag)?;
         }
         Some(TagToConfirm::Mutable(tag)) => {
-            query.check_age(&log, tag, clock::now())?;
+            query.check_checkpoint_age(&log, tag, clock::now())?;
             check_newest(source, query, &log, tag, verdict).await?;
         }
     }
@@ -184,13 +188,13 @@ async fn check_log(
 /// Refuses a tag if it should have moved to a newer release in the log.
 async fn check_newest(
     source: &impl ReleaseLogSource,
-    query: &LogQuery<'_>,
-    log: &Log,
+    query: &ReleaseLogQuery<'_>,
+    log: &ReleaseLog,
     tag: &Tag,
     verdict: &Verdict,
-) -> Result<(), LogProblem> {
+) -> Result<(), ReleaseLogProblem> {
     let (repository, now) = (&verdict.repository, clock::now());
-    if query.newer_entries(log, tag, verdict, now).is_empty() {
+    if query.find_newer_entries(log, tag, verdict, now).is_empty() {
         return Ok(());
     }
     // A verdict on one platform does not tell how new the whole release is.
@@ -199,22 +203,23 @@ async fn check_newest(
             Error::undecided(format!("the image that `{tag}` named was deleted during the check"))
                 .hint("run the same command again")
         })?;
-    let entries = query.newer_entries(log, tag, &current, now);
+    let entries = query.find_newer_entries(log, tag, &current, now);
     for entry in entries.iter().take(MAX_NEWER_RELEASES_JUDGED) {
-        let newer = source.verdict_on_leaving(&repository.at_digest(entry.release.index()), tag).await?;
+        let newer =
+            source.verdict_on_leaving(&repository.at_digest(entry.release.index_digest()), tag).await?;
         if let Some(refusal) = query.refuse_if_outdated(tag, entry, &current, newer.as_ref())? {
             return Err(refusal.into());
         }
     }
     if entries.len() > MAX_NEWER_RELEASES_JUDGED {
-        return Err(query.too_many_newer(tag, entries.len()).into());
+        return Err(query.too_many_newer_error(tag, entries.len()).into());
     }
     Ok(())
 }
 
 /// The release logs of a run, each read once.
 #[derive(Default)]
-pub(crate) struct Logs(Mutex<HashMap<String, Arc<OnceCell<Arc<Log>>>>>);
+pub(crate) struct Logs(Mutex<HashMap<String, Arc<OnceCell<Arc<ReleaseLog>>>>>);
 
 /// Reads release logs and proofs from registries.
 pub(crate) struct Online<'a> {
@@ -229,12 +234,12 @@ impl Online<'_> {
         &self,
         policy: &Policy,
         verdict: &Verdict,
-    ) -> Result<Vec<Proof>, Error> {
+    ) -> Result<Vec<InclusionProof>, Error> {
         let mut proofs = Vec::new();
         for anchor in policy.release_logs_for(&verdict.repository) {
             let log = self.log(anchor, false).await.ok();
-            let names = names(policy, verdict);
-            let now = log.and_then(|log| log.proof(log.place(verdict.digest, &names)? as u64));
+            let names = collect_repository_names(policy, verdict);
+            let now = log.and_then(|log| log.inclusion_proof(log.find_index(verdict.digest, &names)? as u64));
             match now {
                 Some(proof) => proofs.push(proof),
                 None => proofs.extend(self.proofs(&verdict.repository.at_digest(verdict.digest)).await?),
@@ -251,7 +256,7 @@ impl Online<'_> {
 }
 
 impl ReleaseLogSource for Online<'_> {
-    async fn log(&self, anchor: &ReleaseLogRule, _: bool) -> Result<Arc<Log>, LogProblem> {
+    async fn log(&self, anchor: &ReleaseLogRule, _: bool) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
         let cell = {
             let mut logs = self.logs.0.lock().unwrap_or_else(PoisonError::into_inner);
             logs.entry(anchor.key().to_verifier_key()).or_default().clone()
@@ -261,12 +266,12 @@ impl ReleaseLogSource for Online<'_> {
         let reading = async {
             let late = || format!("the log `{}` could not be read in time", anchor.key());
             let read = tokio::time::timeout(time, read(&self.context.registry, anchor)).await;
-            read.unwrap_or_else(|_| Err(LogProblem::Unavailable(Error::outage(late())))).map(Arc::new)
+            read.unwrap_or_else(|_| Err(ReleaseLogProblem::Unavailable(Error::outage(late())))).map(Arc::new)
         };
         cell.get_or_try_init(|| reading).await.cloned()
     }
 
-    async fn proofs(&self, image: &Reference) -> Result<Vec<Proof>, Error> {
+    async fn proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
         let crate::oci::Target::Digest(digest) = &image.target else { return Ok(Vec::new()) };
         let found = self.context.registry.proofs(&image.repository, *digest).await?;
         Ok(found.map(proofs_in).unwrap_or_default())
@@ -295,13 +300,16 @@ impl ReleaseLogSource for Online<'_> {
 }
 
 /// The log proofs in a manifest that is attached to an image. Invalid ones are left out.
-pub(crate) fn proofs_in(manifest: Vec<u8>) -> Vec<Proof> {
+pub(crate) fn proofs_in(manifest: Vec<u8>) -> Vec<InclusionProof> {
     let layers = Manifest::parse(manifest).map(|manifest| manifest.layers).unwrap_or_default();
     let proofs = layers.into_iter().filter(|layer| layer.media_type == LOG_PROOF);
     proofs.filter_map(|layer| read_proof(&layer.data?)).collect()
 }
 
-pub(crate) async fn read(registry: &Registry, anchor: &ReleaseLogRule) -> Result<Log, LogProblem> {
+pub(crate) async fn read(
+    registry: &Registry,
+    anchor: &ReleaseLogRule,
+) -> Result<ReleaseLog, ReleaseLogProblem> {
     read_at(registry, anchor, anchor.reference()).await
 }
 
@@ -310,29 +318,29 @@ pub(crate) async fn read_at(
     registry: &Registry,
     anchor: &ReleaseLogRule,
     place: &Reference,
-) -> Result<Log, LogProblem> {
+) -> Result<ReleaseLog, ReleaseLogProblem> {
     let key = anchor.key();
     let unknown = |error: Error| {
         let why = format!("the log `{key}`, which the policy requires, could not be read");
-        LogProblem::Unavailable(Error::undecided(why).because(error))
+        ReleaseLogProblem::Unavailable(Error::undecided(why).because(error))
     };
-    let wrong = |error: LogError| {
+    let wrong = |error: ReleaseLogError| {
         let detail = format!("the log `{key}` at `{place}`: {error}");
-        LogProblem::Refused(Refusal { reason: Reason::AnchorInvalid, detail })
+        ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorInvalid, detail })
     };
     // A log may be as large as all votes on an image, so it gets a memory limit of its own.
     let registry = &registry.share(1);
     let found = registry.kept(place).await.map_err(|error| unknown(error.into()))?;
     let Some(bytes) = found else {
         let detail = format!("there is no log `{key}` at `{place}`");
-        return Err(LogProblem::Refused(Refusal { reason: Reason::AnchorMissing, detail }));
+        return Err(ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorMissing, detail }));
     };
     let manifest = Manifest::parse(bytes).map_err(|error| wrong(error.into()))?;
-    let parts = Log::elsewhere(&manifest).map_err(wrong)?.into_iter().map(async |layer| {
+    let parts = ReleaseLog::layers_to_fetch(&manifest).map_err(wrong)?.into_iter().map(async |layer| {
         let found = registry.blob(&place.repository, layer.digest, Some(layer.size), MAX_LAYER_BYTES).await?;
         Ok::<_, Error>(found.map(|bytes| (layer.digest, bytes)))
     });
     let parts = try_join_all(parts).await.map_err(unknown)?;
     let parts: BTreeMap<Digest, Vec<u8>> = parts.into_iter().flatten().collect();
-    Log::parse(&manifest, &parts, &anchor.log).map_err(wrong)
+    ReleaseLog::parse(&manifest, &parts, &anchor.log).map_err(wrong)
 }

@@ -4,10 +4,10 @@
 use crate::attestation::signer::SanPattern;
 use crate::attestation::{AcceptedSigner, CertificateIdentity, SubjectAlternativeName};
 use crate::error::Error;
-use crate::monitor::entry::{self, By};
-use crate::monitor::state::EntryId;
-use crate::monitor::watch::Found;
-use crate::monitor::{State, Watch};
+use crate::monitor::entry::{self, LogEntrySigner};
+use crate::monitor::state::LogEntryId;
+use crate::monitor::watch::BuilderSignature;
+use crate::monitor::{BuilderWatchList, MonitorState};
 use crate::oci::Digest;
 use crate::policy::Policy;
 use crate::sigstore::reader::{Reader, Shown};
@@ -22,7 +22,7 @@ const MAX_KNOWN_ENTRIES: usize = 150_000;
 /// this many entries older than the last search.
 const INDEX_LAG_ENTRIES: u64 = 100_000;
 /// The ID of no entry. In the state, it shows that there was a search, also if that search found nothing.
-const WAS_SEARCHED: EntryId = [0; 16];
+const WAS_SEARCHED: LogEntryId = [0; 16];
 
 /// The signatures of the builders from the entry `from` on, each with its index in the log. Skips entries that are known
 /// in `state`.
@@ -30,11 +30,11 @@ pub(super) async fn search(
     reader: &Reader,
     shown: &Shown,
     policy: &Policy,
-    watch: &Watch,
+    watch: &BuilderWatchList,
     from: u64,
-    state: &mut State,
-) -> Result<Vec<(u64, Found)>, Error> {
-    let mut new: Vec<(EntryId, String)> = Vec::new();
+    state: &mut MonitorState,
+) -> Result<Vec<(u64, BuilderSignature)>, Error> {
+    let mut new: Vec<(LogEntryId, String)> = Vec::new();
     let mut knows_uris = false;
     for may_sign in policy.builders().iter().flat_map(|builder| &builder.credentials).map(|one| &one.may_sign)
     {
@@ -69,7 +69,9 @@ pub(super) async fn search(
     for part in new.chunks(AT_ONCE) {
         let ids: Vec<String> = part.iter().map(|(_, id)| id.clone()).collect();
         for (index, entry) in reader.named(&ids).await? {
-            found.extend(watch.find(&entry).filter(|_| index >= from).map(|found| (index, found)));
+            found.extend(
+                watch.find_builder_signature(&entry).filter(|_| index >= from).map(|found| (index, found)),
+            );
         }
     }
     state.searched.extend(new.into_iter().map(|(half, _)| half).chain([WAS_SEARCHED]));
@@ -92,7 +94,7 @@ fn exact(pattern: &SanPattern) -> Option<SubjectAlternativeName> {
 }
 
 /// The first half of the hash, which is the last part of an entry ID.
-fn half_of(id: &str) -> Option<EntryId> {
+fn half_of(id: &str) -> Option<LogEntryId> {
     let hash = Digest::from_hex(&id.get(id.len().checked_sub(64)?..)?.to_ascii_lowercase()).ok()?;
     hash.as_bytes().first_chunk().copied()
 }
@@ -103,9 +105,9 @@ async fn indexes_uris(reader: &Reader, shown: &Shown, before: u64) -> Result<boo
     let first = before.saturating_sub(shown.before).saturating_sub(SAMPLE);
     for part in reader.parts(first, first + SAMPLE) {
         for entry in reader.entries(shown, part).await? {
-            let by = entry::read(&entry).map(|(_, by)| by).unwrap_or_default();
+            let by = entry::parse_log_entry(&entry).map(|(_, by)| by).unwrap_or_default();
             for certificate in by {
-                let By::Certificate(certificate) = certificate else { continue };
+                let LogEntrySigner::Certificate(certificate) = certificate else { continue };
                 if let Ok(CertificateIdentity { san: name @ SubjectAlternativeName::Uri(_), .. }) =
                     CertificateIdentity::from_der(&certificate)
                 {

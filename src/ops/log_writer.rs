@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
-use super::log_check::{LogProblem, read, read_at};
-use crate::anchor::Release;
-use crate::anchor::log::{Log, seen};
+use super::log_check::{ReleaseLogProblem, read, read_at};
+use crate::anchor::ReleaseRecord;
+use crate::anchor::log::{ReleaseLog, verify_checkpoint_time};
 use crate::clock;
 use crate::error::Error;
 use crate::http::service::Service;
@@ -24,8 +24,8 @@ use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::sigstore::signer::KeyPair;
 use crate::sigstore::witness::{Answered, ask};
-use crate::tlog::Note;
-use crate::tlog::policy::Known;
+use crate::tlog::SignedCheckpoint;
+use crate::tlog::policy::PolicyWitness;
 
 const WITNESS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Once enough witnesses have signed, the others have this much time.
@@ -85,10 +85,10 @@ impl<'a> Writer<'a> {
     /// Returns the index of the release.
     pub(super) async fn write(
         &mut self,
-        mut log: Log,
-        release: Option<&Release>,
+        mut log: ReleaseLog,
+        release: Option<&ReleaseRecord>,
         agree: AgreementLevel,
-    ) -> Result<(Log, Option<u64>), LogWriteError> {
+    ) -> Result<(ReleaseLog, Option<u64>), LogWriteError> {
         let anchor = self.anchor;
         // Witnesses sign the log before it grows. This shows later how new the next release is.
         if !log.releases().is_empty() {
@@ -104,12 +104,12 @@ impl<'a> Writer<'a> {
             index = Some(add_release(&mut log, release, anchor, agree)?);
             // No content that a witness has signed may be lost, or overwritten by another run.
             let mut next = log.clone();
-            next.seal(self.sign(&log)?, anchor, clock::now());
+            next.add_checkpoint(self.sign(&log)?, anchor, clock::now());
             self.store(anchor.pending_reference(), &next).await?;
             match read_at(self.registry, anchor, anchor.pending_reference()).await {
                 Ok(there) if there.begins_with(&log) => {}
-                Ok(_) | Err(LogProblem::Refused(_)) => return Err(WitnessConflict(None).into()),
-                Err(LogProblem::Unavailable(error)) => return Err(error.into()),
+                Ok(_) | Err(ReleaseLogProblem::Refused(_)) => return Err(WitnessConflict(None).into()),
+                Err(ReleaseLogProblem::Unavailable(error)) => return Err(error.into()),
             }
             self.seal(&mut log).await?;
         }
@@ -124,23 +124,23 @@ impl<'a> Writer<'a> {
     /// The longer log that a witness has seen, signed by enough witnesses. An interrupted run stored its content.
     async fn complete_interrupted_write(
         &mut self,
-        log: &Log,
+        log: &ReleaseLog,
         witnessed_size: Option<u64>,
-        release: Option<&Release>,
+        release: Option<&ReleaseRecord>,
         agreement: AgreementLevel,
-    ) -> Result<Log, LogWriteError> {
+    ) -> Result<ReleaseLog, LogWriteError> {
         let (anchor, size) = (self.anchor, log.releases().len());
         let conflict = Err(LogWriteError::Conflict(WitnessConflict(witnessed_size)));
         let missing = witnessed_size.and_then(|witnessed| usize::try_from(witnessed).ok()?.checked_sub(size));
         let Some(missing) = missing else { return conflict };
         let stored = match read_at(self.registry, anchor, anchor.pending_reference()).await {
             Ok(stored) => stored,
-            Err(LogProblem::Refused(_)) => Log::default(),
-            Err(LogProblem::Unavailable(_)) => return conflict,
+            Err(ReleaseLogProblem::Refused(_)) => ReleaseLog::default(),
+            Err(ReleaseLogProblem::Unavailable(_)) => return conflict,
         };
         let mut longer = log.clone();
         if stored.begins_with(log) && stored.releases().len() >= size + missing {
-            stored.releases().iter().skip(size).take(missing).for_each(|added| longer.add(added.clone()));
+            stored.releases().iter().skip(size).take(missing).for_each(|added| longer.append(added.clone()));
         } else if let Some(release) =
             release.filter(|release| missing == 1 && index_of(log, release).is_none())
         {
@@ -158,33 +158,37 @@ impl<'a> Writer<'a> {
             format!(
                 "the log `{}` now has {} from another run; if that run has ended, promote or withdraw this release",
                 anchor.key(),
-                other.index()
+                other.index_digest()
             )
         }));
         Ok(longer)
     }
 
     /// Signs the whole log, and gets enough witnesses to sign it.
-    async fn seal(&mut self, log: &mut Log) -> Result<(), LogWriteError> {
+    async fn seal(&mut self, log: &mut ReleaseLog) -> Result<(), LogWriteError> {
         let note = self.sign(log)?;
         let note = self.cosigned(log, note).await?;
-        log.seal(note, self.anchor, clock::now());
+        log.add_checkpoint(note, self.anchor, clock::now());
         Ok(())
     }
 
-    fn sign(&self, log: &Log) -> Result<Note, Error> {
+    fn sign(&self, log: &ReleaseLog) -> Result<SignedCheckpoint, Error> {
         let key = self.anchor.key();
-        let body = log.body(key);
-        Note::parse(&key.format_signed_note(&body, &self.pair.sign(body.as_bytes())?)).ok_or_else(|| {
-            Error::request(format!("the name of the log `{key}` is not valid in a checkpoint"))
-        })
+        let body = log.checkpoint_body(key);
+        SignedCheckpoint::parse(&key.format_signed_note(&body, &self.pair.sign(body.as_bytes())?)).ok_or_else(
+            || Error::request(format!("the name of the log `{key}` is not valid in a checkpoint")),
+        )
     }
 
     /// Collects signatures from enough witnesses. The first witness that answers decides whether this is the
     /// history of the log, unless it has reported another one for too long.
-    async fn cosigned(&mut self, log: &Log, signed: Note) -> Result<Note, LogWriteError> {
+    async fn cosigned(
+        &mut self,
+        log: &ReleaseLog,
+        signed: SignedCheckpoint,
+    ) -> Result<SignedCheckpoint, LogWriteError> {
         let (anchor, service) = (self.anchor, &self.service);
-        let ask_one = |known: &'_ Known| {
+        let ask_one = |known: &'_ PolicyWitness| {
             let (known, signed) = (known.clone(), signed.clone());
             async move {
                 let late = || {
@@ -196,18 +200,18 @@ impl<'a> Writer<'a> {
             }
         };
         let (mut note, mut failed, mut conflict) = (signed.clone(), BTreeMap::new(), false);
-        let is_ignored = |known: &Known| {
+        let is_ignored = |known: &PolicyWitness| {
             let name = known.witness.to_string();
             self.failed.contains_key(&name)
                 || self.conflicts.get(&name).is_some_and(|at| at.elapsed() > IGNORE_CONFLICTING_WITNESS_AFTER)
         };
         let all = anchor.log.witnesses().iter().filter(|known| known.url.is_some());
-        let witnesses: Vec<&Known> = all.filter(|known| !is_ignored(known)).collect();
+        let witnesses: Vec<&PolicyWitness> = all.filter(|known| !is_ignored(known)).collect();
         let mut witnesses = witnesses.into_iter();
-        let mut take = |answered: Result<Answered, Error>, known: &Known| match answered {
+        let mut take = |answered: Result<Answered, Error>, known: &PolicyWitness| match answered {
             Ok(Answered::Cosigned(line)) => {
-                note = note.cosigned(&known.witness, &line).unwrap_or_else(|| note.clone());
-                Ok(Some(seen(&note, anchor).is_ok()))
+                note = note.with_cosignature(&known.witness, &line).unwrap_or_else(|| note.clone());
+                Ok(Some(verify_checkpoint_time(&note, anchor).is_ok()))
             }
             Ok(Answered::Elsewhere(ahead)) => Err(WitnessConflict(ahead)),
             Err(error) => {
@@ -233,7 +237,7 @@ impl<'a> Writer<'a> {
                 }
             }
         }
-        let witnesses: Vec<&Known> = witnesses.collect();
+        let witnesses: Vec<&PolicyWitness> = witnesses.collect();
         let mut unanswered: BTreeSet<String> =
             witnesses.iter().map(|known| known.witness.to_string()).collect();
         let mut others: FuturesUnordered<_> = witnesses.into_iter().map(ask_one).collect();
@@ -260,7 +264,7 @@ impl<'a> Writer<'a> {
         drop(others);
         failed.extend(unanswered.into_iter().map(|name| (name, "it did not answer in time".to_owned())));
         self.failed.append(&mut failed);
-        let Err(why) = seen(&note, anchor) else { return Ok(note) };
+        let Err(why) = verify_checkpoint_time(&note, anchor) else { return Ok(note) };
         if conflict {
             // Another run may be ahead. A witness that keeps reporting another history is ignored later.
             return Err(WitnessConflict(None).into());
@@ -276,7 +280,7 @@ impl<'a> Writer<'a> {
         Err(error.hint(hint).into())
     }
 
-    async fn store(&self, place: &Reference, log: &Log) -> Result<(), Error> {
+    async fn store(&self, place: &Reference, log: &ReleaseLog) -> Result<(), Error> {
         let failed = |error: Error| {
             Error::undecided(format!("the log `{}` could not be written", self.anchor.key())).because(error)
         };
@@ -291,19 +295,19 @@ impl<'a> Writer<'a> {
 }
 
 /// The index of a release that is in a log already.
-pub(super) fn index_of(log: &Log, release: &Release) -> Option<u64> {
+pub(super) fn index_of(log: &ReleaseLog, release: &ReleaseRecord) -> Option<u64> {
     log.releases().iter().position(|known| known == release).map(|at| at as u64)
 }
 
 /// Adds a release, unless the log has another result of the same build.
 fn add_release(
-    log: &mut Log,
-    release: &Release,
+    log: &mut ReleaseLog,
+    release: &ReleaseRecord,
     anchor: &ReleaseLogRule,
     agree: AgreementLevel,
 ) -> Result<u64, Error> {
     let index = log.releases().len();
-    if let Some(other) = log.contradiction(release, agree) {
+    if let Some(other) = log.find_contradiction(release, agree) {
         return Err(Error::no(format!(
             "the log `{}` has another result of the same build as entry {other} ({})",
             anchor.key(),
@@ -311,6 +315,6 @@ fn add_release(
         ))
         .hint("find out why one build has two results, before the second image is deployed"));
     }
-    log.add(release.clone());
+    log.append(release.clone());
     Ok(index as u64)
 }

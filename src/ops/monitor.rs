@@ -21,16 +21,16 @@ use crate::clock;
 use crate::error::Error;
 use crate::files;
 use crate::http::service::{Service, Trouble};
-use crate::monitor::state::MAX_OPEN;
-use crate::monitor::watch::Found;
-use crate::monitor::{Open, Record, State, Tree, Watch};
+use crate::monitor::state::MAX_OPEN_SIGNATURES;
+use crate::monitor::watch::BuilderSignature;
+use crate::monitor::{BuilderWatchList, MonitorState, OpenSignature, SignatureRecord, TreeProgress};
 use crate::oci::{Digest, Repository};
 use crate::policy::Policy;
 use crate::policy::builder::Revocation;
 use crate::registry::Registry;
 use crate::report::monitor::{Broken, Log, Progress, Round};
 use crate::sigstore::reader::{Reader, Shown};
-use crate::tlog::merkle::{self, Frontier};
+use crate::tlog::merkle::{self, MerkleFrontier};
 
 /// How many batches of entries are read concurrently.
 const MAX_CONCURRENT_READS: usize = 8;
@@ -55,7 +55,7 @@ const MAX_NEW_V1: u64 = 20_000;
 /// The inputs of `monitor`.
 pub struct Request {
     /// The state of the last run.
-    pub state: Option<State>,
+    pub state: Option<MonitorState>,
     /// The first entry to read in a log that is not in the state. The default is the end of the log.
     pub from: Option<u64>,
     /// URLs by log name, which override the URLs in the trusted root.
@@ -63,7 +63,7 @@ pub struct Request {
     /// Checkpoints from other monitors. The current trees must be consistent with them.
     pub checkpoints: Vec<String>,
     /// The operators' record of their own signatures.
-    pub record: Record,
+    pub record: SignatureRecord,
     /// Repositories to search in addition to the repositories of the policy.
     pub places: Vec<Repository>,
     /// How long other builders have to agree with an attached vote.
@@ -84,11 +84,11 @@ pub async fn run(
     trusts: &NamedTrusts,
     also: &[Repository],
     request: &Request,
-) -> (State, Round) {
+) -> (MonitorState, Round) {
     let context = &Context::new(registry, policy, trusts, also);
     let (observed, unknown) = context.trusts.monitored_logs();
     let service = Service::with_client(registry.http());
-    let watch = Arc::new(Watch::new(context.policy));
+    let watch = Arc::new(BuilderWatchList::new(context.policy));
     let before = request.state.clone().unwrap_or_default();
     let mut state = before.clone();
     let begun = clock::now();
@@ -134,17 +134,17 @@ pub async fn run(
         state.time = begun;
     }
     let mut new = Vec::new();
-    if state.open.len() > MAX_OPEN {
+    if state.open.len() > MAX_OPEN_SIGNATURES {
         // Restore the earlier position, so that the next run reads the dropped signatures again.
         let known: BTreeSet<_> = before.open.iter().map(|open| (open.log.clone(), open.index)).collect();
-        let is_known = |open: &Open| known.contains(&(open.log.clone(), open.index));
+        let is_known = |open: &OpenSignature| known.contains(&(open.log.clone(), open.index));
         (state.open, new) = state.open.into_iter().partition(is_known);
-        new.truncate(MAX_OPEN);
+        new.truncate(MAX_OPEN_SIGNATURES);
         state.trees.clone_from(&before.trees);
         state.searched.clone_from(&before.searched);
         state.time = last;
         trouble.push(
-            Error::undecided(format!("more than {MAX_OPEN} signatures are not accounted for")).hint(
+            Error::undecided(format!("more than {MAX_OPEN_SIGNATURES} signatures are not accounted for")).hint(
                 "the next run reads the new entries again; `--record` accounts for many signatures at once",
             ),
         );
@@ -157,7 +157,7 @@ pub async fn run(
             .open
             .iter()
             .chain(&new)
-            .map(|open| (open.standing(now, request.patience), open.clone()))
+            .map(|open| (open.status(now, request.patience), open.clone()))
             .collect(),
         operators: context.policy.builders().iter().map(|b| (b.name.clone(), b.operator.clone())).collect(),
         left_out: state.left_out,
@@ -169,23 +169,31 @@ pub async fn run(
 }
 
 /// Whether a log is frozen and read to its end.
-fn is_done(log: &MonitoredLog<'_>, state: &State) -> bool {
+fn is_done(log: &MonitoredLog<'_>, state: &MonitorState) -> bool {
     let id = log.id();
     let mut known =
         state.trees.iter().filter(|tree| tree.log == id && log.is_possible_origin(&tree.origin)).peekable();
-    let is_read = |tree: &Tree| tree.head().is_some_and(|(size, _)| size == tree.frontier.size());
+    let is_read = |tree: &TreeProgress| {
+        tree.checkpoint_size_and_root().is_some_and(|(size, _)| size == tree.frontier.size())
+    };
     known.peek().is_some() && known.all(|tree| is_frozen_checkpoint(&tree.checkpoint) && is_read(tree))
 }
 
 /// Removes the signatures that are accounted for from `open`. Returns their number, and the errors of the
 /// search.
-async fn account(context: &Context<'_>, request: &Request, open: &mut Vec<Open>) -> (usize, Vec<Error>) {
+async fn account(
+    context: &Context<'_>,
+    request: &Request,
+    open: &mut Vec<OpenSignature>,
+) -> (usize, Vec<Error>) {
     let before = open.len();
-    open.retain(|open| !request.record.has(open.signed) && !is_revoked(context.policy, open));
+    open.retain(|open| !request.record.contains(open.signed) && !is_revoked(context.policy, open));
     let now = clock::now();
-    let due = |open: &Open| open.looked.is_none_or(|looked| now.duration_since(looked) >= SEARCH_AGAIN_AFTER);
+    let due = |open: &OpenSignature| {
+        open.looked.is_none_or(|looked| now.duration_since(looked) >= SEARCH_AGAIN_AFTER)
+    };
     let mut trouble = audit_signatures::remove_corroborated(context, &request.places, open, &due).await;
-    let new = |open: &Open| open.image.is_none() && open.looked.is_some_and(|looked| looked >= now);
+    let new = |open: &OpenSignature| open.image.is_none() && open.looked.is_some_and(|looked| looked >= now);
     if trouble.is_empty() && open.iter().any(new) {
         tokio::time::sleep(request.settle).await;
         trouble = audit_signatures::remove_corroborated(context, &request.places, open, &new).await;
@@ -199,7 +207,7 @@ async fn account(context: &Context<'_>, request: &Request, open: &mut Vec<Open>)
 
 /// Whether a revocation prevents the signature from counting. The signing time of a key is unknown here, so a
 /// key must be revoked as `compromised`.
-fn is_revoked(policy: &Policy, open: &Open) -> bool {
+fn is_revoked(policy: &Policy, open: &OpenSignature) -> bool {
     let of = policy.builders().iter().filter(|builder| builder.name == open.builder);
     let mut credentials = of.flat_map(|builder| &builder.credentials);
     credentials.any(|known| {
@@ -213,7 +221,7 @@ fn is_revoked(policy: &Policy, open: &Open) -> bool {
 
 struct LogScan<'a> {
     log: &'a MonitoredLog<'a>,
-    watch: &'a Arc<Watch>,
+    watch: &'a Arc<BuilderWatchList>,
     context: &'a Context<'a>,
     request: &'a Request,
     /// When the last run was.
@@ -229,13 +237,13 @@ struct LogScan<'a> {
 /// The leaf hashes of a batch of entries, and the signatures of builders in it.
 struct Part {
     leaves: Vec<Digest>,
-    found: Vec<(u64, Found)>,
+    found: Vec<(u64, BuilderSignature)>,
 }
 
 impl LogScan<'_> {
     /// Reads each tree of the log that is new or not yet read to its end. `None` if the log is taken for a Rekor v1,
     /// and the policy accepts only a Rekor v2.
-    async fn run(&self, service: &Service, state: &mut State) -> Result<Option<Vec<Log>>, Error> {
+    async fn run(&self, service: &Service, state: &mut MonitorState) -> Result<Option<Vec<Log>>, Error> {
         let name = self.log.name();
         let given = self.request.addresses.get(name);
         let address = match given {
@@ -249,8 +257,9 @@ impl LogScan<'_> {
         let reader = Reader::find(service, &address, given.is_some(), !self.log.is_v2()).await;
         if self.log.requires_v2() && !self.log.is_v2() {
             // The entries count only in a Rekor v2. The log is one if it was read as one before, or responds as one now.
-            let is_v2 =
-                |tree: &Tree| tree.log == self.log.id() && !tree.origin.bytes().all(|b| b.is_ascii_digit());
+            let is_v2 = |tree: &TreeProgress| {
+                tree.log == self.log.id() && !tree.origin.bytes().all(|b| b.is_ascii_digit())
+            };
             let was_v2 = state.trees.iter().any(is_v2);
             if !was_v2 && !reader.as_ref().is_ok_and(Reader::is_v2) {
                 return Ok(None);
@@ -265,7 +274,9 @@ impl LogScan<'_> {
                 // Witnesses do not cosign the last checkpoint of a frozen log. It is accepted if it has no new entries, or
                 // if the key of the log has ended.
                 let is_last = |head: &TreeHead| {
-                    let known = state.tree(&self.log.id(), &head.origin).and_then(Tree::head);
+                    let known = state
+                        .find_tree(&self.log.id(), &head.origin)
+                        .and_then(TreeProgress::checkpoint_size_and_root);
                     is_frozen_checkpoint(&shown.checkpoint)
                         && (self.is_over || known == Some((head.size, head.root)))
                 };
@@ -282,7 +293,7 @@ impl LogScan<'_> {
                 origins.push(head.origin.clone());
                 last.clone_from(&shown.checkpoint);
                 // Skip shards that were already inactive when the log was first read.
-                if shown.grows || state.tree(&self.log.id(), &head.origin).is_some() {
+                if shown.grows || state.find_tree(&self.log.id(), &head.origin).is_some() {
                     logs.push(self.tree(&reader, &shown, head, state).await?);
                 }
             }
@@ -313,17 +324,17 @@ impl LogScan<'_> {
         reader: &Reader,
         shown: &Shown,
         head: TreeHead,
-        state: &mut State,
+        state: &mut MonitorState,
     ) -> Result<Log, Error> {
         let untouched = state.clone();
-        let before = untouched.tree(&self.log.id(), &head.origin);
+        let before = untouched.find_tree(&self.log.id(), &head.origin);
         let is_new = self.is_new(state);
         let start = match before {
             Some(tree) => tree.frontier.clone(),
-            None if is_new => Frontier::default(),
+            None if is_new => MerkleFrontier::default(),
             None => reader.edge(shown, self.request.from.unwrap_or(head.size).min(head.size)).await?,
         };
-        let (from, last) = (start.size(), before.and_then(Tree::head));
+        let (from, last) = (start.size(), before.and_then(TreeProgress::checkpoint_size_and_root));
         let log = |to, progress| Log {
             log: self.log.name().to_owned(),
             origin: Some(head.origin.clone()),
@@ -345,7 +356,7 @@ impl LogScan<'_> {
                 return Ok(Log { from: shown.before + other.size, ..broken(how, given) });
             }
         }
-        let split = |state: &mut State| {
+        let split = |state: &mut MonitorState| {
             state.clone_from(&untouched);
             match before {
                 Some(before) => Ok(broken(Broken::Split, &before.checkpoint)),
@@ -416,7 +427,7 @@ impl LogScan<'_> {
         shown: &Shown,
         head: &TreeHead,
         from: u64,
-        state: &mut State,
+        state: &mut MonitorState,
     ) -> Result<(), Error> {
         let tree = reader.edge(shown, head.size).await?;
         if tree.root() != head.root {
@@ -432,10 +443,10 @@ impl LogScan<'_> {
     }
 
     /// Updates the position in a tree.
-    fn read_to(&self, state: &mut State, head: &TreeHead, frontier: Frontier, checkpoint: &str) {
+    fn read_to(&self, state: &mut MonitorState, head: &TreeHead, frontier: MerkleFrontier, checkpoint: &str) {
         let (log, origin) = (self.log.id(), head.origin.clone());
         state.trees.retain(|old| (&old.log, &old.origin) != (&log, &origin));
-        state.trees.push(Tree { log, origin, frontier, checkpoint: checkpoint.to_owned() });
+        state.trees.push(TreeProgress { log, origin, frontier, checkpoint: checkpoint.to_owned() });
     }
 
     /// Whether the signed tree begins with the entries of `part`.
@@ -444,7 +455,7 @@ impl LogScan<'_> {
         reader: &Reader,
         shown: &Shown,
         head: &TreeHead,
-        part: &Frontier,
+        part: &MerkleFrontier,
     ) -> Result<bool, Error> {
         let Some(last) = part.size().checked_sub(1) else { return Ok(true) };
         let found = reader.included(shown, last, head.size).await?;
@@ -461,12 +472,12 @@ impl LogScan<'_> {
                     .root
             }
         };
-        let leaf = merkle::leaf(&found.entry);
-        let edge = merkle::before(last, found.size, &found.hashes).map(|mut edge| {
+        let leaf = merkle::hash_leaf(&found.entry);
+        let edge = merkle::frontier_before(last, found.size, &found.hashes).map(|mut edge| {
             edge.push(leaf);
             edge
         });
-        let is_there = merkle::root(leaf, last, found.size, &found.hashes) == Some(root);
+        let is_there = merkle::root_from_inclusion_proof(leaf, last, found.size, &found.hashes) == Some(root);
         Ok(is_there && edge.as_ref() == Some(part))
     }
 
@@ -483,7 +494,7 @@ impl LogScan<'_> {
     }
 
     /// Whether an unknown tree was created after the last run, and must be read from its start.
-    fn is_new(&self, state: &State) -> bool {
+    fn is_new(&self, state: &MonitorState) -> bool {
         let grew = state.trees.iter().any(|tree| tree.log == self.log.id());
         let is_recent = |since: Timestamp| self.since.duration_since(since) < NEW_LOG_PERIOD;
         grew || self.request.state.is_some() && self.log.valid_from().is_some_and(is_recent)
@@ -513,10 +524,10 @@ impl LogScan<'_> {
         &self,
         reader: &Reader,
         shown: &Shown,
-        mut tree: Frontier,
+        mut tree: MerkleFrontier,
         to: u64,
         size: u64,
-    ) -> Result<(Frontier, Vec<(u64, Found)>), Error> {
+    ) -> Result<(MerkleFrontier, Vec<(u64, BuilderSignature)>), Error> {
         let from = tree.size();
         let parts = reader.parts_of(from, to, size).map(|part| {
             let (reader, shown, watch) = (reader.clone(), shown.clone(), self.watch.clone());
@@ -540,7 +551,7 @@ impl LogScan<'_> {
     }
 
     /// Adds signatures to the open ones. Skips certificates that no trusted authority issued.
-    fn keep(&self, state: &mut State, before: u64, found: Vec<(u64, Found)>) {
+    fn keep(&self, state: &mut MonitorState, before: u64, found: Vec<(u64, BuilderSignature)>) {
         for (index, found) in found {
             let index = before + index;
             let since = match &found.certificate {
@@ -550,7 +561,7 @@ impl LogScan<'_> {
                     None => continue,
                 },
             };
-            state.open.push(Open {
+            state.open.push(OpenSignature {
                 log: self.log.name().to_owned(),
                 index,
                 builder: found.who.builder,
@@ -567,7 +578,7 @@ impl LogScan<'_> {
 /// The result for a log that was read only in part.
 fn read_in_part(
     log: impl Fn(u64, Progress) -> Log,
-    tree: &Frontier,
+    tree: &MerkleFrontier,
     head: &TreeHead,
     cause: Option<Error>,
 ) -> Log {
@@ -581,11 +592,11 @@ fn read_in_part(
     log(tree.size(), Progress::Unread(Box::new(error)))
 }
 
-fn scan_entries(first: u64, entries: &[Vec<u8>], from: u64, watch: &Watch) -> Part {
+fn scan_entries(first: u64, entries: &[Vec<u8>], from: u64, watch: &BuilderWatchList) -> Part {
     let (mut leaves, mut found) = (Vec::new(), Vec::new());
     for (index, entry) in (first..).zip(entries).filter(|(index, _)| *index >= from) {
-        leaves.push(merkle::leaf(entry));
-        found.extend(watch.find(entry).map(|found| (index, found)));
+        leaves.push(merkle::hash_leaf(entry));
+        found.extend(watch.find_builder_signature(entry).map(|found| (index, found)));
     }
     Part { leaves, found }
 }

@@ -10,7 +10,7 @@ use super::json::{document, json_types, optional};
 use super::render::Render;
 use super::style::{Style, commit, count, wrap};
 
-use crate::anchor::{Held, Release};
+use crate::anchor::{ReleaseLogEntry, ReleaseRecord};
 use crate::oci::{Reference, Repository};
 use crate::text::in_line;
 
@@ -34,7 +34,7 @@ pub struct Report {
 #[derive(Debug, Clone)]
 pub struct Anchored {
     /// The entry of the release.
-    pub held: Held,
+    pub held: ReleaseLogEntry,
     /// The action.
     pub action: Action,
     /// The proof of inclusion, if there is one.
@@ -72,7 +72,7 @@ pub struct Shown {
     /// The number of releases that are old enough to determine tags.
     pub settled: usize,
     /// All releases in the order of the log, each with its repository if the policy names it.
-    pub releases: Vec<(Release, Option<Repository>)>,
+    pub releases: Vec<(ReleaseRecord, Option<Repository>)>,
 }
 
 impl Action {
@@ -88,7 +88,7 @@ impl Action {
 }
 
 /// The entry of a release, with the time of the witnesses' signatures.
-pub(super) fn entry(Held { log, index, size, seen }: &Held) -> String {
+pub(super) fn entry(ReleaseLogEntry { log, index, size, seen }: &ReleaseLogEntry) -> String {
     format!("release log {}: entry {index} of {size}, witnessed {seen}", in_line(log))
 }
 
@@ -146,7 +146,7 @@ pub fn text(report: &Report) -> String {
             let commit = commit(release.commit(), release.sequence());
             let _ = writeln!(text, "  {index:>4}  {repository}{state}");
             wrap(&mut text, "        ", 8, &format!("{commit}{git_ref}"));
-            let _ = writeln!(text, "        {}", release.index());
+            let _ = writeln!(text, "        {}", release.index_digest());
         }
         if releases.len() > SHOWN_RELEASES {
             let _ = writeln!(
@@ -233,7 +233,9 @@ fn log_json(shown: &Shown) -> ReleaseLogJson {
     }
 }
 
-fn release_json((index, (release, repository)): (usize, &(Release, Option<Repository>))) -> ReleaseJson {
+fn release_json(
+    (index, (release, repository)): (usize, &(ReleaseRecord, Option<Repository>)),
+) -> ReleaseJson {
     let images = release.images().values().map(|image| SystemJson {
         manifest: image.manifest.to_string(),
         config_digest: image.config.to_string(),
@@ -241,9 +243,9 @@ fn release_json((index, (release, repository)): (usize, &(Release, Option<Reposi
     });
     ReleaseJson {
         index,
-        root: release.root().to_string(),
+        root: release.merkle_root().to_string(),
         repository: optional(repository.as_ref()),
-        image: release.index().to_string(),
+        image: release.index_digest().to_string(),
         commit: release.commit().to_string(),
         sequence: release.sequence(),
         target: optional(release.target()),

@@ -11,8 +11,8 @@ use super::markdown;
 use super::render::{Render, StepOutputs};
 use super::style::{Style, shortened, wrap};
 use crate::error::Error;
-use crate::monitor::state::Standing;
-use crate::monitor::{Open, Signed};
+use crate::monitor::state::OpenSignatureStatus;
+use crate::monitor::{OpenSignature, SignedDigest};
 use crate::oci::Digest;
 use crate::reason::FindingCode;
 use crate::text::in_line;
@@ -33,7 +33,7 @@ pub struct Round {
     /// The logs.
     pub logs: Vec<Log>,
     /// The signatures that are not explained by a release or a record.
-    pub open: Vec<(Standing, Open)>,
+    pub open: Vec<(OpenSignatureStatus, OpenSignature)>,
     /// The operator of each builder.
     pub operators: BTreeMap<String, String>,
     /// The number of further signatures beyond the limit.
@@ -108,12 +108,12 @@ impl Log {
 
 impl Round {
     /// The signatures with this state.
-    fn of(&self, standing: Standing) -> impl Iterator<Item = &Open> {
+    fn of(&self, standing: OpenSignatureStatus) -> impl Iterator<Item = &OpenSignature> {
         self.open.iter().filter(move |(is, _)| *is == standing).map(|(_, open)| open)
     }
 
-    fn findings(&self) -> impl Iterator<Item = (Standing, &Open)> {
-        [Standing::Unknown, Standing::Alone]
+    fn findings(&self) -> impl Iterator<Item = (OpenSignatureStatus, &OpenSignature)> {
+        [OpenSignatureStatus::Unknown, OpenSignatureStatus::Alone]
             .into_iter()
             .flat_map(|is| self.of(is).map(move |open| (is, open)))
     }
@@ -163,7 +163,7 @@ impl Round {
         let mut text = format!(
             "{} found, {} waiting for other votes, {} explained, {} not read",
             self.found(),
-            self.of(Standing::Waiting).count(),
+            self.of(OpenSignatureStatus::Waiting).count(),
             self.accounted,
             self.unread()
         );
@@ -171,7 +171,7 @@ impl Round {
         text
     }
 
-    fn signer(&self, open: &Open) -> String {
+    fn signer(&self, open: &OpenSignature) -> String {
         let operator = self.operators.get(&open.builder).map_or("", String::as_str);
         let builder = in_line(&open.builder);
         // A builder that is no longer in the policy has no operator.
@@ -179,9 +179,9 @@ impl Round {
     }
 }
 
-fn detail(standing: Standing, open: &Open) -> String {
+fn detail(standing: OpenSignatureStatus, open: &OpenSignature) -> String {
     match (standing, &open.image) {
-        (Standing::Unknown, _) => "signed something that is not attached to any image".to_owned(),
+        (OpenSignatureStatus::Unknown, _) => "signed something that is not attached to any image".to_owned(),
         (_, Some(image)) => format!("voted for {image}, but no other operator agrees"),
         (_, None) => "signed something, and not all repositories could be searched for it".to_owned(),
     }
@@ -246,7 +246,7 @@ pub fn text(round: &Round, style: Style) -> String {
         wrap(&mut text, "  ", 2, &shortened(&in_line(&detail(standing, open))));
         wrap(&mut text, "  signed by ", 4, &in_line(&open.signer));
         wrap(&mut text, "  ", 4, &format!("entry {} of {}, {}", open.index, in_line(&open.log), open.since));
-        let (Signed::Message(digest) | Signed::Statement(digest)) = open.signed;
+        let (SignedDigest::Message(digest) | SignedDigest::Statement(digest)) = open.signed;
         let _ = writeln!(text, "  {digest}");
     }
     if round.findings().next().is_some() {
@@ -313,7 +313,7 @@ pub fn json(round: &Round) -> Value {
         before: if let Progress::Broken(_, before) = &log.progress { Some(before) } else { None },
         error: if let Progress::Unread(error) = &log.progress { Some((&**error).into()) } else { None },
     });
-    let open = [Standing::Waiting, Standing::Unread].into_iter();
+    let open = [OpenSignatureStatus::Waiting, OpenSignatureStatus::Unread].into_iter();
     let open = open.flat_map(|is| round.of(is).map(move |open| signature_json(round, is, open)));
     let body = MonitorJson {
         outcome: round.outcome(),
@@ -324,7 +324,7 @@ pub fn json(round: &Round) -> Value {
         open: open.collect(),
         totals: TotalsJson {
             found: round.found(),
-            waiting: round.of(Standing::Waiting).count(),
+            waiting: round.of(OpenSignatureStatus::Waiting).count(),
             accounted: round.accounted,
             unread: round.unread(),
             entries: round.entries(),
@@ -335,7 +335,11 @@ pub fn json(round: &Round) -> Value {
     document(MEDIA_TYPE, body)
 }
 
-fn signature_json<'a>(round: &'a Round, standing: Standing, open: &'a Open) -> SignatureJson<'a> {
+fn signature_json<'a>(
+    round: &'a Round,
+    standing: OpenSignatureStatus,
+    open: &'a OpenSignature,
+) -> SignatureJson<'a> {
     SignatureJson {
         what: standing.as_str(),
         builder: &open.builder,
@@ -344,8 +348,8 @@ fn signature_json<'a>(round: &'a Round, standing: Standing, open: &'a Open) -> S
         log: &open.log,
         index: open.index,
         signed: match open.signed {
-            Signed::Message(digest) => SignedJson::Message { message: digest.to_string() },
-            Signed::Statement(digest) => SignedJson::Statement { statement: digest.to_string() },
+            SignedDigest::Message(digest) => SignedJson::Message { message: digest.to_string() },
+            SignedDigest::Statement(digest) => SignedJson::Statement { statement: digest.to_string() },
         },
         since: open.since.to_string(),
         image: optional(open.image.as_ref()),
@@ -370,8 +374,8 @@ pub fn metrics(round: &Round) -> String {
     let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
     let broken = |code: FindingCode| round.broken().filter(|log| log.word() == code.code()).count();
     let findings = [
-        (FindingCode::Alone, round.of(Standing::Alone).count()),
-        (FindingCode::Unknown, round.of(Standing::Unknown).count()),
+        (FindingCode::Alone, round.of(OpenSignatureStatus::Alone).count()),
+        (FindingCode::Unknown, round.of(OpenSignatureStatus::Unknown).count()),
         (FindingCode::Shrunk, broken(FindingCode::Shrunk)),
         (FindingCode::Split, broken(FindingCode::Split)),
     ];
@@ -384,7 +388,7 @@ pub fn metrics(round: &Round) -> String {
     gauge(
         "waiting",
         "Signatures that wait for other votes",
-        &[("", number(round.of(Standing::Waiting).count()))],
+        &[("", number(round.of(OpenSignatureStatus::Waiting).count()))],
     );
     gauge("unread", "Logs and repositories that could not be read", &[("", number(round.unread()))]);
     gauge("last_run_timestamp_seconds", "Time of the last run", &[("", round.time.as_second())]);

@@ -61,7 +61,7 @@ pub fn text(policy: &Policy, rules: &[&ImageRule]) -> String {
         let witnesses: Vec<String> =
             anchor.log.witnesses().iter().map(|known| known.witness.to_string()).collect();
         let (log, age) = (anchor.key(), format_age(anchor.max_age));
-        let least = anchor.log.least().map_or("enough".to_owned(), |least| least.to_string());
+        let least = anchor.log.smallest_quorum_size().map_or("enough".to_owned(), |least| least.to_string());
         let witnesses = witnesses.join(", ");
         let line = format!("{log}: for {of}; signed within {age} by {least} of {witnesses}");
         wrap(&mut text, "  ", 4, &in_line(&line));

@@ -7,7 +7,7 @@ use quorate_core::offline::LogCheck;
 
 use super::split::Split;
 use super::style::{Headline, Mark, either};
-use crate::anchor::Held;
+use crate::anchor::ReleaseLogEntry;
 pub use crate::compat::report::verdict::*;
 use crate::error::{Error, Kind};
 use crate::oci::{Digest, Reference, Tag};
@@ -33,7 +33,7 @@ pub struct Verified {
     /// With `--explain-split`: what differs between the images of the builders.
     pub split: Option<Vec<Split>>,
     /// The entry of the image in each release log of the policy.
-    pub anchors: Vec<Held>,
+    pub anchors: Vec<ReleaseLogEntry>,
     /// The images in the index, each with its configuration, as far as they could be read.
     pub holds: BTreeMap<Digest, Digest>,
 }

@@ -17,7 +17,7 @@ use crate::attestation::{PublicKey, SubjectAlternativeName};
 use crate::error::Error;
 use crate::http::service::{Body, Service, Trouble, below, refused};
 use crate::oci::Digest;
-use crate::tlog::merkle::{self, Frontier};
+use crate::tlog::merkle::{self, MerkleFrontier};
 use crate::tlog::tiles::{self, Tile};
 
 /// The path of the read API of a Rekor v2 (rekor-tiles, `rekor_service.proto`).
@@ -200,20 +200,20 @@ impl Reader {
     ///
     /// # Errors
     /// When the log returns no valid response.
-    pub async fn edge(&self, shown: &Shown, size: u64) -> Result<Frontier, Error> {
+    pub async fn edge(&self, shown: &Shown, size: u64) -> Result<MerkleFrontier, Error> {
         let short = || Trouble::Malformed.with("the log returned too few hashes to prove its earlier state");
         if self.is_v2 {
             let whole = Checkpoint::from_text(&shown.checkpoint).map_or(size, |signed| signed.tree_size());
             let mut edge = Vec::new();
-            for tile in tiles::edge(size) {
-                edge.push(self.tile(tile.of(whole.max(size))).await?);
+            for tile in tiles::list_frontier_tiles(size) {
+                edge.push(self.tile(tile.for_tree_size(whole.max(size))).await?);
             }
-            return tiles::frontier(size, &edge).ok_or_else(short);
+            return tiles::frontier_from_tiles(size, &edge).ok_or_else(short);
         }
-        let Some(last) = size.checked_sub(1) else { return Ok(Frontier::default()) };
+        let Some(last) = size.checked_sub(1) else { return Ok(MerkleFrontier::default()) };
         let found = self.included(shown, last, size).await?;
-        let mut edge = merkle::before(last, found.size, &found.hashes).ok_or_else(short)?;
-        edge.push(merkle::leaf(&found.entry));
+        let mut edge = merkle::frontier_before(last, found.size, &found.hashes).ok_or_else(short)?;
+        edge.push(merkle::hash_leaf(&found.entry));
         Ok(edge)
     }
 
@@ -226,11 +226,11 @@ impl Reader {
     pub(crate) fn parts_of(&self, from: u64, to: u64, size: u64) -> Box<dyn Iterator<Item = Part> + Send> {
         if self.is_v2 {
             let part = move |tile: Tile| Part {
-                first: tile.first(),
-                tile: Some(tile.of(size)),
+                first: tile.first_entry_index(),
+                tile: Some(tile.for_tree_size(size)),
                 count: tile.width(),
             };
-            return Box::new(tiles::entries(from, to).map(part));
+            return Box::new(tiles::list_entry_tiles(from, to).map(part));
         }
         let starts =
             (0..to.saturating_sub(from).div_ceil(V1_BATCH_SIZE)).map(move |part| from + part * V1_BATCH_SIZE);
@@ -245,7 +245,7 @@ impl Reader {
         let few = || Trouble::Malformed.with("the log returned fewer entries than it has");
         if let Some(tile) = part.tile {
             let bytes = self.tile(tile).await?;
-            let entries = tiles::split(&bytes, part.count).ok_or_else(few)?;
+            let entries = tiles::split_tile_entries(&bytes, part.count).ok_or_else(few)?;
             return Ok(entries.into_iter().map(<[u8]>::to_vec).collect());
         }
         let found = self.retrieve(shown, part.first, part.count).await?;
@@ -271,16 +271,18 @@ impl Reader {
                 checkpoint: Some(proof.checkpoint.clone()),
             });
         }
-        let tile = tiles::entries(index, size).next().ok_or_else(few)?;
+        let tile = tiles::list_entry_tiles(index, size).next().ok_or_else(few)?;
         let bytes = self.tile(tile).await?;
-        let entries = tiles::split(&bytes, tile.width()).ok_or_else(few)?;
-        let entry =
-            usize::try_from(index - tile.first()).ok().and_then(|at| entries.get(at)).ok_or_else(few)?;
+        let entries = tiles::split_tile_entries(&bytes, tile.width()).ok_or_else(few)?;
+        let entry = usize::try_from(index - tile.first_entry_index())
+            .ok()
+            .and_then(|at| entries.get(at))
+            .ok_or_else(few)?;
         let mut around = Vec::new();
-        for tile in tiles::around(index, size) {
+        for tile in tiles::list_inclusion_proof_tiles(index, size) {
             around.push((tile, self.tile(tile).await?));
         }
-        let hashes = tiles::inclusion(index, size, &around).ok_or_else(few)?;
+        let hashes = tiles::inclusion_proof_from_tiles(index, size, &around).ok_or_else(few)?;
         Ok(Included { entry: entry.to_vec(), size, hashes, checkpoint: None })
     }
 
@@ -358,7 +360,7 @@ impl Reader {
         let answer = self.service.fetch(&url, MAX_TILE).await?;
         match answer.status {
             200 => Ok(answer.bytes),
-            404 if !tile.is_whole() => Box::pin(self.tile(tile.whole())).await,
+            404 if !tile.is_full() => Box::pin(self.tile(tile.to_full_tile())).await,
             status => Err(refused(&url, status, &answer.bytes)),
         }
     }

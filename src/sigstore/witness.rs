@@ -5,11 +5,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use url::Url;
 
-use crate::anchor::Log;
+use crate::anchor::ReleaseLog;
 use crate::error::Error;
 use crate::http::service::{Body, Service, below, refused};
-use crate::tlog::Note;
-use crate::tlog::policy::Known;
+use crate::tlog::SignedCheckpoint;
+use crate::tlog::policy::PolicyWitness;
 
 /// How often the size that a witness last saw is corrected.
 const MAX_ATTEMPTS: usize = 3;
@@ -27,17 +27,22 @@ pub enum Answered {
 ///
 /// # Errors
 /// When the witness cannot be reached, refuses, or returns anything else.
-pub async fn ask(service: &Service, known: &Known, log: &Log, note: &Note) -> Result<Answered, Error> {
+pub async fn ask(
+    service: &Service,
+    known: &PolicyWitness,
+    log: &ReleaseLog,
+    note: &SignedCheckpoint,
+) -> Result<Answered, Error> {
     let name = &known.witness;
     let url = known.url.as_deref().unwrap_or_default();
     let url: Url = url
         .parse()
         .map_err(|error| Error::request(format!("the witness `{name}` has no valid URL: {error}")))?;
     let url = below(&url, "add-checkpoint")?;
-    let mut old = log.known_to(&known.witness);
+    let mut old = log.size_cosigned_by(&known.witness);
     for _ in 0..MAX_ATTEMPTS {
         let proof: String = usize::try_from(old)
-            .map(|old| log.growth(old))
+            .map(|old| log.consistency_proof(old))
             .unwrap_or_default()
             .iter()
             .map(|hash| STANDARD.encode(hash.as_bytes()) + "\n")
@@ -48,7 +53,7 @@ pub async fn ask(service: &Service, known: &Known, log: &Log, note: &Note) -> Re
         let text = String::from_utf8_lossy(&answer.bytes);
         match answer.status {
             200 => {
-                if note.cosigned(name, &text).is_some() {
+                if note.with_cosignature(name, &text).is_some() {
                     return Ok(Answered::Cosigned(text.into_owned()));
                 }
                 return Err(Error::undecided(format!("the witness `{name}` returned no valid cosignature"))
@@ -56,7 +61,7 @@ pub async fn ask(service: &Service, known: &Known, log: &Log, note: &Note) -> Re
             }
             409 => match text.trim().parse() {
                 // The answer is the size that the witness last saw.
-                Ok(seen) if seen != old && seen <= note.size() => old = seen,
+                Ok(seen) if seen != old && seen <= note.tree_size() => old = seen,
                 Ok(seen) => return Ok(Answered::Elsewhere(Some(seen))),
                 Err(_) => return Ok(Answered::Elsewhere(None)),
             },

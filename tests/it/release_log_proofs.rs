@@ -11,10 +11,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use data_encoding::HEXLOWER;
 use jiff::Timestamp;
-use quorate::anchor::Release;
+use quorate::anchor::ReleaseRecord;
 use quorate::oci::{Digest, Repository};
 use quorate::policy::AgreementLevel;
-use quorate::tlog::{LogPolicy, Note, Proof};
+use quorate::tlog::{InclusionProof, LogPolicy, SignedCheckpoint};
 use quorate_bed::{Log, Tree, image, leaf_hash};
 use ring::rand::SystemRandom;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
@@ -112,17 +112,20 @@ fn records_have_the_content_and_the_root_of_a_release() {
     for vector in vectors {
         let (record, root) = (vector["record"].as_str().unwrap(), vector["root"].as_str().unwrap());
         assert_eq!(computed(&vector), (record.to_owned(), root.to_owned()));
-        let release = Release::parse(&hex(record)).unwrap();
-        assert_eq!(release.root().to_string(), root);
+        let release = ReleaseRecord::parse(&hex(record)).unwrap();
+        assert_eq!(release.merkle_root().to_string(), root);
         let name: Repository = vector["repository"].as_str().unwrap().parse().unwrap();
         let other: Repository = "r.example/other".parse().unwrap();
-        assert!(release.is_of(&[&other, &name].into_iter().collect()));
-        assert!(!release.is_of(&[&other].into_iter().collect()));
-        assert!(release.is_at(&vector["place"].as_str().unwrap().parse().unwrap()) && !release.is_at(&other));
+        assert!(release.has_name_in(&[&other, &name].into_iter().collect()));
+        assert!(!release.has_name_in(&[&other].into_iter().collect()));
+        assert!(
+            release.is_tagged_in(&vector["place"].as_str().unwrap().parse().unwrap())
+                && !release.is_tagged_in(&other)
+        );
         assert_eq!(u64::from(release.quorum()), vector["quorum"].as_u64().unwrap());
         assert_eq!(release.sequence(), vector["sequence"]);
         assert_eq!(release.commit().as_str(), vector["commit"]);
-        assert_eq!(release.index().to_string(), vector["index"].as_str().unwrap());
+        assert_eq!(release.index_digest().to_string(), vector["index"].as_str().unwrap());
         assert_eq!(release.git_ref().unwrap_or_default(), vector["ref"]);
         let images = vector["images"].as_object().unwrap();
         assert_eq!(release.images().len(), images.len());
@@ -142,16 +145,19 @@ fn records_have_the_content_and_the_root_of_a_release() {
 fn altered_records_are_refused() {
     for vector in vectors() {
         let record = hex(vector["record"].as_str().unwrap());
-        let root = Release::parse(&record).unwrap().root();
+        let root = ReleaseRecord::parse(&record).unwrap().merkle_root();
         for at in 0..record.len() {
-            assert!(Release::parse(&record[..at]).is_err(), "{at}");
+            assert!(ReleaseRecord::parse(&record[..at]).is_err(), "{at}");
             for bit in 0..8 {
                 let mut turned = record.clone();
                 turned[at] ^= 1 << bit;
-                assert!(Release::parse(&turned).map_or(true, |other| other.root() != root), "{at}");
+                assert!(
+                    ReleaseRecord::parse(&turned).map_or(true, |other| other.merkle_root() != root),
+                    "{at}"
+                );
             }
         }
-        assert!(Release::parse(&[&record[..], &[0]].concat()).is_err());
+        assert!(ReleaseRecord::parse(&[&record[..], &[0]].concat()).is_err());
     }
     // Two images in the wrong order, and one of them twice.
     let record = hex(vectors()[1]["record"].as_str().unwrap());
@@ -162,9 +168,9 @@ fn altered_records_are_refused() {
         rest = after;
     }
     let [release, one, other] = leaves[..] else { panic!("{} leaves", leaves.len()) };
-    assert!(Release::parse(&[release, one, other].concat()).is_ok());
+    assert!(ReleaseRecord::parse(&[release, one, other].concat()).is_ok());
     for wrong in [[release, other, one], [release, one, one], [one, release, other]] {
-        assert!(Release::parse(&wrong.concat()).is_err());
+        assert!(ReleaseRecord::parse(&wrong.concat()).is_err());
     }
 }
 
@@ -174,7 +180,7 @@ fn two_results_of_one_build_are_a_contradiction() {
     let of = |change: &dyn Fn(&mut Value)| {
         let mut release = vector.clone();
         change(&mut release);
-        Release::parse(&hex(&computed(&release).0)).unwrap()
+        ReleaseRecord::parse(&hex(&computed(&release).0)).unwrap()
     };
     let release = of(&|_| {});
     let other = || Value::from(Digest::of(b"other").to_string());
@@ -197,7 +203,7 @@ fn two_results_of_one_build_are_a_contradiction() {
         (&|r| (r["target"], r["images"][system]["narHash"]) = ("debug".into(), other()), false),
     ] {
         let other = of(change);
-        assert_ne!(other.root(), release.root());
+        assert_ne!(other.merkle_root(), release.merkle_root());
         assert_eq!(
             (release.contradicts(&other, agree), other.contradicts(&release, agree)),
             (contradicts, contradicts)
@@ -256,7 +262,9 @@ fn a_log_needs_its_quorum_of_witnesses() {
     let note = |lines: &[String]| format!("{body}\n{}{}", log.log(&body), lines.concat());
     let saw = |witness: &Signer, time| witness.saw(&body, time, time);
     let seen = |policy: &LogPolicy, note: &str| {
-        policy.seen(&Checkpoint::from_text(note).unwrap()).map(|time| time.map(Timestamp::as_second))
+        policy
+            .verify_cosignature_time(&Checkpoint::from_text(note).unwrap())
+            .map(|time| time.map(Timestamp::as_second))
     };
     for (lines, expected) in [
         (vec![saw(&one, 10), saw(&two, 20), saw(&four, 30)], Ok(Some(10))),
@@ -326,18 +334,19 @@ fn a_proof_is_valid_for_one_entry_only() {
     let policy: LogPolicy = format!("log {}\nquorum none", log.verifier_key()).parse().unwrap();
     for (index, entry) in (0..).zip(&entries) {
         let path = tree.inclusion_proof(index).into_iter().map(Digest::from_bytes).collect();
-        let written = Proof::new(index, path, Note::parse(&log.checkpoint()).unwrap()).to_string();
-        let proof: Proof = written.parse().unwrap();
+        let written =
+            InclusionProof::new(index, path, SignedCheckpoint::parse(&log.checkpoint()).unwrap()).to_string();
+        let proof: InclusionProof = written.parse().unwrap();
         assert_eq!(proof.to_string(), written);
-        assert_eq!(policy.seen(proof.checkpoint()), Ok(None));
+        assert_eq!(policy.verify_cosignature_time(proof.checkpoint()), Ok(None));
         for other in &entries {
-            assert_eq!(proof.holds(other.as_bytes()), other == entry, "{index} {other}");
+            assert_eq!(proof.proves_inclusion_of(other.as_bytes()), other == entry, "{index} {other}");
         }
         // With another index, and with an additional line that is not signed.
         let moved = written.replace(&format!("index {index}"), &format!("index {}", index ^ 1));
-        assert!(!moved.parse::<Proof>().unwrap().holds(entry.as_bytes()));
+        assert!(!moved.parse::<InclusionProof>().unwrap().proves_inclusion_of(entry.as_bytes()));
         let more = written.replacen("index", "extra YQ==\nindex", 1);
-        assert!(more.parse::<Proof>().unwrap().holds(entry.as_bytes()));
+        assert!(more.parse::<InclusionProof>().unwrap().proves_inclusion_of(entry.as_bytes()));
         for (from, to, why) in [
             ("@v1", "@v2", "first line"),
             ("index ", "index 0", "`index` line"),
@@ -347,10 +356,10 @@ fn a_proof_is_valid_for_one_entry_only() {
             ("\n\n", &format!("{}\n\n", format!("\n{}", STANDARD.encode([0; 32])).repeat(65)), "malformed"),
             ("\n\u{2014}", "\n-", "checkpoint is malformed"),
         ] {
-            let error = written.replacen(from, to, 1).parse::<Proof>().unwrap_err().to_string();
+            let error = written.replacen(from, to, 1).parse::<InclusionProof>().unwrap_err().to_string();
             assert!(error.contains(why), "{from:?} {to:?}: {error}");
         }
     }
-    let error = "c2sp.org/tlog-proof@v1\nindex 0\n".parse::<Proof>().unwrap_err();
+    let error = "c2sp.org/tlog-proof@v1\nindex 0\n".parse::<InclusionProof>().unwrap_err();
     assert!(error.to_string().contains("checkpoint is missing"), "{error}");
 }

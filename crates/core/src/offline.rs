@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 
-use crate::anchor::check::LogQuery;
-use crate::anchor::log::Held;
+use crate::anchor::check::ReleaseLogQuery;
+use crate::anchor::log::ReleaseLogEntry;
 use crate::attestation::{BundleRejection, NamedTrusts};
 use crate::error::Error;
 use crate::gather::{Gathered, assess};
@@ -11,14 +11,14 @@ use crate::oci::Repository;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::pack::Parts;
 use crate::policy::{Policy, ReleaseExpectations, Verdict, decide};
-use crate::tlog::Proof;
+use crate::tlog::InclusionProof;
 
 /// The result of the release log check.
 pub struct LogCheck {
     /// The verdict, refused if a log or a contract requires that.
     pub verdict: Verdict,
     /// The entry of the release in each log.
-    pub held: Vec<Held>,
+    pub held: Vec<ReleaseLogEntry>,
     /// Logs and contracts that could not be reached, if the policy approves images in that case.
     pub unavailable: Vec<String>,
 }
@@ -50,13 +50,13 @@ pub fn judge(request: OfflineRequest<'_>) -> Result<(Gathered, LogCheck), Error>
     Ok((gathered, check_proofs(policy, &proofs, verdict)?))
 }
 
-fn check_proofs(policy: &Policy, proofs: &[Proof], verdict: Verdict) -> Result<LogCheck, Error> {
+fn check_proofs(policy: &Policy, proofs: &[InclusionProof], verdict: Verdict) -> Result<LogCheck, Error> {
     let (mut held, mut unavailable) = (Vec::new(), Vec::new());
     if verdict.approval().is_none() {
         return Ok(LogCheck { verdict, held, unavailable });
     }
     for anchor in policy.release_logs_for(&verdict.repository) {
-        match LogQuery::new(policy, anchor, &verdict).find_in_proofs(proofs) {
+        match ReleaseLogQuery::new(policy, anchor, &verdict).find_in_proofs(proofs) {
             Some(entry) => held.push(entry),
             None if anchor.may_be_missed => unavailable.push(anchor.key().name().to_owned()),
             None => {
@@ -77,11 +77,11 @@ fn check_proofs(policy: &Policy, proofs: &[Proof], verdict: Verdict) -> Result<L
 }
 
 /// The release log proofs in an offline bundle. They are not verified yet.
-pub fn log_proofs(parts: &Parts) -> Vec<Proof> {
+pub fn log_proofs(parts: &Parts) -> Vec<InclusionProof> {
     let proofs = parts.children.values().filter(|part| part.media_type == LOG_PROOF);
     proofs.filter_map(|part| read_proof(&part.bytes)).collect()
 }
 
-pub fn read_proof(bytes: &[u8]) -> Option<Proof> {
+pub fn read_proof(bytes: &[u8]) -> Option<InclusionProof> {
     std::str::from_utf8(bytes).ok()?.parse().ok()
 }

@@ -12,7 +12,7 @@ mod diagnosis;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-use quorate_core::anchor::{Log, Release};
+use quorate_core::anchor::{ReleaseLog, ReleaseRecord};
 use quorate_core::attestation::verify::verify_attestation;
 use quorate_core::attestation::{
     AcceptedSigner, Bundle, CertificateIdentity, Provenance, PublicKey, SigstoreTrust, Statement,
@@ -25,14 +25,14 @@ use quorate_core::cluster::pin::Pins;
 use quorate_core::cluster::provider::Asked;
 use quorate_core::cluster::review::AdmissionRequest;
 use quorate_core::git_address::GitAddress;
-use quorate_core::monitor::{Record, State, entry, gossip};
+use quorate_core::monitor::{MonitorState, SignatureRecord, entry, gossip};
 use quorate_core::nix::archive::ArchiveReader;
 use quorate_core::oci::handover::{self, DockerMetadata, Plan, Pushed};
 use quorate_core::oci::layer::Programs;
 use quorate_core::oci::{Config, Digest, ImageIndex, Manifest, Repository, Tag};
 use quorate_core::policy::Policy;
 use quorate_core::project::{Home, OldJobs, ReleaseTags, find_flake_images};
-use quorate_core::tlog::{LogPolicy, Note, Proof, tiles};
+use quorate_core::tlog::{InclusionProof, LogPolicy, SignedCheckpoint, tiles};
 
 pub use diagnosis::{dockerfile, file_formats, image_causes};
 
@@ -84,19 +84,24 @@ pub fn provenance(bytes: &[u8]) -> bool {
 /// An entry of a log, or a tile of them, and what `monitor` takes besides: its state, which is written and read as
 /// the same, and the files of others.
 pub fn monitor(bytes: &[u8]) -> bool {
-    let state = State::parse(bytes);
+    let state = MonitorState::parse(bytes);
     if let Ok(state) = &state {
-        assert_eq!(&State::parse(&state.to_bytes()).unwrap(), state);
+        assert_eq!(&MonitorState::parse(&state.to_bytes()).unwrap(), state);
     }
     let text = String::from_utf8_lossy(bytes);
-    let _ = (Record::default().add(&text), gossip::checkpoints(&text));
-    let _ = (text.parse::<LogPolicy>(), text.parse::<Proof>(), Release::parse(bytes), Note::parse(&text));
+    let _ = (SignatureRecord::default().add_file_text(&text), gossip::extract_checkpoints(&text));
+    let _ = (
+        text.parse::<LogPolicy>(),
+        text.parse::<InclusionProof>(),
+        ReleaseRecord::parse(bytes),
+        SignedCheckpoint::parse(&text),
+    );
     if let Ok(manifest) = Manifest::parse(bytes.to_vec()) {
         let log: LogPolicy = LOG.parse().unwrap();
-        let _ = Log::parse(&manifest, &BTreeMap::new(), &log);
+        let _ = ReleaseLog::parse(&manifest, &BTreeMap::new(), &log);
     }
-    let entries = tiles::split(bytes, 2).unwrap_or_default();
-    entries.into_iter().chain([bytes]).any(|one| entry::read(one).is_some()) || state.is_ok()
+    let entries = tiles::split_tile_entries(bytes, 2).unwrap_or_default();
+    entries.into_iter().chain([bytes]).any(|one| entry::parse_log_entry(one).is_some()) || state.is_ok()
 }
 
 /// What a certificate says of its holder.

@@ -31,11 +31,11 @@ const RELEASED_SLOT: u64 = 1;
 /// The length of a word of the Ethereum virtual machine.
 const WORD_BYTES: usize = 32;
 /// The path of a 32-byte key has 64 nibbles, so a proof has at most 64 nodes.
-const MAX_NODES: usize = 64;
+const MAX_PROOF_NODES: usize = 64;
 
 /// A block, as returned by an RPC endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Block {
+pub struct EthereumBlock {
     /// The number of the block.
     pub number: u64,
     /// The hash of the block.
@@ -48,7 +48,7 @@ pub struct Block {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct WireBlock {
+struct RawBlock {
     number: String,
     hash: String,
     state_root: String,
@@ -58,42 +58,44 @@ struct WireBlock {
 /// The response to `eth_getProof` (EIP-1186).
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct WireProof {
+struct RawAccountProof {
     balance: String,
     nonce: String,
     code_hash: String,
     storage_hash: String,
     account_proof: Vec<String>,
-    storage_proof: Vec<WireSlot>,
+    storage_proof: Vec<RawStorageProof>,
 }
 
 #[derive(Deserialize)]
-struct WireSlot {
+struct RawStorageProof {
     value: String,
     proof: Vec<String>,
 }
 
-impl Block {
+impl EthereumBlock {
     /// Parses the response of an RPC endpoint.
     pub fn parse(response: &Value) -> Option<Self> {
-        let wire = WireBlock::deserialize(response).ok()?;
+        let raw = RawBlock::deserialize(response).ok()?;
         Some(Self {
-            number: parse_number(&wire.number)?.try_into().ok()?,
-            hash: parse_hash(&wire.hash)?,
-            state: parse_hash(&wire.state_root)?,
-            time: parse_number(&wire.timestamp)?.try_into().ok()?,
+            number: parse_rpc_quantity(&raw.number)?.try_into().ok()?,
+            hash: parse_hash(&raw.hash)?,
+            state: parse_hash(&raw.state_root)?,
+            time: parse_rpc_quantity(&raw.timestamp)?.try_into().ok()?,
         })
     }
 }
 
 /// The storage slot in which the contract has the time of a release.
-pub fn slot(root: &Digest) -> B256 {
-    keccak256([root.as_bytes().as_slice(), &U256::from(RELEASED_SLOT).to_be_bytes::<WORD_BYTES>()].concat())
+pub fn release_storage_slot(release_root: &Digest) -> B256 {
+    keccak256(
+        [release_root.as_bytes().as_slice(), &U256::from(RELEASED_SLOT).to_be_bytes::<WORD_BYTES>()].concat(),
+    )
 }
 
 /// The proven state of a contract.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Proven {
+pub enum ProvenContractState {
     /// The contract has stored at least one of the releases.
     Stored,
     /// The contract has stored none of the releases.
@@ -104,30 +106,32 @@ pub enum Proven {
     Other(B256),
 }
 
-/// Verifies a response to `eth_getProof` for the [`slot`] of each release in `release_roots`, as of `block`.
+/// Verifies a response to `eth_getProof` for the [`release_storage_slot`] of each release in `release_roots`, as of `block`.
 ///
 /// # Errors
 /// Why the proof is rejected.
-pub fn proven(
+pub fn verify_state_proof(
     contract: &ContractRule,
-    block: &Block,
-    roots: &[Digest],
+    block: &EthereumBlock,
+    release_roots: &[Digest],
     response: &Value,
-) -> Result<Proven, String> {
-    let wire =
-        WireProof::deserialize(response).map_err(|error| format!("the proof is malformed: {error}"))?;
+) -> Result<ProvenContractState, String> {
+    let raw =
+        RawAccountProof::deserialize(response).map_err(|error| format!("the proof is malformed: {error}"))?;
     let malformed = || "the proof is malformed".to_owned();
     let account = TrieAccount {
-        nonce: parse_number(&wire.nonce).and_then(|nonce| nonce.try_into().ok()).ok_or_else(malformed)?,
-        balance: parse_number(&wire.balance).ok_or_else(malformed)?,
-        storage_root: parse_hash(&wire.storage_hash).ok_or_else(malformed)?,
-        code_hash: parse_hash(&wire.code_hash).ok_or_else(malformed)?,
+        nonce: parse_rpc_quantity(&raw.nonce)
+            .and_then(|nonce| nonce.try_into().ok())
+            .ok_or_else(malformed)?,
+        balance: parse_rpc_quantity(&raw.balance).ok_or_else(malformed)?,
+        storage_root: parse_hash(&raw.storage_hash).ok_or_else(malformed)?,
+        code_hash: parse_hash(&raw.code_hash).ok_or_else(malformed)?,
     };
-    let verify = |root, key: B256, value: Option<Vec<u8>>, nodes: &[String]| {
-        let nodes = nodes.iter().take(MAX_NODES).map(|node| parse_bytes(node).map(Bytes::from));
+    let verify_trie_proof = |root, key: B256, value: Option<Vec<u8>>, nodes: &[String]| {
+        let nodes = nodes.iter().take(MAX_PROOF_NODES).map(|node| parse_hex_bytes(node).map(Bytes::from));
         let nodes: Vec<Bytes> = nodes.collect::<Option<_>>().ok_or_else(malformed)?;
         // `verify_proof` panics if the path is longer.
-        if nodes.iter().map(|node| max_path_length(node)).sum::<usize>() > MAX_NODES {
+        if nodes.iter().map(|node| max_path_length(node)).sum::<usize>() > MAX_PROOF_NODES {
             return Err(malformed());
         }
         // The library's error contains the whole proof.
@@ -137,26 +141,31 @@ pub fn proven(
     let key = keccak256(contract.address);
     // Some endpoints return a hash of zeros for an absent account.
     let is_empty = account.code_hash.is_zero() || account.code_hash == KECCAK_EMPTY;
-    if is_empty && verify(block.state, key, None, &wire.account_proof).is_ok() {
-        return Ok(Proven::Absent);
+    if is_empty && verify_trie_proof(block.state, key, None, &raw.account_proof).is_ok() {
+        return Ok(ProvenContractState::Absent);
     }
-    verify(block.state, key, Some(alloy_rlp::encode(account)), &wire.account_proof)?;
+    verify_trie_proof(block.state, key, Some(alloy_rlp::encode(account)), &raw.account_proof)?;
     if is_empty {
-        return Ok(Proven::Absent);
+        return Ok(ProvenContractState::Absent);
     }
     if Some(account.code_hash) != runtime_code_hash(contract.quorum) {
-        return Ok(Proven::Other(account.code_hash));
+        return Ok(ProvenContractState::Other(account.code_hash));
     }
-    if wire.storage_proof.len() != roots.len() {
+    if raw.storage_proof.len() != release_roots.len() {
         return Err(malformed());
     }
-    let mut result = Proven::Nothing;
-    for (root, storage) in roots.iter().zip(&wire.storage_proof) {
-        let time = parse_number(&storage.value).ok_or_else(malformed)?;
+    let mut result = ProvenContractState::Nothing;
+    for (root, storage) in release_roots.iter().zip(&raw.storage_proof) {
+        let time = parse_rpc_quantity(&storage.value).ok_or_else(malformed)?;
         let value = (!time.is_zero()).then(|| alloy_rlp::encode(time));
-        verify(account.storage_root, keccak256(slot(root)), value, &storage.proof)?;
+        verify_trie_proof(
+            account.storage_root,
+            keccak256(release_storage_slot(root)),
+            value,
+            &storage.proof,
+        )?;
         if !time.is_zero() {
-            result = Proven::Stored;
+            result = ProvenContractState::Stored;
         }
     }
     Ok(result)
@@ -174,22 +183,22 @@ fn max_path_length(node: &[u8]) -> usize {
 }
 
 /// The call that stores a release. `first_leaf` is the release's first leaf. `parts` has the hash of each other
-/// leaf with its votes: one for each operator of the quorum, sorted by [`operator`].
-pub fn call(head: &[u8], parts: &[(Digest, Vec<Vec<u8>>)]) -> Vec<u8> {
+/// leaf with its votes: one for each operator of the quorum, sorted by [`hash_operator_name`].
+pub fn encode_release_call(first_leaf: &[u8], parts: &[(Digest, Vec<Vec<u8>>)]) -> Vec<u8> {
     let parts: Vec<u8> = parts
         .iter()
         .flat_map(|(part, votes)| part.as_bytes().iter().copied().chain(votes.iter().flatten().copied()))
         .collect();
-    let padded = |bytes: &[u8]| {
-        let length = word(bytes.len());
+    let encode_bytes = |bytes: &[u8]| {
+        let length = to_evm_word(bytes.len());
         let padding = vec![0; bytes.len().next_multiple_of(WORD_BYTES) - bytes.len()];
         [&length, bytes, &padding].concat()
     };
-    let (head, parts) = (padded(head), padded(&parts));
+    let (head, parts) = (encode_bytes(first_leaf), encode_bytes(&parts));
     [
-        &selector(RELEASE_FUNCTION)[..],
-        &word(2 * WORD_BYTES),
-        &word(2 * WORD_BYTES + head.len()),
+        &function_selector(RELEASE_FUNCTION)[..],
+        &to_evm_word(2 * WORD_BYTES),
+        &to_evm_word(2 * WORD_BYTES + head.len()),
         &head,
         &parts,
     ]
@@ -197,18 +206,18 @@ pub fn call(head: &[u8], parts: &[(Digest, Vec<Vec<u8>>)]) -> Vec<u8> {
 }
 
 /// The call that returns the operator of a key. `key` has the coordinates x and y.
-pub fn whose(key: &[u8]) -> Vec<u8> {
-    [&selector(OPERATORS_FUNCTION)[..], Digest::of(key).as_bytes()].concat()
+pub fn encode_operator_call(key: &[u8]) -> Vec<u8> {
+    [&function_selector(OPERATORS_FUNCTION)[..], Digest::of(key).as_bytes()].concat()
 }
 
-fn selector(function: &str) -> [u8; 4] {
+fn function_selector(function: &str) -> [u8; 4] {
     let [a, b, c, d, ..] = keccak256(function).0;
     [a, b, c, d]
 }
 
 /// The transaction that creates a contract.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Creation {
+pub struct ContractCreation {
     /// The address of the new contract. It is derived from the contract's code, keys and quorum, so no other
     /// contract can have it.
     pub address: [u8; 20],
@@ -218,24 +227,24 @@ pub struct Creation {
     pub data: Vec<u8>,
 }
 
-/// The transaction that creates a contract with the code from [`creation`].
-pub fn made(creation: &[u8]) -> Creation {
+/// The transaction that creates a contract with the code from [`encode_creation_code`].
+pub fn plan_contract_creation(creation_code: &[u8]) -> ContractCreation {
     let salt = B256::ZERO;
-    let address = Address::from(CREATE2_FACTORY).create2(salt, keccak256(creation)).into_array();
-    Creation { address, maker: CREATE2_FACTORY, data: [salt.as_slice(), creation].concat() }
+    let address = Address::from(CREATE2_FACTORY).create2(salt, keccak256(creation_code)).into_array();
+    ContractCreation { address, maker: CREATE2_FACTORY, data: [salt.as_slice(), creation_code].concat() }
 }
 
 /// The contract's creation code with its arguments. `keys` has the name of each key's operator. `None` if a
 /// key is not P-256.
-pub fn creation(quorum: usize, keys: &[(&str, &PublicKey)]) -> Option<Vec<u8>> {
+pub fn encode_creation_code(quorum: usize, keys: &[(&str, &PublicKey)]) -> Option<Vec<u8>> {
     let compiled: Value = serde_json::from_str(COMPILED_CONTRACT).ok()?;
     let mut sorted = keys
         .iter()
-        .map(|(name, key)| Some((operator(name), key.p256_coordinates()?)))
+        .map(|(name, key)| Some((hash_operator_name(name), key.p256_coordinates()?)))
         .collect::<Option<Vec<_>>>()?;
     sorted.sort_unstable();
-    let mut data = parse_bytes(compiled.get("creation")?.as_str()?)?;
-    data.extend([word(quorum), word(2 * WORD_BYTES), word(sorted.len())].concat());
+    let mut data = parse_hex_bytes(compiled.get("creation")?.as_str()?)?;
+    data.extend([to_evm_word(quorum), to_evm_word(2 * WORD_BYTES), to_evm_word(sorted.len())].concat());
     data.extend(sorted.into_iter().flat_map(|(operator, key)| [key, operator.as_bytes()].concat()));
     Some(data)
 }
@@ -243,36 +252,36 @@ pub fn creation(quorum: usize, keys: &[(&str, &PublicKey)]) -> Option<Vec<u8>> {
 /// The Keccak-256 of the contract's runtime code, which contains the quorum.
 fn runtime_code_hash(quorum: usize) -> Option<B256> {
     #[derive(Deserialize)]
-    struct Compiled {
+    struct CompiledContract {
         runtime: String,
         quorum: Vec<usize>,
     }
-    let compiled: Compiled = serde_json::from_str(COMPILED_CONTRACT).ok()?;
-    let mut code = parse_bytes(&compiled.runtime)?;
+    let compiled: CompiledContract = serde_json::from_str(COMPILED_CONTRACT).ok()?;
+    let mut code = parse_hex_bytes(&compiled.runtime)?;
     for offset in compiled.quorum {
-        code.get_mut(offset..offset.checked_add(WORD_BYTES)?)?.copy_from_slice(&word(quorum));
+        code.get_mut(offset..offset.checked_add(WORD_BYTES)?)?.copy_from_slice(&to_evm_word(quorum));
     }
     Some(keccak256(code))
 }
 
 /// The hash by which the contract identifies an operator.
-pub fn operator(name: &str) -> Digest {
+pub fn hash_operator_name(name: &str) -> Digest {
     Digest::of(name.as_bytes())
 }
 
-fn word(value: usize) -> [u8; WORD_BYTES] {
+fn to_evm_word(value: usize) -> [u8; WORD_BYTES] {
     U256::from(value).to_be_bytes()
 }
 
-fn parse_bytes(text: &str) -> Option<Vec<u8>> {
+fn parse_hex_bytes(text: &str) -> Option<Vec<u8>> {
     HEXLOWER_PERMISSIVE.decode(text.strip_prefix("0x").unwrap_or(text).as_bytes()).ok()
 }
 
 fn parse_hash(text: &str) -> Option<B256> {
-    B256::try_from(parse_bytes(text)?.as_slice()).ok()
+    B256::try_from(parse_hex_bytes(text)?.as_slice()).ok()
 }
 
 /// Parses a JSON-RPC quantity: hex digits without leading zeros.
-fn parse_number(text: &str) -> Option<U256> {
+fn parse_rpc_quantity(text: &str) -> Option<U256> {
     U256::from_str_radix(text.strip_prefix("0x")?, 16).ok()
 }

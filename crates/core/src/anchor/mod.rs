@@ -16,5 +16,7 @@ pub mod log;
 pub mod release;
 pub mod vote;
 
-pub use log::{Held, Log, LogError};
-pub use release::{Names, Release};
+pub use log::{ReleaseLog, ReleaseLogEntry, ReleaseLogError};
+pub use release::{ReleaseRecord, RepositoryNameHashes};
+
+pub use crate::compat::renamed::anchor::root::*;

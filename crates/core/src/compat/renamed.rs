@@ -2,5 +2,8 @@
 //!
 //! A public module imports its old names with one line. An old method calls the new one.
 
+pub(crate) mod anchor;
 pub(crate) mod attestation;
+pub(crate) mod monitor;
 pub(crate) mod policy;
+pub(crate) mod tlog;

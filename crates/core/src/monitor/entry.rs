@@ -6,12 +6,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sigstore_types::{DerCertificate, DerPublicKey};
 
+pub use crate::compat::renamed::monitor::entry::*;
 use crate::oci::Digest;
 
 /// The digest by which a log entry identifies the signed data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Signed {
+pub enum SignedDigest {
     /// The SHA-256 of the signed bytes. For an envelope, these are its PAE.
     Message(Digest),
     /// The SHA-256 of the statement in the envelope.
@@ -20,7 +21,7 @@ pub enum Signed {
 
 /// The signer of a log entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum By {
+pub enum LogEntrySigner {
     /// A public key, as a `SubjectPublicKeyInfo` in DER.
     Key(Vec<u8>),
     /// A certificate, in DER.
@@ -28,61 +29,72 @@ pub enum By {
 }
 
 /// Parses a log entry. `None` if it is malformed, or its kind cannot contain a vote.
-pub fn read(entry: &[u8]) -> Option<(Signed, Vec<By>)> {
+pub fn parse_log_entry(entry: &[u8]) -> Option<(SignedDigest, Vec<LogEntrySigner>)> {
     let body: Value = serde_json::from_slice(entry).ok()?;
     let spec = &body["spec"];
     let kind = (body["kind"].as_str()?, body["apiVersion"].as_str()?);
-    let (signed, by): (_, Vec<Option<By>>) = match kind {
+    let (signed, signers): (_, Vec<Option<LogEntrySigner>>) = match kind {
         ("hashedrekord", "0.0.2") => {
             let entry = &spec["hashedRekordV002"];
-            (Signed::Message(base64(&entry["data"]["digest"])?), vec![v2(&entry["signature"])])
+            (
+                SignedDigest::Message(parse_base64_digest(&entry["data"]["digest"])?),
+                vec![parse_rekor_v2_signer(&entry["signature"])],
+            )
         }
         ("dsse", "0.0.2") => {
             let entry = &spec["dsseV002"];
             let signatures = entry["signatures"].as_array()?;
-            (Signed::Statement(base64(&entry["payloadHash"]["digest"])?), signatures.iter().map(v2).collect())
+            (
+                SignedDigest::Statement(parse_base64_digest(&entry["payloadHash"]["digest"])?),
+                signatures.iter().map(parse_rekor_v2_signer).collect(),
+            )
         }
         ("hashedrekord", "0.0.1") => {
-            let digest = hex(&spec["data"]["hash"])?;
-            (Signed::Message(digest), vec![v1(&spec["signature"]["publicKey"]["content"])])
+            let digest = parse_hex_digest(&spec["data"]["hash"])?;
+            (
+                SignedDigest::Message(digest),
+                vec![parse_rekor_v1_signer(&spec["signature"]["publicKey"]["content"])],
+            )
         }
         ("dsse", "0.0.1") => {
             let signatures = spec["signatures"].as_array()?;
-            let by = signatures.iter().map(|signature| v1(&signature["verifier"]));
-            (Signed::Statement(hex(&spec["payloadHash"])?), by.collect())
+            let signers = signatures.iter().map(|signature| parse_rekor_v1_signer(&signature["verifier"]));
+            (SignedDigest::Statement(parse_hex_digest(&spec["payloadHash"])?), signers.collect())
         }
         ("intoto", "0.0.2") => {
             let content = &spec["content"];
             let signatures = content["envelope"]["signatures"].as_array()?;
-            let by = signatures.iter().map(|signature| v1(&signature["publicKey"]));
-            (Signed::Statement(hex(&content["payloadHash"])?), by.collect())
+            let signers = signatures.iter().map(|signature| parse_rekor_v1_signer(&signature["publicKey"]));
+            (SignedDigest::Statement(parse_hex_digest(&content["payloadHash"])?), signers.collect())
         }
         _ => return None,
     };
-    Some((signed, by.into_iter().flatten().collect()))
+    Some((signed, signers.into_iter().flatten().collect()))
 }
 
-fn base64(digest: &Value) -> Option<Digest> {
+fn parse_base64_digest(digest: &Value) -> Option<Digest> {
     Some(Digest::from_bytes(STANDARD.decode(digest.as_str()?).ok()?.try_into().ok()?))
 }
 
-fn hex(hash: &Value) -> Option<Digest> {
+fn parse_hex_digest(hash: &Value) -> Option<Digest> {
     Digest::from_hex(hash["value"].as_str()?).ok()
 }
 
 /// The signer of a Rekor v2 signature.
-fn v2(signature: &Value) -> Option<By> {
+fn parse_rekor_v2_signer(signature: &Value) -> Option<LogEntrySigner> {
     let verifier = &signature["verifier"];
     let raw = |name: &str| STANDARD.decode(verifier[name]["rawBytes"].as_str()?).ok();
-    raw("x509Certificate").map(By::Certificate).or_else(|| raw("publicKey").map(By::Key))
+    raw("x509Certificate")
+        .map(LogEntrySigner::Certificate)
+        .or_else(|| raw("publicKey").map(LogEntrySigner::Key))
 }
 
 /// The signer in a Rekor v1 verifier, which is base64 of PEM.
-fn v1(verifier: &Value) -> Option<By> {
+fn parse_rekor_v1_signer(verifier: &Value) -> Option<LogEntrySigner> {
     let pem = String::from_utf8(STANDARD.decode(verifier.as_str()?).ok()?).ok()?;
     match DerCertificate::from_pem(&pem) {
-        Ok(certificate) => Some(By::Certificate(certificate.as_bytes().to_vec())),
-        Err(_) => Some(By::Key(DerPublicKey::from_pem(&pem).ok()?.as_bytes().to_vec())),
+        Ok(certificate) => Some(LogEntrySigner::Certificate(certificate.as_bytes().to_vec())),
+        Err(_) => Some(LogEntrySigner::Key(DerPublicKey::from_pem(&pem).ok()?.as_bytes().to_vec())),
     }
 }
 
@@ -93,7 +105,7 @@ mod tests {
     use super::*;
 
     /// Entries of Rekor v2 and v1, with the expected results.
-    fn genuine() -> Vec<(Value, Signed, By)> {
+    fn sample_entries() -> Vec<(Value, SignedDigest, LogEntrySigner)> {
         let (digest, key) = (Digest::of(b"signed"), b"key".to_vec());
         let [raw, hash] = [STANDARD.encode(&key), STANDARD.encode(digest.as_bytes())];
         let value = json!({ "algorithm": "sha256", "value": digest.hex() });
@@ -102,8 +114,8 @@ mod tests {
         let certified = json!({ "content": "", "verifier": { "x509Certificate": { "rawBytes": raw } } });
         let entry = |kind: &str, version: &str, spec: Value| json!({ "kind": kind, "apiVersion": version, "spec": spec });
         let data = json!({ "algorithm": "SHA2_256", "digest": hash });
-        let (message, statement) = (Signed::Message(digest), Signed::Statement(digest));
-        let by = By::Key(key.clone());
+        let (message, statement) = (SignedDigest::Message(digest), SignedDigest::Statement(digest));
+        let signer = LogEntrySigner::Key(key.clone());
         vec![
             (
                 entry(
@@ -112,7 +124,7 @@ mod tests {
                     json!({ "hashedRekordV002": { "data": data, "signature": verifier } }),
                 ),
                 message,
-                by.clone(),
+                signer.clone(),
             ),
             (
                 entry(
@@ -121,7 +133,7 @@ mod tests {
                     json!({ "dsseV002": { "payloadHash": data, "signatures": [certified] } }),
                 ),
                 statement,
-                By::Certificate(key),
+                LogEntrySigner::Certificate(key),
             ),
             (
                 entry(
@@ -130,12 +142,12 @@ mod tests {
                     json!({ "data": { "hash": value }, "signature": { "publicKey": { "content": pem } } }),
                 ),
                 message,
-                by.clone(),
+                signer.clone(),
             ),
             (
                 entry("dsse", "0.0.1", json!({ "payloadHash": value, "signatures": [{ "verifier": pem }] })),
                 statement,
-                by.clone(),
+                signer.clone(),
             ),
             (
                 entry(
@@ -144,27 +156,27 @@ mod tests {
                     json!({ "content": { "payloadHash": value, "envelope": { "signatures": [{ "publicKey": pem }] } } }),
                 ),
                 statement,
-                by,
+                signer,
             ),
         ]
     }
 
     #[test]
     fn entries_that_can_contain_votes_are_parsed_and_others_are_skipped() {
-        for (entry, signed, by) in genuine() {
+        for (entry, signed, signer) in sample_entries() {
             let text = entry.to_string();
-            assert_eq!(read(text.as_bytes()), Some((signed, vec![by])), "{text}");
+            assert_eq!(parse_log_entry(text.as_bytes()), Some((signed, vec![signer])), "{text}");
             // Entries are untrusted: truncate them, and flip single bits.
             for at in 0..text.len() {
-                read(&text.as_bytes()[..at]);
-                let mut turned = text.clone().into_bytes();
-                turned[at] ^= 1 << (at % 8);
-                if let Some((read, by)) = read(&turned) {
+                parse_log_entry(&text.as_bytes()[..at]);
+                let mut corrupted = text.clone().into_bytes();
+                corrupted[at] ^= 1 << (at % 8);
+                if let Some((read, by)) = parse_log_entry(&corrupted) {
                     assert!(by.len() <= 1, "{read:?}");
                 }
             }
-            assert_eq!(read(text.replace("0.0.", "9.0.").as_bytes()), None);
+            assert_eq!(parse_log_entry(text.replace("0.0.", "9.0.").as_bytes()), None);
         }
-        assert_eq!(read(br#"{"kind":"rekord","apiVersion":"0.0.1","spec":{}}"#), None);
+        assert_eq!(parse_log_entry(br#"{"kind":"rekord","apiVersion":"0.0.1","spec":{}}"#), None);
     }
 }

@@ -2,11 +2,13 @@
 
 use serde_json::{Deserializer, Value};
 
+pub use crate::compat::renamed::monitor::gossip::*;
+
 /// The checkpoints in a text, which is a plain checkpoint or the output of `monitor -o json`.
 ///
 /// # Errors
 /// When the text is malformed or has no checkpoint.
-pub fn checkpoints(text: &str) -> Result<Vec<String>, String> {
+pub fn extract_checkpoints(text: &str) -> Result<Vec<String>, String> {
     if !text.trim_start().starts_with('{') {
         // A checkpoint has its signatures after an empty line.
         let signed = text.replace("\r\n", "\n");
@@ -28,17 +30,17 @@ pub fn checkpoints(text: &str) -> Result<Vec<String>, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::checkpoints;
+    use super::extract_checkpoints;
 
     #[test]
     fn a_checkpoint_is_taken_as_it_is_or_from_a_report() {
         let note = "log.test\n4\nAAAA\n\n\u{2014} log.test BBBB\n";
-        assert_eq!(checkpoints(note), Ok(vec![note.to_owned()]));
-        assert_eq!(checkpoints(&note.replace('\n', "\r\n")), Ok(vec![note.to_owned()]));
+        assert_eq!(extract_checkpoints(note), Ok(vec![note.to_owned()]));
+        assert_eq!(extract_checkpoints(&note.replace('\n', "\r\n")), Ok(vec![note.to_owned()]));
         let report = serde_json::json!({ "logs": [{ "checkpoint": note }, { "checkpoint": "" }] });
-        assert_eq!(checkpoints(&format!("{report}\n{report}")), Ok(vec![note.to_owned(); 2]));
+        assert_eq!(extract_checkpoints(&format!("{report}\n{report}")), Ok(vec![note.to_owned(); 2]));
         for bad in ["", "log.test\n4\n", "{}", "{\"logs\":", "{\"logs\":[{\"checkpoint\":\"\"}]}"] {
-            assert!(checkpoints(bad).is_err(), "{bad}");
+            assert!(extract_checkpoints(bad).is_err(), "{bad}");
         }
     }
 }

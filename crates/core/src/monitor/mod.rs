@@ -12,7 +12,9 @@ pub mod record;
 pub mod state;
 pub mod watch;
 
-pub use entry::Signed;
-pub use record::Record;
-pub use state::{Open, State, Tree};
-pub use watch::Watch;
+pub use entry::SignedDigest;
+pub use record::SignatureRecord;
+pub use state::{MonitorState, OpenSignature, TreeProgress};
+pub use watch::BuilderWatchList;
+
+pub use crate::compat::renamed::monitor::root::*;

@@ -9,60 +9,61 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use sigstore_types::Checkpoint;
 
-use super::Signed;
+use super::SignedDigest;
 use crate::attestation::observed::stable_tree_name;
+pub use crate::compat::renamed::monitor::state::*;
 use crate::oci::json::{Shape, parse};
 use crate::oci::{Digest, Reference};
 use crate::reason::FindingCode;
-use crate::tlog::merkle::Frontier;
+use crate::tlog::merkle::MerkleFrontier;
 
 /// The media type of a state file of version 1.
 const MEDIA_TYPE: &str = "application/vnd.quorate.monitor-state.v1+json";
 /// The media type if a tree was read only in part, or a log was searched.
 const MEDIA_TYPE_V2: &str = "application/vnd.quorate.monitor-state.v2+json";
-/// The maximum number of signatures in [`State::open`].
-pub const MAX_OPEN: usize = 1000;
+/// The maximum number of signatures in [`MonitorState::open`].
+pub const MAX_OPEN_SIGNATURES: usize = 1000;
 
 /// The state that `monitor` keeps between runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct State {
+pub struct MonitorState {
     /// When the state was written.
     pub time: Timestamp,
     /// The progress in each tree of each log.
-    pub trees: Vec<Tree>,
+    pub trees: Vec<TreeProgress>,
     /// Signatures that are not accounted for.
-    pub open: Vec<Open>,
-    /// The number of signatures that were dropped because of [`MAX_OPEN`].
+    pub open: Vec<OpenSignature>,
+    /// The number of signatures that were dropped because of [`MAX_OPEN_SIGNATURES`].
     pub left_out: u64,
     /// The findings for which a notification was sent.
     pub told: BTreeSet<String>,
     /// The IDs of known entries in logs that were searched instead of read.
     #[doc(hidden)]
-    pub searched: BTreeSet<EntryId>,
+    pub searched: BTreeSet<LogEntryId>,
 }
 
 /// The first half of the hash of an entry.
 #[doc(hidden)]
-pub type EntryId = [u8; 16];
+pub type LogEntryId = [u8; 16];
 
 /// How far a tree of a log was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Tree {
+pub struct TreeProgress {
     /// The id of the log.
     pub log: String,
     /// The name of the tree.
     pub origin: String,
     /// The Merkle frontier of the entries that were read.
-    pub frontier: Frontier,
+    pub frontier: MerkleFrontier,
     /// The signed checkpoint. Together with a different checkpoint of the same size, it proves a split view.
     /// Its tree is larger than the frontier if the log was read only in part.
     pub checkpoint: String,
 }
 
-impl Tree {
+impl TreeProgress {
     /// The size and the root of the tree in the checkpoint.
     #[doc(hidden)]
-    pub fn head(&self) -> Option<(u64, Digest)> {
+    pub fn checkpoint_size_and_root(&self) -> Option<(u64, Digest)> {
         let signed = Checkpoint::from_text(&self.checkpoint).ok()?;
         Some((signed.tree_size(), Digest::from_bytes(*signed.root_hash().as_bytes())))
     }
@@ -71,7 +72,7 @@ impl Tree {
 /// A signature of a builder that is not accounted for yet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Open {
+pub struct OpenSignature {
     /// The name of the log.
     pub log: String,
     /// The index of the entry in the log.
@@ -81,7 +82,7 @@ pub struct Open {
     /// A description of the builder's matching key or certificate identity.
     pub signer: String,
     /// The digest of the signed data.
-    pub signed: Signed,
+    pub signed: SignedDigest,
     /// The start of the certificate's validity. For a key, the time when the entry was read.
     pub since: Timestamp,
     /// When all repositories were last searched for the signature.
@@ -93,7 +94,7 @@ pub struct Open {
 
 /// The status of a signature that is not accounted for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Standing {
+pub enum OpenSignatureStatus {
     /// The vote is attached, and other builders still have time to agree.
     Waiting,
     /// Not all repositories could be searched.
@@ -104,7 +105,7 @@ pub enum Standing {
     Unknown,
 }
 
-impl Standing {
+impl OpenSignatureStatus {
     /// The name of the status in reports.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -116,25 +117,25 @@ impl Standing {
     }
 }
 
-impl Open {
+impl OpenSignature {
     /// The status at `now`. `time_to_agree` is the time that other builders have to agree.
-    pub fn standing(&self, now: Timestamp, patience: SignedDuration) -> Standing {
+    pub fn status(&self, now: Timestamp, time_to_agree: SignedDuration) -> OpenSignatureStatus {
         match (&self.image, self.looked) {
-            (Some(_), _) if now.duration_since(self.since) < patience => Standing::Waiting,
-            (Some(_), _) => Standing::Alone,
-            (None, Some(_)) => Standing::Unknown,
-            (None, None) => Standing::Unread,
+            (Some(_), _) if now.duration_since(self.since) < time_to_agree => OpenSignatureStatus::Waiting,
+            (Some(_), _) => OpenSignatureStatus::Alone,
+            (None, Some(_)) => OpenSignatureStatus::Unknown,
+            (None, None) => OpenSignatureStatus::Unread,
         }
     }
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct Wire {
+struct RawMonitorState {
     media_type: String,
     time: Timestamp,
-    trees: Vec<WireTree>,
-    open: Vec<Open>,
+    trees: Vec<RawTreeProgress>,
+    open: Vec<OpenSignature>,
     left_out: u64,
     told: BTreeSet<String>,
     /// Since version 2: the concatenated IDs, in base64.
@@ -144,7 +145,7 @@ struct Wire {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct WireTree {
+struct RawTreeProgress {
     log: String,
     origin: String,
     size: u64,
@@ -152,7 +153,7 @@ struct WireTree {
     checkpoint: String,
 }
 
-impl State {
+impl MonitorState {
     /// Reads a state strictly.
     ///
     /// # Errors
@@ -163,43 +164,51 @@ impl State {
         if !is_v2 && value["mediaType"] != MEDIA_TYPE {
             return Err(format!("its `mediaType` is neither `{MEDIA_TYPE}` nor `{MEDIA_TYPE_V2}`"));
         }
-        let wire: Wire = serde_json::from_value(value).map_err(|error| error.to_string())?;
-        let tree = |tree: WireTree| {
-            let frontier = Frontier::new(tree.size, tree.nodes).ok_or_else(|| {
-                format!("a tree of {} entries has the wrong number of nodes: `{}`", tree.size, tree.origin)
+        let raw: RawMonitorState = serde_json::from_value(value).map_err(|error| error.to_string())?;
+        let parse_tree = |parse_tree: RawTreeProgress| {
+            let frontier = MerkleFrontier::new(parse_tree.size, parse_tree.nodes).ok_or_else(|| {
+                format!(
+                    "a tree of {} entries has the wrong number of nodes: `{}`",
+                    parse_tree.size, parse_tree.origin
+                )
             })?;
-            let origin = stable_tree_name(&tree.origin).to_owned();
-            let tree = Tree { log: tree.log, origin, frontier, checkpoint: tree.checkpoint };
-            let (size, root) = tree.head().ok_or_else(|| format!("`{}` has no checkpoint", tree.origin))?;
+            let origin = stable_tree_name(&parse_tree.origin).to_owned();
+            let tree =
+                TreeProgress { log: parse_tree.log, origin, frontier, checkpoint: parse_tree.checkpoint };
+            let (size, root) = tree
+                .checkpoint_size_and_root()
+                .ok_or_else(|| format!("`{}` has no checkpoint", tree.origin))?;
             let is_partial = is_v2 && tree.frontier.size() < size;
             if !is_partial && (size, root) != (tree.frontier.size(), tree.frontier.root()) {
                 return Err(format!("its tree of `{}` does not match its checkpoint", tree.origin));
             }
             Ok::<_, String>(tree)
         };
-        let trees = wire.trees.into_iter().map(tree).collect::<Result<_, _>>()?;
-        let ids = STANDARD.decode(&wire.searched).map_err(|error| format!("`searched`: {error}"))?;
+        let trees = raw.trees.into_iter().map(parse_tree).collect::<Result<_, _>>()?;
+        let ids = STANDARD.decode(&raw.searched).map_err(|error| format!("`searched`: {error}"))?;
         let (ids, rest) = ids.as_chunks();
         if !rest.is_empty() || !is_v2 && !ids.is_empty() {
             return Err("`searched` is not a list of entry IDs".to_owned());
         }
         let searched = ids.iter().copied().collect();
-        let Wire { time, open, left_out, told, .. } = wire;
+        let RawMonitorState { time, open, left_out, told, .. } = raw;
         Ok(Self { time, trees, open, left_out, told, searched })
     }
 
     /// The bytes of the file.
     pub fn to_bytes(&self) -> Vec<u8> {
         // Older versions can read the state if it has no new fields.
-        let is_partial = |tree: &Tree| tree.head().is_none_or(|(size, _)| size != tree.frontier.size());
+        let is_partial = |tree: &TreeProgress| {
+            tree.checkpoint_size_and_root().is_none_or(|(size, _)| size != tree.frontier.size())
+        };
         let is_v2 = !self.searched.is_empty() || self.trees.iter().any(is_partial);
-        let wire = Wire {
+        let raw = RawMonitorState {
             media_type: if is_v2 { MEDIA_TYPE_V2 } else { MEDIA_TYPE }.to_owned(),
             time: self.time,
             trees: self
                 .trees
                 .iter()
-                .map(|tree| WireTree {
+                .map(|tree| RawTreeProgress {
                     log: tree.log.clone(),
                     origin: tree.origin.clone(),
                     size: tree.frontier.size(),
@@ -212,13 +221,13 @@ impl State {
             told: self.told.clone(),
             searched: STANDARD.encode(self.searched.iter().flatten().copied().collect::<Vec<u8>>()),
         };
-        let mut bytes = serde_json::to_vec_pretty(&wire).unwrap_or_default();
+        let mut bytes = serde_json::to_vec_pretty(&raw).unwrap_or_default();
         bytes.push(b'\n');
         bytes
     }
 
     /// How far a tree was read.
-    pub fn tree(&self, log: &str, origin: &str) -> Option<&Tree> {
+    pub fn find_tree(&self, log: &str, origin: &str) -> Option<&TreeProgress> {
         self.trees.iter().find(|tree| tree.log == log && tree.origin == origin)
     }
 }
@@ -229,15 +238,20 @@ mod image {
     use crate::oci::Reference;
 
     #[allow(clippy::ref_option, reason = "serde requires this signature")]
-    pub(super) fn serialize<S: Serializer>(image: &Option<Reference>, to: S) -> Result<S::Ok, S::Error> {
+    pub(super) fn serialize<S: Serializer>(
+        image: &Option<Reference>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
         match image {
-            Some(image) => to.collect_str(image),
-            None => to.serialize_none(),
+            Some(image) => serializer.collect_str(image),
+            None => serializer.serialize_none(),
         }
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Reference>, D::Error> {
-        let text = Option::<String>::deserialize(from)?;
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<Reference>, D::Error> {
+        let text = Option::<String>::deserialize(deserializer)?;
         text.map(|text| text.parse().map_err(D::Error::custom)).transpose()
     }
 }
@@ -245,31 +259,31 @@ mod image {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tlog::merkle::leaf;
+    use crate::tlog::merkle::hash_leaf;
 
-    fn checkpoint(tree: &Frontier) -> String {
+    fn sample_checkpoint(tree: &MerkleFrontier) -> String {
         let root = STANDARD.encode(tree.root().as_bytes());
         format!("log.test\n{}\n{root}\n\n\u{2014} log.test {}\n", tree.size(), STANDARD.encode([0; 68]))
     }
 
     #[test]
     fn partly_read_and_searched_logs_need_version_2() {
-        let (mut part, mut whole) = (Frontier::default(), Frontier::default());
+        let (mut part, mut whole) = (MerkleFrontier::default(), MerkleFrontier::default());
         for number in 0..5_u64 {
-            whole.push(leaf(&number.to_be_bytes()));
+            whole.push(hash_leaf(&number.to_be_bytes()));
             if number < 3 {
-                part.push(leaf(&number.to_be_bytes()));
+                part.push(hash_leaf(&number.to_be_bytes()));
             }
         }
-        let state = |frontier: &Frontier, searched: &[EntryId]| State {
-            trees: vec![Tree {
+        let state = |frontier: &MerkleFrontier, searched: &[LogEntryId]| MonitorState {
+            trees: vec![TreeProgress {
                 log: "id".to_owned(),
                 origin: "log.test".to_owned(),
                 frontier: frontier.clone(),
-                checkpoint: checkpoint(&whole),
+                checkpoint: sample_checkpoint(&whole),
             }],
             searched: searched.iter().copied().collect(),
-            ..State::default()
+            ..MonitorState::default()
         };
         for (state, version) in [
             (state(&whole, &[]), MEDIA_TYPE),
@@ -278,16 +292,18 @@ mod tests {
         ] {
             let text = String::from_utf8(state.to_bytes()).unwrap();
             assert!(text.contains(version), "{text}");
-            assert_eq!(State::parse(text.as_bytes()).as_ref(), Ok(&state));
+            assert_eq!(MonitorState::parse(text.as_bytes()).as_ref(), Ok(&state));
             // Version 1 does not allow the new content.
-            let first = State::parse(text.replace(MEDIA_TYPE_V2, MEDIA_TYPE).as_bytes());
+            let first = MonitorState::parse(text.replace(MEDIA_TYPE_V2, MEDIA_TYPE).as_bytes());
             assert_eq!(first.is_ok(), version == MEDIA_TYPE, "{first:?}");
         }
         let other = String::from_utf8(state(&whole, &[[1; 16]]).to_bytes()).unwrap();
-        assert!(State::parse(other.replace("AQEB", "AQ").as_bytes()).is_err());
+        assert!(MonitorState::parse(other.replace("AQEB", "AQ").as_bytes()).is_err());
         let mut longer = whole.clone();
-        longer.push(leaf(b"5"));
+        longer.push(hash_leaf(b"5"));
         let longer = String::from_utf8(state(&longer, &[]).to_bytes()).unwrap();
-        assert!(State::parse(longer.as_bytes()).unwrap_err().contains("does not match its checkpoint"));
+        assert!(
+            MonitorState::parse(longer.as_bytes()).unwrap_err().contains("does not match its checkpoint")
+        );
     }
 }

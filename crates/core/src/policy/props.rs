@@ -18,7 +18,7 @@ use super::{
     Candidate, ImageEvidence, Policy, PolicyError, ReleaseExpectations, Verdict, VerdictOutcome, VoteStatus,
     decide,
 };
-use crate::anchor::Release;
+use crate::anchor::ReleaseRecord;
 use crate::attestation::{
     Attestation, BuildContent, BuildPredicate, BuildRemarks, BundleRejection, Provenance, Statement,
     StatementClaim,
@@ -572,9 +572,9 @@ proptest! {
                 prop_assert!(operators.len() >= world.quorum as usize);
                 prop_assert_eq!(operators.len(), row.have);
             }
-            let release = Release::of(&verdict).expect("what is agreed on has a record");
-            prop_assert_eq!(release.index(), approval.digest());
-            prop_assert_eq!(Release::parse(&release.record()), Ok(release));
+            let release = ReleaseRecord::from_verdict(&verdict).expect("what is agreed on has a record");
+            prop_assert_eq!(release.index_digest(), approval.digest());
+            prop_assert_eq!(ReleaseRecord::parse(&release.to_bytes()), Ok(release));
         }
     }
 

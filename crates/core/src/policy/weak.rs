@@ -216,7 +216,7 @@ fn find_release_log_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpo
     let mut spots = Vec::new();
     for log_rule in policy.release_logs().iter().filter(|log_rule| log_rule.images.overlaps(rule.pattern())) {
         let log = log_rule.key();
-        if log_rule.log.may_part() {
+        if log_rule.log.allows_split_view() {
             let detail = format!(
                 "the log {log}: half of its witnesses or fewer are enough, so it can show two different histories"
             );

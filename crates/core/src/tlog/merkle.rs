@@ -2,17 +2,18 @@
 
 use ring::digest::{Context, SHA256};
 
+pub use crate::compat::renamed::tlog::merkle::*;
 use crate::oci::Digest;
 
 /// The right edge of a tree: the roots of its complete subtrees, from left to right. It is enough to add
 /// leaves and to compute the root.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Frontier {
+pub struct MerkleFrontier {
     size: u64,
     nodes: Vec<Digest>,
 }
 
-impl Frontier {
+impl MerkleFrontier {
     /// The edge of a tree with `size` leaves. `None` if such an edge has another number of nodes.
     pub fn new(size: u64, nodes: Vec<Digest>) -> Option<Self> {
         (nodes.len() == size.count_ones() as usize).then_some(Self { size, nodes })
@@ -34,7 +35,7 @@ impl Frontier {
         // Two complete subtrees of the same size form one of the next size.
         for _ in 0..self.size.trailing_ones() {
             let Some(left) = self.nodes.pop() else { break };
-            node = parent(&left, &node);
+            node = hash_children(&left, &node);
         }
         self.nodes.push(node);
         self.size += 1;
@@ -42,44 +43,44 @@ impl Frontier {
 
     /// The root of the whole tree.
     pub fn root(&self) -> Digest {
-        folded(&self.nodes).unwrap_or_else(|| Digest::of(b""))
+        fold_subtree_roots(&self.nodes).unwrap_or_else(|| Digest::of(b""))
     }
 }
 
 /// The inclusion proof for the leaf at `index`, lowest hash first (RFC 6962, section 2.1.1).
-pub fn inclusion(leaves: &[Digest], index: usize) -> Vec<Digest> {
-    let Some((left, right)) = halves(leaves) else { return Vec::new() };
+pub fn inclusion_proof(leaves: &[Digest], index: usize) -> Vec<Digest> {
+    let Some((left, right)) = split_into_subtrees(leaves) else { return Vec::new() };
     let (mut proof, other) = match index.checked_sub(left.len()) {
-        None => (inclusion(left, index), right),
-        Some(index) => (inclusion(right, index), left),
+        None => (inclusion_proof(left, index), right),
+        Some(index) => (inclusion_proof(right, index), left),
     };
-    proof.push(all(other));
+    proof.push(tree_hash(other));
     proof
 }
 
 /// The consistency proof between the tree of the first `old_size` leaves and the tree of all `leaves` (RFC 6962,
 /// section 2.1.2).
-pub fn growth(leaves: &[Digest], size: usize) -> Vec<Digest> {
-    if size == 0 { Vec::new() } else { subproof(leaves, size, true) }
+pub fn consistency_proof(leaves: &[Digest], old_size: usize) -> Vec<Digest> {
+    if old_size == 0 { Vec::new() } else { consistency_subproof(leaves, old_size, true) }
 }
 
 /// `SUBPROOF` of RFC 6962, section 2.1.2. If `is_root_known`, the verifier has the root of the first `size`
 /// leaves.
-fn subproof(leaves: &[Digest], size: usize, is_root_known: bool) -> Vec<Digest> {
-    let Some((left, right)) = halves(leaves).filter(|_| size < leaves.len()) else {
-        return if is_root_known { Vec::new() } else { vec![all(leaves)] };
+fn consistency_subproof(leaves: &[Digest], size: usize, is_root_known: bool) -> Vec<Digest> {
+    let Some((left, right)) = split_into_subtrees(leaves).filter(|_| size < leaves.len()) else {
+        return if is_root_known { Vec::new() } else { vec![tree_hash(leaves)] };
     };
     let (mut proof, other) = match size.checked_sub(left.len()).filter(|rest| *rest > 0) {
-        None => (subproof(left, size, is_root_known), right),
-        Some(rest) => (subproof(right, rest, false), left),
+        None => (consistency_subproof(left, size, is_root_known), right),
+        Some(rest) => (consistency_subproof(right, rest, false), left),
     };
-    proof.push(all(other));
+    proof.push(tree_hash(other));
     proof
 }
 
 /// The root of the tree with these leaves.
-pub fn all(leaves: &[Digest]) -> Digest {
-    let mut tree = Frontier::default();
+pub fn tree_hash(leaves: &[Digest]) -> Digest {
+    let mut tree = MerkleFrontier::default();
     for leaf in leaves {
         tree.push(*leaf);
     }
@@ -87,33 +88,33 @@ pub fn all(leaves: &[Digest]) -> Digest {
 }
 
 /// The leaves of the left and right subtree. The left one is complete. `None` for fewer than two leaves.
-fn halves(leaves: &[Digest]) -> Option<(&[Digest], &[Digest])> {
+fn split_into_subtrees(leaves: &[Digest]) -> Option<(&[Digest], &[Digest])> {
     let left = leaves.len().checked_next_power_of_two()? / 2;
     leaves.split_at_checked(left).filter(|(left, _)| !left.is_empty())
 }
 
 /// The leaf hash of a log entry.
-pub fn leaf(entry: &[u8]) -> Digest {
-    hash(0, &[entry])
+pub fn hash_leaf(entry: &[u8]) -> Digest {
+    hash_with_prefix(0, &[entry])
 }
 
 /// The edge of the tree as it was before the leaf at `index` was added. It consists of the left hashes of
 /// that leaf's inclusion proof in a tree of `size`. `None` if the proof has the wrong length.
-pub fn before(index: u64, size: u64, proof: &[Digest]) -> Option<Frontier> {
-    let left = siblings(index, size, proof)?.into_iter().filter(|sibling| sibling.is_left);
+pub fn frontier_before(index: u64, size: u64, proof: &[Digest]) -> Option<MerkleFrontier> {
+    let left = classify_proof_siblings(index, size, proof)?.into_iter().filter(|sibling| sibling.is_left);
     let mut nodes: Vec<Digest> = left.map(|sibling| sibling.hash).collect();
     nodes.reverse();
-    Frontier::new(index, nodes)
+    MerkleFrontier::new(index, nodes)
 }
 
 /// The root of a tree of `size`, computed from a leaf and its inclusion proof. `None` if the proof has the
 /// wrong length.
-pub fn root(leaf: Digest, index: u64, size: u64, proof: &[Digest]) -> Option<Digest> {
-    let siblings = siblings(index, size, proof)?.into_iter();
+pub fn root_from_inclusion_proof(leaf: Digest, index: u64, size: u64, proof: &[Digest]) -> Option<Digest> {
+    let siblings = classify_proof_siblings(index, size, proof)?.into_iter();
     Some(siblings.fold(
         leaf,
         |node, ProofSibling { is_left, hash }| {
-            if is_left { parent(&hash, &node) } else { parent(&node, &hash) }
+            if is_left { hash_children(&hash, &node) } else { hash_children(&node, &hash) }
         },
     ))
 }
@@ -125,7 +126,7 @@ struct ProofSibling {
 }
 
 /// The hashes of an inclusion proof, each with whether it is a left sibling (RFC 9162, section 2.1.3.2).
-fn siblings(index: u64, size: u64, proof: &[Digest]) -> Option<Vec<ProofSibling>> {
+fn classify_proof_siblings(index: u64, size: u64, proof: &[Digest]) -> Option<Vec<ProofSibling>> {
     let (mut node, mut last) = (index, size.checked_sub(1).filter(|last| index <= *last)?);
     let mut siblings = Vec::new();
     for hash in proof {
@@ -142,30 +143,30 @@ fn siblings(index: u64, size: u64, proof: &[Digest]) -> Option<Vec<ProofSibling>
 }
 
 /// The root over adjacent complete subtrees, the largest on the left.
-pub(crate) fn folded(subtrees: &[Digest]) -> Option<Digest> {
+pub(crate) fn fold_subtree_roots(subtrees: &[Digest]) -> Option<Digest> {
     let (last, others) = subtrees.split_last()?;
-    Some(others.iter().rev().fold(*last, |right, left| parent(left, &right)))
+    Some(others.iter().rev().fold(*last, |right, left| hash_children(left, &right)))
 }
 
 /// The root of a complete subtree over `nodes`, which all have the same height. Their number must be a power
 /// of two.
-pub(crate) fn over(nodes: &[Digest]) -> Option<Digest> {
+pub(crate) fn complete_subtree_root(nodes: &[Digest]) -> Option<Digest> {
     match nodes {
         [] => None,
         [one] => Some(*one),
         _ => {
             let (left, right) = nodes.split_at(nodes.len() / 2);
-            Some(parent(&over(left)?, &over(right)?))
+            Some(hash_children(&complete_subtree_root(left)?, &complete_subtree_root(right)?))
         }
     }
 }
 
-fn parent(left: &Digest, right: &Digest) -> Digest {
-    hash(1, &[left.as_bytes(), right.as_bytes()])
+fn hash_children(left: &Digest, right: &Digest) -> Digest {
+    hash_with_prefix(1, &[left.as_bytes(), right.as_bytes()])
 }
 
 /// The prefix byte separates leaves (0) from inner nodes (1).
-fn hash(prefix: u8, parts: &[&[u8]]) -> Digest {
+fn hash_with_prefix(prefix: u8, parts: &[&[u8]]) -> Digest {
     let mut context = Context::new(&SHA256);
     context.update(&[prefix]);
     for part in parts {
@@ -183,43 +184,51 @@ mod tests {
     /// Compares with the tree of the test bed, which follows the definitions of the RFC.
     #[test]
     fn roots_and_proofs_equal_those_of_the_reference_tree() {
-        let (mut whole, mut edges) = (Tree::default(), vec![Frontier::default()]);
+        let (mut reference_tree, mut frontiers) = (Tree::default(), vec![MerkleFrontier::default()]);
         let mut leaves = Vec::new();
         for size in 1..=70_u64 {
             let entry = size.to_be_bytes();
-            whole.add(leaf_hash(&entry));
-            let mut grown = edges.last().unwrap().clone();
-            grown.push(leaf(&entry));
-            assert_eq!(grown.root().as_bytes(), &whole.root(), "{size}");
-            edges.push(grown);
-            leaves.push(leaf(&entry));
-            assert_eq!(all(&leaves), edges.last().unwrap().root(), "{size}");
+            reference_tree.add(leaf_hash(&entry));
+            let mut grown = frontiers.last().unwrap().clone();
+            grown.push(hash_leaf(&entry));
+            assert_eq!(grown.root().as_bytes(), &reference_tree.root(), "{size}");
+            frontiers.push(grown);
+            leaves.push(hash_leaf(&entry));
+            assert_eq!(tree_hash(&leaves), frontiers.last().unwrap().root(), "{size}");
             for before in 1..=size {
-                let growth = growth(&leaves, usize::try_from(before).unwrap());
+                let growth = consistency_proof(&leaves, usize::try_from(before).unwrap());
                 let growth: Vec<[u8; 32]> = growth.iter().map(|hash| *hash.as_bytes()).collect();
-                assert_eq!(growth, whole.consistency_proof(before), "{before} to {size}");
+                assert_eq!(growth, reference_tree.consistency_proof(before), "{before} to {size}");
             }
-            assert!(growth(&leaves, 0).is_empty());
+            assert!(consistency_proof(&leaves, 0).is_empty());
             for index in 0..size {
                 let proof: Vec<Digest> =
-                    whole.inclusion_proof(index).into_iter().map(Digest::from_bytes).collect();
-                assert_eq!(inclusion(&leaves, usize::try_from(index).unwrap()), proof, "{index} of {size}");
-                let edge = &edges[usize::try_from(index).unwrap()];
-                assert_eq!(before(index, size, &proof).as_ref(), Some(edge), "{index} of {size}");
-                let entry = leaf(&(index + 1).to_be_bytes());
+                    reference_tree.inclusion_proof(index).into_iter().map(Digest::from_bytes).collect();
                 assert_eq!(
-                    root(entry, index, size, &proof),
-                    Some(edges.last().unwrap().root()),
+                    inclusion_proof(&leaves, usize::try_from(index).unwrap()),
+                    proof,
+                    "{index} of {size}"
+                );
+                let edge = &frontiers[usize::try_from(index).unwrap()];
+                assert_eq!(frontier_before(index, size, &proof).as_ref(), Some(edge), "{index} of {size}");
+                let entry = hash_leaf(&(index + 1).to_be_bytes());
+                assert_eq!(
+                    root_from_inclusion_proof(entry, index, size, &proof),
+                    Some(frontiers.last().unwrap().root()),
                     "{index} of {size}"
                 );
                 if let Some((_, short)) = proof.split_last() {
-                    assert_eq!(root(entry, index, size, short), None, "{index} of {size}");
+                    assert_eq!(
+                        root_from_inclusion_proof(entry, index, size, short),
+                        None,
+                        "{index} of {size}"
+                    );
                 }
                 let long = [&proof[..], &[Digest::of(b""); 65]].concat();
-                assert_eq!(before(index, size, &long), None, "{index} of {size}");
+                assert_eq!(frontier_before(index, size, &long), None, "{index} of {size}");
             }
-            assert_eq!(before(size, size, &[]), None);
+            assert_eq!(frontier_before(size, size, &[]), None);
         }
-        assert_eq!(Frontier::new(3, edges[2].nodes().to_vec()), None);
+        assert_eq!(MerkleFrontier::new(3, frontiers[2].nodes().to_vec()), None);
     }
 }

@@ -14,6 +14,8 @@ pub mod policy;
 pub mod proof;
 pub mod tiles;
 
-pub use note::Note;
+pub use note::SignedCheckpoint;
 pub use policy::LogPolicy;
-pub use proof::Proof;
+pub use proof::InclusionProof;
+
+pub use crate::compat::renamed::tlog::root::*;

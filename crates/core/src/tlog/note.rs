@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use sigstore_types::Checkpoint;
 
 use crate::attestation::Witness;
+pub use crate::compat::renamed::tlog::note::*;
 
 const MAX_NOTE_BYTES: usize = 1 << 14;
 /// Further lines in a witness's response are ignored.
@@ -12,12 +13,12 @@ const MAX_RESPONSE_LINES: usize = 32;
 
 /// A checkpoint with its exact text. Its signatures are not verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Note {
+pub struct SignedCheckpoint {
     text: String,
     checkpoint: Checkpoint,
 }
 
-impl Note {
+impl SignedCheckpoint {
     /// Parses a checkpoint. `None` if the text is malformed, not in its canonical form, or too long.
     pub fn parse(text: &str) -> Option<Self> {
         let checkpoint =
@@ -43,18 +44,18 @@ impl Note {
     }
 
     /// The number of entries in the tree.
-    pub fn size(&self) -> u64 {
+    pub fn tree_size(&self) -> u64 {
         self.checkpoint.tree_size()
     }
 
     /// Whether both are checkpoints of the same tree, whatever their signatures.
-    pub fn says_what(&self, other: &Self) -> bool {
+    pub fn has_same_body(&self, other: &Self) -> bool {
         self.checkpoint.signed_data() == other.checkpoint.signed_data()
     }
 
     /// Adds the cosignature in a witness's response. Other lines of the response are ignored. `None` if there
     /// is no valid cosignature of `witness`.
-    pub fn cosigned(&self, witness: &Witness, response: &str) -> Option<Self> {
+    pub fn with_cosignature(&self, witness: &Witness, response: &str) -> Option<Self> {
         let (body, _) = self.text.split_once("\n\n")?;
         let is_valid = |line: &&str| {
             let with_line_only = Self::parse(&format!("{body}\n\n{line}\n"));

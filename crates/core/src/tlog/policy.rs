@@ -9,27 +9,28 @@ use sigstore_types::Checkpoint;
 
 use crate::attestation::witness::{CosignatureStatus, cosignature_time};
 use crate::attestation::{LogKey, Witness};
+pub use crate::compat::renamed::tlog::policy::*;
 
 /// The limit for the number of logs, of witnesses, and of groups in a file.
-const MAX_OF_EACH: usize = 32;
+const MAX_ENTRIES_PER_KIND: usize = 32;
 /// With more witnesses, it takes too long to try all their subsets.
 const MAX_WITNESSES_TO_ENUMERATE: usize = 16;
 /// The predefined name for a quorum without witnesses.
-const NONE: &str = "none";
+const NO_WITNESSES_QUORUM: &str = "none";
 
 /// The trusted logs, and the quorum of witnesses that must have cosigned their checkpoints.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogPolicy {
     logs: Vec<LogKey>,
-    witnesses: Vec<Known>,
+    witnesses: Vec<PolicyWitness>,
     /// A group has only groups before it as members.
-    groups: Vec<Group>,
-    quorum: Member,
+    groups: Vec<WitnessGroup>,
+    quorum: WitnessGroupMember,
 }
 
 /// A witness of the policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Known {
+pub struct PolicyWitness {
     /// The witness's name and key.
     pub witness: Witness,
     /// The base URL to which checkpoints are submitted, if the file has one.
@@ -37,15 +38,15 @@ pub struct Known {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Group {
+struct WitnessGroup {
     /// How many members must have cosigned.
     threshold: usize,
-    members: Vec<Member>,
+    members: Vec<WitnessGroupMember>,
 }
 
 /// A member of a group, or the quorum itself. Witnesses and groups are identified by their index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Member {
+enum WitnessGroupMember {
     /// Only for the quorum: no witness has to cosign.
     None,
     Witness(usize),
@@ -69,17 +70,17 @@ impl LogPolicy {
     }
 
     /// Whether witnesses must have cosigned the checkpoints.
-    pub fn asks_witnesses(&self) -> bool {
-        self.quorum != Member::None
+    pub fn requires_witnesses(&self) -> bool {
+        self.quorum != WitnessGroupMember::None
     }
 
     /// The witnesses, in the order of the file.
-    pub fn witnesses(&self) -> &[Known] {
+    pub fn witnesses(&self) -> &[PolicyWitness] {
         &self.witnesses
     }
 
     /// Whether a trusted log signed the checkpoint.
-    pub fn signed(&self, checkpoint: &Checkpoint) -> bool {
+    pub fn is_signed_by_trusted_log(&self, checkpoint: &Checkpoint) -> bool {
         self.logs.iter().any(|log| log.has_signed(checkpoint))
     }
 
@@ -88,15 +89,15 @@ impl LogPolicy {
     ///
     /// # Errors
     /// Why the checkpoint is not trusted.
-    pub fn seen(&self, checkpoint: &Checkpoint) -> Result<Option<Timestamp>, String> {
-        if !self.signed(checkpoint) {
+    pub fn verify_cosignature_time(&self, checkpoint: &Checkpoint) -> Result<Option<Timestamp>, String> {
+        if !self.is_signed_by_trusted_log(checkpoint) {
             return Err(format!("no trusted log signed this checkpoint of {:?}", checkpoint.origin()));
         }
-        if !self.asks_witnesses() {
+        if !self.requires_witnesses() {
             return Ok(None);
         }
         let (mut times, mut missing) = (Vec::new(), Vec::new());
-        for Known { witness, .. } in &self.witnesses {
+        for PolicyWitness { witness, .. } in &self.witnesses {
             let time = match witness.check_cosignatures(checkpoint) {
                 CosignatureStatus::ValidAt(time) => Some(time),
                 CosignatureStatus::Invalid => return Err(format!("the cosignature of {witness} is invalid")),
@@ -118,11 +119,11 @@ impl LogPolicy {
     /// The time of a group with the threshold `k` is the `k`-th latest time of its members.
     fn quorum_time(&self, witness_times: &[Option<u64>]) -> Option<u64> {
         let mut group_times: Vec<Option<u64>> = Vec::new();
-        let time_of = |group_times: &[Option<u64>], member: Member| {
+        let time_of = |group_times: &[Option<u64>], member: WitnessGroupMember| {
             let (times, index) = match member {
-                Member::None => return None,
-                Member::Witness(index) => (witness_times, index),
-                Member::Group(index) => (group_times, index),
+                WitnessGroupMember::None => return None,
+                WitnessGroupMember::Witness(index) => (witness_times, index),
+                WitnessGroupMember::Group(index) => (group_times, index),
             };
             times.get(index).copied().flatten()
         };
@@ -138,7 +139,7 @@ impl LogPolicy {
 
     /// The size of the smallest set of witnesses that is a quorum. `None` if there are more than 16
     /// witnesses.
-    pub fn least(&self) -> Option<u32> {
+    pub fn smallest_quorum_size(&self) -> Option<u32> {
         let count = self.witnesses.len();
         if count > MAX_WITNESSES_TO_ENUMERATE {
             return None;
@@ -154,7 +155,7 @@ impl LogPolicy {
 
     /// Whether two disjoint sets of witnesses are each a quorum. A log could then show each set a different
     /// history. `false` if there are more than 16 witnesses.
-    pub fn may_part(&self) -> bool {
+    pub fn allows_split_view(&self) -> bool {
         let count = self.witnesses.len();
         count <= MAX_WITNESSES_TO_ENUMERATE
             && (0..1_u32 << count).any(|subset| self.is_quorum(subset) && self.is_quorum(!subset))
@@ -163,38 +164,39 @@ impl LogPolicy {
 
 /// The lines of a policy file that were parsed so far.
 #[derive(Default)]
-struct Parser<'a> {
+struct LogPolicyParser<'a> {
     logs: Vec<LogKey>,
-    witnesses: Vec<Known>,
-    groups: Vec<Group>,
+    witnesses: Vec<PolicyWitness>,
+    groups: Vec<WitnessGroup>,
     /// Witnesses and groups by name.
-    named: BTreeMap<&'a str, Member>,
+    members_by_name: BTreeMap<&'a str, WitnessGroupMember>,
     /// The names that are already members of a group.
     grouped_names: BTreeSet<&'a str>,
-    quorum: Option<Member>,
+    quorum: Option<WitnessGroupMember>,
 }
 
 impl FromStr for LogPolicy {
     type Err = LogPolicyError;
 
     fn from_str(text: &str) -> Result<Self, LogPolicyError> {
-        let (mut parser, mut last) = (Parser::default(), 0);
+        let (mut parser, mut last_line) = (LogPolicyParser::default(), 0);
         for (line, text) in (1..).zip(text.strip_prefix('\u{feff}').unwrap_or(text).lines()) {
-            parser.line(text).map_err(|why| LogPolicyError { line, why })?;
-            last = line;
+            parser.parse_line(text).map_err(|why| LogPolicyError { line, why })?;
+            last_line = line;
         }
-        let at_end = |why: &str| LogPolicyError { line: last + 1, why: why.to_owned() };
+        let error_at_end = |why: &str| LogPolicyError { line: last_line + 1, why: why.to_owned() };
         if parser.logs.is_empty() {
-            return Err(at_end("the file has no log: add a line `log KEY`"));
+            return Err(error_at_end("the file has no log: add a line `log KEY`"));
         }
-        let Parser { logs, witnesses, groups, quorum, .. } = parser;
-        let quorum = quorum.ok_or_else(|| at_end("the file has no quorum: add a line `quorum NAME`"))?;
+        let LogPolicyParser { logs, witnesses, groups, quorum, .. } = parser;
+        let quorum =
+            quorum.ok_or_else(|| error_at_end("the file has no quorum: add a line `quorum NAME`"))?;
         Ok(Self { logs, witnesses, groups, quorum })
     }
 }
 
-impl<'a> Parser<'a> {
-    fn line(&mut self, text: &'a str) -> Result<(), String> {
+impl<'a> LogPolicyParser<'a> {
+    fn parse_line(&mut self, text: &'a str) -> Result<(), String> {
         if text.contains(|c: char| c.is_ascii_control() && c != '\t') {
             return Err("the line has a control character".to_owned());
         }
@@ -203,15 +205,15 @@ impl<'a> Parser<'a> {
             [] => Ok(()),
             [first, ..] if first.starts_with('#') => Ok(()),
             ["log", key] | ["log", key, _] => {
-                let log: LogKey = key.parse().map_err(to_text)?;
+                let log: LogKey = key.parse().map_err(error_to_string)?;
                 if self.logs.iter().any(|known| known.key() == log.key()) {
                     return Err(format!("the key of `{log}` is listed twice"));
                 }
                 self.logs.push(log);
                 check_count("logs", self.logs.len())
             }
-            ["witness", name, key] => self.witness(name, key, None),
-            ["witness", name, key, url] => self.witness(name, key, Some(url.to_owned())),
+            ["witness", name, key] => self.add_witness(name, key, None),
+            ["witness", name, key, url] => self.add_witness(name, key, Some(url.to_owned())),
             ["group", name, threshold, ref members @ ..] if !members.is_empty() => {
                 let threshold = match threshold {
                     "any" => Some(1),
@@ -222,21 +224,23 @@ impl<'a> Parser<'a> {
                     "a group needs a threshold: `any`, `all`, or a number up to that of its members",
                 )?;
                 let members = members.iter().map(|name| {
-                    let member = self.named.get(name).ok_or_else(|| undefined(name))?;
+                    let member =
+                        self.members_by_name.get(name).ok_or_else(|| describe_undefined_name(name))?;
                     if !self.grouped_names.insert(*name) {
                         return Err(format!("`{name}` is already in a group"));
                     }
                     Ok(*member)
                 });
                 let members = members.collect::<Result<_, _>>()?;
-                self.define(name, Member::Group(self.groups.len()))?;
-                self.groups.push(Group { threshold, members });
+                self.define_name(name, WitnessGroupMember::Group(self.groups.len()))?;
+                self.groups.push(WitnessGroup { threshold, members });
                 check_count("groups", self.groups.len())
             }
             ["quorum", name] => {
-                let member = self.named.get(name).copied();
-                let quorum =
-                    member.or((name == NONE).then_some(Member::None)).ok_or_else(|| undefined(name))?;
+                let member = self.members_by_name.get(name).copied();
+                let quorum = member
+                    .or((name == NO_WITNESSES_QUORUM).then_some(WitnessGroupMember::None))
+                    .ok_or_else(|| describe_undefined_name(name))?;
                 match self.quorum.replace(quorum) {
                     None => Ok(()),
                     Some(_) => Err("the file has a second quorum".to_owned()),
@@ -249,8 +253,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn witness(&mut self, name: &'a str, key: &str, url: Option<String>) -> Result<(), String> {
-        let witness: Witness = key.parse().map_err(to_text)?;
+    fn add_witness(&mut self, name: &'a str, key: &str, url: Option<String>) -> Result<(), String> {
+        let witness: Witness = key.parse().map_err(error_to_string)?;
         if let Some(url) =
             url.as_ref().filter(|url| !url.starts_with("https://") && !url.starts_with("http://"))
         {
@@ -260,27 +264,31 @@ impl<'a> Parser<'a> {
         if self.witnesses.iter().any(|known| known.witness.key() == witness.key()) {
             return Err(format!("the key of `{witness}` is listed twice"));
         }
-        self.define(name, Member::Witness(self.witnesses.len()))?;
-        self.witnesses.push(Known { witness, url });
+        self.define_name(name, WitnessGroupMember::Witness(self.witnesses.len()))?;
+        self.witnesses.push(PolicyWitness { witness, url });
         check_count("witnesses", self.witnesses.len())
     }
 
-    fn define(&mut self, name: &'a str, member: Member) -> Result<(), String> {
-        if name == NONE || self.named.insert(name, member).is_some() {
+    fn define_name(&mut self, name: &'a str, member: WitnessGroupMember) -> Result<(), String> {
+        if name == NO_WITNESSES_QUORUM || self.members_by_name.insert(name, member).is_some() {
             return Err(format!("the name `{name}` is already defined"));
         }
         Ok(())
     }
 }
 
-fn to_text(error: impl std::fmt::Display) -> String {
+fn error_to_string(error: impl std::fmt::Display) -> String {
     error.to_string()
 }
 
-fn undefined(name: &str) -> String {
+fn describe_undefined_name(name: &str) -> String {
     format!("`{name}` is not defined on an earlier line")
 }
 
 fn check_count(what: &str, count: usize) -> Result<(), String> {
-    if count > MAX_OF_EACH { Err(format!("the file has more than {MAX_OF_EACH} {what}")) } else { Ok(()) }
+    if count > MAX_ENTRIES_PER_KIND {
+        Err(format!("the file has more than {MAX_ENTRIES_PER_KIND} {what}"))
+    } else {
+        Ok(())
+    }
 }

@@ -116,7 +116,7 @@ fn read_log_policy(
     let [key] = log.logs() else {
         return Err(to_error(format!("`{file}` has several logs, but each `[[anchor]]` is for one log")));
     };
-    if !log.asks_witnesses() {
+    if !log.requires_witnesses() {
         let why =
             "`quorum none` is not allowed: without witnesses, the log can show each client another history";
         return Err(to_error(format!("`{file}`: {why}")));
