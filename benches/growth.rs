@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use quorate::edge::registry::{Options, Registry};
-use quorate::oci::System;
+use quorate::oci::NixSystem;
 use quorate_bed::client;
 use quorate_bed::image::{layered_archive, numbers_layer};
 use quorate_support::timed;
@@ -95,7 +95,7 @@ fn registry() -> Registry {
 /// Releases that so many builders voted on so often, judged in one command.
 fn judged(builders: usize, platforms: usize, images: usize, votes: usize) -> Cost {
     let env = TestEnv::open();
-    let systems: Vec<System> = SYSTEMS[..platforms].iter().map(|name| name.parse().unwrap()).collect();
+    let systems: Vec<NixSystem> = SYSTEMS[..platforms].iter().map(|name| name.parse().unwrap()).collect();
     let voters = Voters::new(&env.repository(), builders);
     env.write("quorate.toml", voters.policy(&systems));
     let registry = registry();

@@ -148,7 +148,7 @@ fn decision(votes: u32) {
     const REPOSITORY: &str = "ghcr.io/acme/app";
     let config = br#"{"architecture":"amd64","os":"linux","rootfs":{"type":"layers","diff_ids":[]}}"#;
     let layers = Vec::new();
-    let manifest = Manifest::image(Descriptor::of(media_type::CONFIG, config), layers).unwrap();
+    let manifest = Manifest::new_image(Descriptor::from_content(media_type::CONFIG, config), layers).unwrap();
     let child = Descriptor { platform: Some("linux/amd64".parse().unwrap()), ..manifest.descriptor() };
     let index = ImageIndex::assemble(vec![child.clone()], BTreeMap::new()).unwrap();
     let repository: Repository = REPOSITORY.parse().unwrap();

@@ -73,7 +73,7 @@ fn main() {
     let log_key = root["tlogs"][0]["publicKey"]["rawBytes"].as_str().unwrap();
     env.write("log.pub", format!("-----BEGIN PUBLIC KEY-----\n{log_key}\n-----END PUBLIC KEY-----\n"));
     let mut reader = reader;
-    reader.current_dir(env.folder()).args([&url, origin, "log.pub", &Digest::of(&key).hex(), &workflow]);
+    reader.current_dir(env.folder()).args([&url, origin, "log.pub", &Digest::of(&key).to_hex(), &workflow]);
     let theirs = timed::run(&reader);
     let said = String::from_utf8(theirs.output.stdout.clone()).unwrap();
     assert_eq!(said.lines().count() as u64, STOLEN, "{}", String::from_utf8_lossy(&theirs.output.stderr));

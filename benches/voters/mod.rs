@@ -11,7 +11,7 @@ use quorate::attestation::{
 use quorate::edge::registry::Registry;
 use quorate::edge::sigstore::signer::KeyPair;
 use quorate::nix::NarHash;
-use quorate::oci::{Descriptor, Digest, ImageIndex, Repository, System, media_type};
+use quorate::oci::{Descriptor, Digest, ImageIndex, NixSystem, Repository, media_type};
 use quorate::policy::Policy;
 use quorate_bed::client;
 use quorate_bed::image::Image;
@@ -32,7 +32,7 @@ impl Voters {
     }
 
     /// A policy with these builders and a quorum of two.
-    pub(crate) fn policy(&self, systems: &[System]) -> String {
+    pub(crate) fn policy(&self, systems: &[NixSystem]) -> String {
         let platforms: Vec<_> = systems.iter().map(|system| format!("\"{}\"", system.platform())).collect();
         let mut policy = format!(
             "version = 1\n[trust.default]\ntransparency = \"none\"\n[[image]]\nrepository = \"{}\"\n\
@@ -53,7 +53,7 @@ impl Voters {
     pub(crate) async fn release(
         &self,
         registry: &Registry,
-        systems: &[System],
+        systems: &[NixSystem],
         number: u32,
         votes: usize,
     ) -> Digest {
@@ -64,10 +64,13 @@ impl Voters {
             let files: [(&str, &[u8], u32); 1] = [("number", &number.to_be_bytes(), 0o644)];
             let image = Image::build("linux", platform.architecture(), platform.variant(), &files);
             let (manifest, config) = (image.manifest.clone(), Digest::of(&image.config));
-            let (host, path, tag) = (host.clone(), path.clone(), format!("i{number}-{}", system.suffix()));
+            let (host, path, tag) =
+                (host.clone(), path.clone(), format!("i{number}-{}", system.tag_suffix()));
             tokio::task::spawn_blocking(move || image.push(&host, &path, &tag).unwrap()).await.unwrap();
-            let child =
-                Descriptor { platform: Some(platform), ..Descriptor::of(media_type::MANIFEST, &manifest) };
+            let child = Descriptor {
+                platform: Some(platform),
+                ..Descriptor::from_content(media_type::MANIFEST, &manifest)
+            };
             let vote = async |vote: usize| self.vote(registry, &child, config, *system, number, vote).await;
             let all = (0..self.keys.len() * votes).map(vote);
             stream::iter(all).buffer_unordered(CONCURRENT_VOTES).collect::<Vec<()>>().await;
@@ -87,7 +90,7 @@ impl Voters {
         registry: &Registry,
         child: &Descriptor,
         config: Digest,
-        system: System,
+        system: NixSystem,
         number: u32,
         vote: usize,
     ) {

@@ -20,7 +20,7 @@ use crate::clock;
 use crate::cluster::review::Answered;
 use crate::cluster::{Answer, Pulled, Use, Workload, standing};
 use crate::error::{Error, Kind};
-use crate::oci::{Reference, Target};
+use crate::oci::{Reference, TagOrDigest};
 use crate::ops::answer::{failed, judged, unjudged};
 use crate::ops::log_check::check_logs;
 #[cfg(feature = "anchor-evm")]
@@ -149,8 +149,8 @@ impl Guard {
             standing(policy, cluster.as_ref(), &image.repository, digest, clock::now())
         };
         let digest = match image.target {
-            Target::Digest(digest) => Some(digest),
-            Target::Tag(_) => None,
+            TagOrDigest::Digest(digest) => Some(digest),
+            TagOrDigest::Tag(_) => None,
         };
         if let Some((answer, why)) = unjudged(standing(digest)) {
             return ImageAnswer { answer, why, is_late: false };
@@ -189,8 +189,8 @@ impl Guard {
             return Ok(verdict);
         }
         let tag = match &name.target {
-            Target::Tag(tag) => Some(tag),
-            Target::Digest(_) => None,
+            TagOrDigest::Tag(tag) => Some(tag),
+            TagOrDigest::Digest(_) => None,
         };
         // While the registry is down, a tag keeps the digest that the logs allowed before.
         let is_known = *is_late && self.votes.named(generation, name) == Some(verdict.digest);

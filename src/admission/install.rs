@@ -13,7 +13,7 @@ use crate::cluster::{Cluster, Mode, Standing, standing};
 use crate::error::Error;
 use crate::files;
 use crate::kubernetes::check_namespace;
-use crate::oci::{Reference, Repository, Target};
+use crate::oci::{Reference, Repository, TagOrDigest};
 use crate::policy::Policy;
 use crate::registry::{Options, Registry};
 
@@ -92,7 +92,7 @@ pub(crate) fn plan_install(request: InstallRequest<'_>) -> Result<InstallPlan, E
 
 /// The warning that new nodes would not pull the image of the webhook.
 fn warn_if_nodes_refuse(image: &Reference, policy: &Policy, cluster: &Cluster) -> Option<String> {
-    let Reference { repository, target: Target::Digest(digest) } = image else { return None };
+    let Reference { repository, target: TagOrDigest::Digest(digest) } = image else { return None };
     let standing = standing(policy, Some(cluster), repository, Some(*digest), clock::now());
     (cluster.on_nodes() == Mode::Enforce && matches!(standing, Standing::Uncovered)).then(|| {
         format!(
@@ -112,7 +112,7 @@ impl InstallRequest<'_> {
         // An empty name comes from a variable that was not set.
         let left_out = self.left_out.iter().map(String::as_str).filter(|name| !name.is_empty());
         left_out.chain([self.namespace]).try_for_each(check_namespace)?;
-        if !matches!(self.image.target, Target::Digest(_)) {
+        if !matches!(self.image.target, TagOrDigest::Digest(_)) {
             return Err(Error::request(format!(
                 "`--image` needs a digest, because tags can move: `{}`",
                 self.image

@@ -2,14 +2,14 @@
 
 use crate::anchor::log::verify_release_proof;
 use crate::oci::media_type::LOG_PROOF;
-use crate::oci::pack::{Part, Parts};
+use crate::oci::pack::{ImagePart, ImageParts};
 use crate::ops::log_check::{collect_repository_names, log_proofs, proofs_in, read};
 use crate::policy::{Policy, ReleaseLogRule, Verdict};
 use crate::registry::Registry;
 use crate::tlog::InclusionProof;
 
 /// The log proofs among the parts of an image.
-pub(super) fn proofs(parts: &Parts) -> impl Iterator<Item = &Part> {
+pub(super) fn proofs(parts: &ImageParts) -> impl Iterator<Item = &ImagePart> {
     parts.children.values().filter(|part| part.media_type == LOG_PROOF)
 }
 
@@ -18,7 +18,12 @@ pub(super) fn proofs(parts: &Parts) -> impl Iterator<Item = &Part> {
 ///
 /// Nothing is read if the parts already prove the image for each log of the policy. Only valid proofs
 /// are added, because they are kept and never expire.
-pub(super) async fn add_proofs(registry: &Registry, policy: &Policy, verdict: &Verdict, parts: &mut Parts) {
+pub(super) async fn add_proofs(
+    registry: &Registry,
+    policy: &Policy,
+    verdict: &Verdict,
+    parts: &mut ImageParts,
+) {
     let repository = &verdict.repository;
     let (names, known) = (collect_repository_names(policy, verdict), log_proofs(parts));
     let proves = |proof: &InclusionProof, anchor: &ReleaseLogRule| {
@@ -43,7 +48,7 @@ pub(super) async fn add_proofs(registry: &Registry, policy: &Policy, verdict: &V
             text = proof.filter(|proof| proves(proof, anchor)).map(|proof| proof.to_string());
         }
         if let Some(text) = text {
-            parts.add_child(Part { media_type: LOG_PROOF.to_owned(), bytes: text.into_bytes() });
+            parts.add_child(ImagePart { media_type: LOG_PROOF.to_owned(), bytes: text.into_bytes() });
         }
     }
 }

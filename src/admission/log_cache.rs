@@ -211,7 +211,7 @@ mod tests {
     fn key(name: &str, kind: u8) -> String {
         // The base point of Ed25519 is a valid public key.
         let key = [&[kind, 0x58][..], &[0x66; 31]].concat();
-        let hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat()).hex();
+        let hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat()).to_hex();
         format!("{name}+{}+{}", &hash[..8], STANDARD.encode(key))
     }
 

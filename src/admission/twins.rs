@@ -209,13 +209,13 @@ mod tests {
     use super::*;
     use crate::cluster::kept::About;
     use crate::oci::media_type::INDEX;
-    use crate::oci::pack::Parts;
+    use crate::oci::pack::ImageParts;
 
     #[test]
     fn a_file_that_could_not_be_read_is_offered_again() {
         let temporary = tempfile::tempdir().unwrap();
         let folder = Folder::open(temporary.path()).unwrap();
-        let parts = Parts::of(INDEX, b"index".to_vec());
+        let parts = ImageParts::from_root(INDEX, b"index".to_vec());
         let about = About {
             repository: "ghcr.io/acme/app".parse().unwrap(),
             digest: parts.digest(),

@@ -23,8 +23,8 @@ use crate::cluster::Cluster;
 use crate::cluster::file::STALE;
 use crate::cluster::kept::{About, Kept, MAX_LENGTH};
 use crate::error::Error;
-use crate::oci::pack::Parts;
-use crate::oci::{Digest, Reference, Repository, Tag, Target};
+use crate::oci::pack::ImageParts;
+use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
 use crate::ops::context::{Context, Judged};
 use crate::ops::expected::expected;
 use crate::ops::gather::{assess, resolve};
@@ -115,7 +115,7 @@ impl CachedImage {
     fn new(
         candidate: Candidate,
         evidence: ImageEvidence,
-        parts: &Parts,
+        parts: &ImageParts,
         answered: Timestamp,
         revision: u64,
     ) -> Self {
@@ -137,7 +137,7 @@ impl CachedImage {
     /// The verdict on the image for a request that named it as `image`, by the current time.
     pub(super) fn verdict(&self, rules: &Rules, image: &Reference) -> Result<Verdict, Error> {
         let mut expected = expected(&rules.policy, &image.repository, None, None, VerdictPurpose::Verify)?;
-        if let Target::Tag(tag) = &image.target {
+        if let TagOrDigest::Tag(tag) = &image.target {
             expected.tag = Some(tag.clone());
         }
         Ok(decide(&rules.policy, &self.candidate, &self.evidence, clock::now(), &expected))
@@ -203,8 +203,8 @@ impl Cache {
 
     fn get(&mut self, image: &Reference) -> Option<Arc<CachedImage>> {
         let by_digest = match &image.target {
-            Target::Digest(_) => image.clone(),
-            Target::Tag(_) => {
+            TagOrDigest::Digest(_) => image.clone(),
+            TagOrDigest::Tag(_) => {
                 let (digest, _) = self.tags.get(image).filter(|(_, at)| at.elapsed() < TAG_MAX_AGE)?;
                 image.repository.at_digest(*digest)
             }
@@ -357,8 +357,8 @@ impl VoteCache {
     /// The votes that a registry returned before it went down, unless that is too long ago.
     fn kept(&self, generation: &Generation, image: &Reference) -> Option<Arc<CachedImage>> {
         let by_digest = match &image.target {
-            Target::Digest(_) => image.clone(),
-            Target::Tag(_) => image.repository.at_digest(self.named(generation, image)?),
+            TagOrDigest::Digest(_) => image.clone(),
+            TagOrDigest::Tag(_) => image.repository.at_digest(self.named(generation, image)?),
         };
         let summary = self.folder.summary(&by_digest);
         let kept = self.cached(generation, &by_digest).or_else(|| {
@@ -449,7 +449,7 @@ impl VoteCache {
         cache.reads.remove(image);
         if let Ok(read) = &result {
             let digest = read.candidate.digest();
-            if matches!(image.target, Target::Tag(_)) {
+            if matches!(image.target, TagOrDigest::Tag(_)) {
                 cache.tags.insert(image.clone(), (digest, Instant::now()));
             }
             cache.insert(repository.at_digest(digest), read);
@@ -468,7 +468,7 @@ impl VoteCache {
         let context = Context::new(&registry, policy, trusts, evidence_from);
         let raw = resolve(&registry, image).await?;
         let by_digest = repository.at_digest(raw.digest);
-        if matches!(image.target, Target::Tag(_)) {
+        if matches!(image.target, TagOrDigest::Tag(_)) {
             // Only the digest of the tag had to be read.
             let cached = self.cached(generation, &by_digest);
             let is_fresh =
@@ -498,7 +498,9 @@ impl VoteCache {
         let answered = answered_before.filter(|_| completeness == Completeness::Partial).unwrap_or(now);
         let tags = match &image.target {
             // With a release log, the tag is kept once the log allows it: `remember_tag`.
-            Target::Tag(tag) if !policy.requires_log_or_contract(repository) => [(tag.clone(), now)].into(),
+            TagOrDigest::Tag(tag) if !policy.requires_log_or_contract(repository) => {
+                [(tag.clone(), now)].into()
+            }
             _ => BTreeMap::new(),
         };
         let about = About { repository: repository.clone(), digest: parts.digest(), answered, tags };
@@ -507,7 +509,7 @@ impl VoteCache {
         if !bundles.is_empty() {
             let kept = Kept {
                 about,
-                parts: Parts { root: parts.root.clone(), children: parts.children.clone(), bundles },
+                parts: ImageParts { root: parts.root.clone(), children: parts.children.clone(), bundles },
             };
             let has_dissent = has_dissent(&verdict, &gathered.proven);
             // Before any request learns of them.
@@ -531,7 +533,7 @@ impl VoteCache {
         let (repository, answered) = (asked.repository.clone(), image.answered);
         let about =
             About { repository, digest: candidate.digest(), answered, tags: [(tag.clone(), now)].into() };
-        let parts = Parts::of(candidate.media_type(), candidate.bytes().to_vec());
+        let parts = ImageParts::from_root(candidate.media_type(), candidate.bytes().to_vec());
         let (kept, origin) = (Kept { about, parts }, VoteOrigin::Registry);
         self.write(NewVotes { kept, needless: BTreeSet::new(), has_dissent: false, origin }).await;
     }

@@ -11,7 +11,7 @@ use crate::clock;
 use crate::cluster::kept::{About, Kept, MAX_LENGTH};
 use crate::error::Error;
 use crate::oci::Digest;
-use crate::oci::pack::Parts;
+use crate::oci::pack::ImageParts;
 use crate::ops::expected::expected;
 use crate::ops::gather::{Gathered, Proven, assess};
 use crate::policy::{VerdictPurpose, decide};
@@ -70,7 +70,7 @@ pub(super) fn reduce_votes(rules: &Rules, kept: &Kept, max_length: usize) -> Kep
 /// An entry with only the index of `kept`. Its time is too old for use in an outage.
 fn copy_index(kept: &Kept) -> Kept {
     let about = About { answered: Timestamp::UNIX_EPOCH, tags: [].into(), ..kept.about.clone() };
-    Kept { about, parts: Parts::of(&kept.parts.root.media_type, kept.parts.root.bytes.clone()) }
+    Kept { about, parts: ImageParts::from_root(&kept.parts.root.media_type, kept.parts.root.bytes.clone()) }
 }
 
 fn forget_future_times(about: &mut About) {

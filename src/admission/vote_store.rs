@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use crate::cluster::kept::{About, Kept, MAX_HEAD, MAX_LENGTH};
 use crate::error::Error;
 use crate::files;
-use crate::oci::{Digest, Reference, Target};
+use crate::oci::{Digest, Reference, TagOrDigest};
 
 /// The suffix of a file name. Before it is the digest of the image's reference.
 const SUFFIX: &str = ".kept";
@@ -125,7 +125,7 @@ impl Index {
         let oldest = self.images.iter().min_by_key(|(_, entry)| priority(entry))?.0.clone();
         self.bytes -= self.images.remove(&oldest).map_or(0, |gone| gone.summary.bytes);
         self.tags.retain(|tag, (digest, _)| {
-            oldest.target != Target::Digest(*digest) || tag.repository != oldest.repository
+            oldest.target != TagOrDigest::Digest(*digest) || tag.repository != oldest.repository
         });
         Some(oldest)
     }
@@ -357,7 +357,7 @@ pub(super) fn hash_reference(image: &Reference) -> Digest {
 
 /// The name of an image's file.
 fn name(image: &Reference, suffix: &str) -> String {
-    hash_reference(image).hex() + suffix
+    hash_reference(image).to_hex() + suffix
 }
 
 /// A file with votes, of which only the first line was read.
@@ -386,7 +386,7 @@ fn about(path: &Path) -> std::io::Result<VoteFileHeader> {
 mod tests {
     use super::*;
     use crate::oci::media_type::INDEX;
-    use crate::oci::pack::Parts;
+    use crate::oci::pack::ImageParts;
 
     #[test]
     fn dissents_are_removed_last_unless_they_fill_half_of_the_folder() {
@@ -412,7 +412,7 @@ mod tests {
         let at = tempfile::tempdir().unwrap();
         let folder = Folder::open(at.path()).unwrap();
         for number in 0..5 {
-            let parts = Parts::of(INDEX, format!("index {number}").into_bytes());
+            let parts = ImageParts::from_root(INDEX, format!("index {number}").into_bytes());
             let about = About {
                 repository: "ghcr.io/acme/app".parse().unwrap(),
                 digest: parts.digest(),

@@ -7,7 +7,7 @@ use crate::attestation::Signer;
 use crate::attestation::predicate::DISSENT_V1;
 use crate::cluster::kept::MAX_HEAD;
 use crate::oci::Digest;
-use crate::oci::pack::{MAX_PARTS, Parts};
+use crate::oci::pack::{ImageParts, MAX_PARTS};
 use crate::ops::gather::{Proof, Proven};
 use crate::policy::{Verdict, VoteStatus};
 
@@ -26,7 +26,7 @@ pub(super) struct VoteSelection {
 /// signer with the most bytes loses some. So no builder can crowd out a dissent of another. `file` has
 /// the bundles that are there now, and may grow to `max_length` bytes.
 pub(super) fn to_keep(
-    parts: &Parts,
+    parts: &ImageParts,
     file: &BTreeSet<Digest>,
     proven: &[Proven],
     max_length: usize,

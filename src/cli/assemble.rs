@@ -17,12 +17,12 @@ use crate::attestation::CommitHash;
 use crate::error::{Error, Kind};
 use crate::files;
 use crate::files::build_outputs;
-use crate::oci::handover::Source;
-use crate::oci::place::{Entry, LAYOUT_SCHEME, LayoutReference};
-use crate::oci::release::{Expected, Platforms};
+use crate::oci::handover::ImageSource;
+use crate::oci::place::{ImageSelector, LAYOUT_SCHEME, LayoutReference};
+use crate::oci::release::{ReleaseRequirements, RequiredPlatforms};
 use crate::oci::{
-    Annotations, Place, Platform, Reference, Repository, Store, System, Tag, Target, media_type,
-    reference::ReferenceError,
+    Annotations, ImageLocation, ImageStore, NixSystem, Platform, Reference, Repository, Tag, TagOrDigest,
+    media_type, reference::ReferenceError,
 };
 use crate::ops::assemble::{CREATED, IndexType, Request, run};
 use crate::policy::ImageRule;
@@ -74,8 +74,8 @@ pub(super) struct Arguments {
     ///
     /// An image in a registry, or `oci:PATH`, `oci:PATH:name` or `oci:PATH@digest` in a layout. Images in other repositories
     /// are copied.
-    #[arg(value_name = "SOURCE", value_parser = named::<Place>)]
-    sources: Vec<Place>,
+    #[arg(value_name = "SOURCE", value_parser = named::<ImageLocation>)]
+    sources: Vec<ImageLocation>,
     /// Use the tag `TAG-ARCH` for each architecture in `--arch` [default: TARGET]
     #[arg(long, value_name = "TAG", value_parser = named::<Reference>, env = "QUORATE_FROM_TAGS")]
     from_tags: Option<Reference>,
@@ -150,7 +150,7 @@ enum Whose {
 
 #[derive(Clone)]
 struct Destination {
-    store: Store,
+    store: ImageStore,
     tag: Option<Tag>,
 }
 
@@ -158,8 +158,8 @@ impl Destination {
     /// The repository, for options that name images in it.
     fn repository(&self) -> Result<&Repository, Error> {
         match &self.store {
-            Store::Repository(repository) => Ok(repository),
-            Store::Layout(_) => {
+            ImageStore::Repository(repository) => Ok(repository),
+            ImageStore::Layout(_) => {
                 Err(Error::request(format!("`{}` is a layout, not a repository", self.store))
                     .hint("name the images as SOURCE, or use a repository as TARGET"))
             }
@@ -173,23 +173,23 @@ fn target(text: &str) -> Result<Destination, String> {
     if text.starts_with(LAYOUT_SCHEME) {
         let LayoutReference { path, entry } = text.parse()?;
         let tag = match entry {
-            Entry::Only => None,
-            Entry::Named(tag) => Some(tag),
-            Entry::Digest(_) => return Err(NO_DIGEST.to_owned()),
-            Entry::Called(name) => {
+            ImageSelector::Only => None,
+            ImageSelector::Named(tag) => Some(tag),
+            ImageSelector::Digest(_) => return Err(NO_DIGEST.to_owned()),
+            ImageSelector::Called(name) => {
                 return Err(format!("`{name}` is not a valid tag"));
             }
         };
-        return Ok(Destination { store: Store::Layout(path), tag });
+        return Ok(Destination { store: ImageStore::Layout(path), tag });
     }
     match text.parse::<Reference>() {
-        Ok(Reference { repository, target: Target::Tag(tag) }) => {
-            Ok(Destination { store: Store::Repository(repository), tag: Some(tag) })
+        Ok(Reference { repository, target: TagOrDigest::Tag(tag) }) => {
+            Ok(Destination { store: ImageStore::Repository(repository), tag: Some(tag) })
         }
-        Ok(Reference { target: Target::Digest(_), .. }) => Err(NO_DIGEST.to_owned()),
+        Ok(Reference { target: TagOrDigest::Digest(_), .. }) => Err(NO_DIGEST.to_owned()),
         Err(ReferenceError::NoTarget(_)) => {
             let repository = text.parse().map_err(|error: ReferenceError| error.to_string())?;
-            Ok(Destination { store: Store::Repository(repository), tag: None })
+            Ok(Destination { store: ImageStore::Repository(repository), tag: None })
         }
         Err(error) => Err(error.to_string()),
     }
@@ -204,9 +204,9 @@ impl FromStr for Ending {
 
     fn from_str(text: &str) -> Result<Self, String> {
         if text.contains('/') {
-            let platform = Platform::called(text).map_err(|error| error.to_string())?;
-            let system = System::for_platform(&platform);
-            return system.map(|system| Self(system.suffix().to_owned())).ok_or_else(|| {
+            let platform = Platform::from_any_name(text).map_err(|error| error.to_string())?;
+            let system = NixSystem::for_platform(&platform);
+            return system.map(|system| Self(system.tag_suffix().to_owned())).ok_or_else(|| {
                 format!("no tag suffix is known for `{platform}`: write how the tag ends, without a slash")
             });
         }
@@ -227,11 +227,11 @@ fn seconds(text: &str) -> Result<Timestamp, String> {
 }
 
 /// The image with the tag of the index and this ending.
-fn one_of(repository: &Repository, tag: &Tag, ending: &str) -> Result<Source, Error> {
+fn one_of(repository: &Repository, tag: &Tag, ending: &str) -> Result<ImageSource, Error> {
     let tag = format!("{tag}-{ending}").parse().map_err(|error: ReferenceError| {
         Error::request(format!("`{tag}-{ending}` is not a valid tag")).because(error)
     })?;
-    Ok(Place::Registry(repository.at_tag(tag)).into())
+    Ok(ImageLocation::Registry(repository.at_tag(tag)).into())
 }
 
 fn have_one_set_of_platforms(rules: &[&ImageRule]) -> bool {
@@ -262,11 +262,11 @@ impl Command for Arguments {
         let reads_layers = self.check_content || stores().any(|store| store != self.target.store);
         let registry = session.registry(if reads_layers { timeouts::TRANSFER } else { timeouts::CHECK })?;
         for store in stores() {
-            if let Store::Repository(repository) = store {
+            if let ImageStore::Repository(repository) = store {
                 registry.announce(&repository, Access::Pull)?;
             }
         }
-        if let Store::Repository(repository) = &self.target.store {
+        if let ImageStore::Repository(repository) = &self.target.store {
             registry.announce(repository, if self.dry_run { Access::Pull } else { Access::Push })?;
         }
         let differ = self.names_no_image() && self.platforms.is_empty() && !have_one_set_of_platforms(&rules);
@@ -311,7 +311,7 @@ impl Arguments {
         if let Some(time) = self.commit_time {
             annotations.add_to_index(CREATED, time.to_string()).map_err(wrong)?;
         }
-        let mut sources: Vec<Source> = self.sources.iter().cloned().map(Source::from).collect();
+        let mut sources: Vec<ImageSource> = self.sources.iter().cloned().map(ImageSource::from).collect();
         sources.extend(self.suffixed()?);
         let mut notes = Vec::new();
         if self.names_no_image() {
@@ -332,7 +332,7 @@ impl Arguments {
             for (key, value) in plan.annotations {
                 planned.add_to_index(&key, value).map_err(wrong)?;
             }
-            annotations.fill(planned);
+            annotations.add_missing(planned);
         }
         let mut tags = Vec::new();
         for tag in self.target.tag.iter().cloned().chain(members(&self.tags)) {
@@ -347,7 +347,7 @@ impl Arguments {
                         .map_err(|error| if latest { error.hint(LATEST_OF_THE_ACTION) } else { error })?,
                 );
             }
-            annotations.fill(metadata.annotations);
+            annotations.add_missing(metadata.annotations);
             notes.extend(metadata.notes);
         }
         let mut seen = BTreeSet::new();
@@ -356,7 +356,7 @@ impl Arguments {
             store: self.target.store.clone(),
             tags,
             sources,
-            expected: Expected {
+            expected: ReleaseRequirements {
                 platforms: self.platforms(rules),
                 commit: self.commit.as_ref().map(ToString::to_string),
             },
@@ -378,7 +378,7 @@ impl Arguments {
     }
 
     /// The images whose tags end in an architecture of the policy.
-    fn of_the_policy(&self, rules: &[&ImageRule]) -> Result<Vec<Source>, Error> {
+    fn of_the_policy(&self, rules: &[&ImageRule]) -> Result<Vec<ImageSource>, Error> {
         // If the policy has several images in the repository, it is not known yet which one this is. All their platforms
         // are required, so that the index is not incomplete.
         let required: BTreeSet<Platform> = match self.platforms(&[]) {
@@ -391,14 +391,14 @@ impl Arguments {
                  `TAG-amd64` and so on",
             ));
         };
-        let suffixes = required.iter().filter_map(System::for_platform).map(|system| system.suffix());
+        let suffixes = required.iter().filter_map(NixSystem::for_platform).map(|system| system.tag_suffix());
         suffixes.map(|suffix| one_of(repository, tag, suffix)).collect()
     }
 
     /// The tag that the suffixes follow: that of `--from-tags`, or else that of TARGET.
     fn base(&self) -> Result<Option<(&Repository, &Tag)>, Error> {
         match &self.from_tags {
-            Some(Reference { repository, target: Target::Tag(tag) }) => Ok(Some((repository, tag))),
+            Some(Reference { repository, target: TagOrDigest::Tag(tag) }) => Ok(Some((repository, tag))),
             Some(base) => Err(Error::request(format!("`--from-tags` needs a tag, and `{base}` has none"))
                 .hint("name images with a digest as SOURCE")),
             None => Ok(self.target.repository().ok().zip(self.target.tag.as_ref())),
@@ -406,7 +406,7 @@ impl Arguments {
     }
 
     /// The images of `--arch`.
-    fn suffixed(&self) -> Result<Vec<Source>, Error> {
+    fn suffixed(&self) -> Result<Vec<ImageSource>, Error> {
         let (base, arch) = (self.base()?, members(&self.arch));
         if arch.is_empty() {
             return Ok(Vec::new());
@@ -420,16 +420,16 @@ impl Arguments {
 
     /// The required platforms: of the options, or of the policy. If several rules match, the votes determine the rule of the
     /// release later. Until then, only the platforms of all rules are required.
-    fn platforms(&self, rules: &[&ImageRule]) -> Option<Platforms> {
+    fn platforms(&self, rules: &[&ImageRule]) -> Option<RequiredPlatforms> {
         if !self.platforms.is_empty() {
             let required = members(&self.platforms).into_iter().map(|platform| platform.0).collect();
-            return Some(Platforms { required, optional: BTreeSet::new(), by: "`--platforms`" });
+            return Some(RequiredPlatforms { required, optional: BTreeSet::new(), by: "`--platforms`" });
         }
         let (required, optional): (BTreeSet<_>, BTreeSet<_>) = rules
             .iter()
             .flat_map(|rule| rule.platforms().map(|(platform, _)| platform.clone()))
             .partition(|platform| rules.iter().all(|rule| rule.required.contains_key(platform)));
-        (!rules.is_empty()).then_some(Platforms { required, optional, by: "the policy" })
+        (!rules.is_empty()).then_some(RequiredPlatforms { required, optional, by: "the policy" })
     }
 
     /// Writes the files of the options, after the index.

@@ -15,7 +15,7 @@ use crate::files;
 use crate::image::built::Built;
 use crate::image::{pushed_config, tree};
 use crate::nix::NarHash;
-use crate::oci::{Config, Digest, Repository, System};
+use crate::oci::{Digest, ImageConfig, NixSystem, Repository};
 use crate::registry::Registry;
 use crate::terminal::Printer;
 
@@ -29,8 +29,8 @@ pub(super) struct BuildArguments {
     /// Nix system of the build, such as `x86_64-linux`
     ///
     /// For several systems, put `SYSTEM=` before the values of the options below.
-    #[arg(long, value_name = "SYSTEM", value_parser = System::called, env = "QUORATE_SYSTEM")]
-    pub(super) system: Option<System>,
+    #[arg(long, value_name = "SYSTEM", value_parser = NixSystem::from_any_name, env = "QUORATE_SYSTEM")]
+    pub(super) system: Option<NixSystem>,
     /// Commit of the build [default: of the CI job and the checkout]
     ///
     /// The default needs a checkout without changes, at the commit of the CI job.
@@ -97,7 +97,7 @@ pub(super) struct BuildArguments {
 /// A value for one system, `SYSTEM=VALUE`, or for the system of `--system`.
 #[derive(Debug, Clone)]
 pub(super) struct Of<T> {
-    system: Option<System>,
+    system: Option<NixSystem>,
     value: T,
 }
 
@@ -105,8 +105,9 @@ impl<T: FromStr> FromStr for Of<T> {
     type Err = T::Err;
 
     fn from_str(text: &str) -> Result<Self, T::Err> {
-        let named =
-            text.split_once('=').and_then(|(system, value)| Some((System::called(system).ok()?, value)));
+        let named = text
+            .split_once('=')
+            .and_then(|(system, value)| Some((NixSystem::from_any_name(system).ok()?, value)));
         Ok(match named {
             Some((system, value)) => Self { system: Some(system), value: value.parse()? },
             None => Self { system: None, value: text.parse()? },
@@ -116,7 +117,7 @@ impl<T: FromStr> FromStr for Of<T> {
 
 /// The options for the build of one system.
 struct SystemBuild<'a> {
-    system: System,
+    system: NixSystem,
     nar_hash: Option<NarHash>,
     result: Option<&'a Built>,
     built_image: Option<&'a Built>,
@@ -155,7 +156,7 @@ impl BuildArguments {
         }
         for of in placed.built_image.iter_mut().chain(&mut placed.result).filter(|of| of.system.is_none()) {
             let config = of.value.config(registry, None).await?;
-            of.system = config.as_ref().and_then(Config::system);
+            of.system = config.as_ref().and_then(ImageConfig::system);
             placed
                 .known_config_digests
                 .extend(config.map(|config| Of { system: of.system, value: config.digest }));
@@ -184,7 +185,7 @@ impl BuildArguments {
                 "`--builder` is the name in the policy; `--result x86_64-linux=PATH` also sets the system",
             ));
         };
-        if let Some(target) = self.target.as_ref().filter(|target| System::named_in(target)) {
+        if let Some(target) = self.target.as_ref().filter(|target| NixSystem::is_named_in_attribute(target)) {
             return Err(Error::request(format!("`--target {target}` contains a system"))
                 .hint("use a name without the system: all platforms of a release have the same target"));
         }
@@ -225,8 +226,8 @@ impl BuildArguments {
     }
 
     /// Every system in the options, each once.
-    fn systems(&self) -> Vec<System> {
-        let mut systems: Vec<System> = Vec::new();
+    fn systems(&self) -> Vec<NixSystem> {
+        let mut systems: Vec<NixSystem> = Vec::new();
         let named = self
             .system
             .into_iter()
@@ -245,7 +246,7 @@ impl BuildArguments {
     }
 
     /// The optional fields of the vote for one system.
-    fn remarks(&self, system: System) -> Result<BuildRemarks, Error> {
+    fn remarks(&self, system: NixSystem) -> Result<BuildRemarks, Error> {
         let digest = |path: &PathBuf| match files::read(path) {
             Ok(bytes) => Ok(Digest::of(&bytes).to_string()),
             Err(error) => Err(Error::request(format!("cannot read `{}`", shown(path))).because(error)),
@@ -262,7 +263,7 @@ impl BuildArguments {
         })
     }
 
-    fn of_system(&self, system: System) -> Result<SystemBuild<'_>, Error> {
+    fn of_system(&self, system: NixSystem) -> Result<SystemBuild<'_>, Error> {
         Ok(SystemBuild {
             system,
             nar_hash: self.of("--nar-hash", &self.nar_hash, system)?.copied(),
@@ -276,7 +277,12 @@ impl BuildArguments {
     }
 
     /// The value of an option for a system.
-    fn of<'a, T>(&self, option: &str, values: &'a [Of<T>], system: System) -> Result<Option<&'a T>, Error> {
+    fn of<'a, T>(
+        &self,
+        option: &str,
+        values: &'a [Of<T>],
+        system: NixSystem,
+    ) -> Result<Option<&'a T>, Error> {
         if self.system.is_none() && values.iter().any(|of| of.system.is_none()) {
             return Err(Error::request(format!("`{option}` has no system"))
                 .hint(format!("write `{option} SYSTEM=…`, or add `--system`")));

@@ -11,7 +11,7 @@ use super::timeouts;
 use super::typed::named;
 use crate::error::Error;
 use crate::image::built::Built;
-use crate::oci::Place;
+use crate::oci::ImageLocation;
 use crate::ops::compare::{Source, compare};
 use crate::registry::{Access, Registry};
 use crate::report::compare as report;
@@ -37,7 +37,7 @@ pub(super) struct Arguments {
 /// An image, or a build result if such a path exists.
 fn source(text: &str) -> Result<Source, String> {
     let is_path = text.starts_with(['.', '/']) || Path::new(text).exists();
-    match named::<Place>(text) {
+    match named::<ImageLocation>(text) {
         Ok(place) if !is_path => Ok(Source::Place(place)),
         Err(why) if !is_path && !text.contains("-archive:") => Err(why),
         _ => text.parse().map(|built: Built| Source::Built(built)),
@@ -62,7 +62,7 @@ impl Command for Arguments {
 }
 
 fn announce(registry: &Registry, source: &Source) -> Result<(), Error> {
-    if let Source::Place(Place::Registry(reference)) = source {
+    if let Source::Place(ImageLocation::Registry(reference)) = source {
         registry.announce(&reference.repository, Access::Pull)?;
     }
     Ok(())

@@ -17,7 +17,7 @@ use crate::credentials::Secret;
 use crate::error::Error;
 use crate::files::new_files::write;
 use crate::http::service::Service;
-use crate::oci::{Platform, Reference, Repository, System};
+use crate::oci::{NixSystem, Platform, Reference, Repository};
 use crate::ops::init::{self, BuilderKey, Checkout, ForgeApi, PrivateSigstore, checkout, free, home, plan};
 use crate::project::{
     BUILDKIT_VERSION, Derived, Extras, FlakeImage, Forge, Home, Latest, LinkedSources, NewBuild, NewFile,
@@ -102,7 +102,7 @@ struct Detected {
 /// The settings that `init` derives, unless the user gives them.
 struct Settings {
     image: Derived<Repository>,
-    systems: Derived<Vec<System>>,
+    systems: Derived<Vec<NixSystem>>,
     build: Derived<NewBuild>,
     image_tag_prefix: Derived<String>,
     latest: Latest,
@@ -298,9 +298,9 @@ impl Arguments {
         Ok(Settings { image, systems, build, image_tag_prefix, latest })
     }
 
-    fn parse_systems(&self) -> Result<Vec<System>, Error> {
+    fn parse_systems(&self) -> Result<Vec<NixSystem>, Error> {
         let find_system = |AnyPlatform(platform)| {
-            System::for_platform(&platform)
+            NixSystem::for_platform(&platform)
                 .ok_or_else(|| Error::request(format!("`--platform`: quorate does not support {platform}")))
         };
         members(&self.platform).into_iter().map(find_system).collect()
@@ -418,7 +418,7 @@ impl Settings {
     }
 
     fn join_platforms(&self) -> String {
-        let platforms: Vec<Platform> = self.systems.value.iter().map(System::platform).collect();
+        let platforms: Vec<Platform> = self.systems.value.iter().map(NixSystem::platform).collect();
         platforms.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
     }
 

@@ -14,7 +14,7 @@ use super::typed::named;
 use crate::clock;
 use crate::error::Error;
 use crate::files;
-use crate::oci::{Reference, Repository, Target};
+use crate::oci::{Reference, Repository, TagOrDigest};
 use crate::ops::withdraw;
 use crate::policy::version::ReleaseVersion;
 use crate::reason::Reason;
@@ -132,8 +132,8 @@ impl Command for Arguments {
                 registry.announce(&image.repository, Access::Pull)?;
                 let (digest, configs) = withdraw::run(&registry, image).await?;
                 let version = match &image.target {
-                    Target::Tag(tag) => ReleaseVersion::from_tag(tag).map(|_| tag.clone()),
-                    Target::Digest(_) => None,
+                    TagOrDigest::Tag(tag) => ReleaseVersion::from_tag(tag).map(|_| tag.clone()),
+                    TagOrDigest::Digest(_) => None,
                 };
                 let (repository, reason) = (image.repository.clone(), reason.clone());
                 Ok(Finished::success(WithdrawReport { repository, digest, version, configs, reason }))

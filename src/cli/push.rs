@@ -17,7 +17,7 @@ use crate::files;
 use crate::image::built::Built;
 use crate::image::outgoing::How;
 use crate::oci::reference::ReferenceError;
-use crate::oci::{Reference, Repository, System, Tag, Target};
+use crate::oci::{NixSystem, Reference, Repository, Tag, TagOrDigest};
 use crate::ops::push::{Request, Suffix, run};
 use crate::registry::Access;
 use crate::report::push::{self as report, PushReport, Pushed, Report};
@@ -74,8 +74,8 @@ pub(super) struct Arguments {
     #[arg(long, value_enum, value_name = "FORM", env = "QUORATE_SUFFIX")]
     suffix: Option<Form>,
     /// Nix system of the image. Only needed for arm images of nix2container
-    #[arg(long, value_name = "SYSTEM", value_parser = System::called, env = "QUORATE_SYSTEM")]
-    system: Option<System>,
+    #[arg(long, value_name = "SYSTEM", value_parser = NixSystem::from_any_name, env = "QUORATE_SYSTEM")]
+    system: Option<NixSystem>,
     /// Compression of layers that the build did not compress
     ///
     /// The default is gzip, unless the registry already has the image in another form.
@@ -130,8 +130,8 @@ enum Compress {
 fn target(text: &str) -> Result<(Repository, Option<Tag>), String> {
     let text = &*plain(text);
     match text.parse::<Reference>() {
-        Ok(Reference { repository, target: Target::Tag(tag) }) => Ok((repository, Some(tag))),
-        Ok(Reference { target: Target::Digest(_), .. }) => {
+        Ok(Reference { repository, target: TagOrDigest::Tag(tag) }) => Ok((repository, Some(tag))),
+        Ok(Reference { target: TagOrDigest::Digest(_), .. }) => {
             Err("the image determines its digest; use a repository or a tag".to_owned())
         }
         Err(ReferenceError::NoTarget(_)) => text
@@ -248,11 +248,11 @@ impl Arguments {
             write(path, digest.to_string().as_bytes())?;
         }
         if let Some(folder) = &self.digests_dir {
-            write(&folder.join(digest.hex()), b"")?;
+            write(&folder.join(digest.to_hex()), b"")?;
         }
         if let Some(folder) = &self.descriptor {
             let descriptor = to_pretty_json(&report::descriptor(pushed));
-            let end = pushed.system.map_or_else(|| digest.hex(), |system| system.suffix().to_owned());
+            let end = pushed.system.map_or_else(|| digest.to_hex(), |system| system.tag_suffix().to_owned());
             for target in &pushed.targets {
                 let name = target.repository.path().rsplit('/').next().unwrap_or_default();
                 write(&folder.join(format!("{name}-{end}.json")), descriptor.as_bytes())?;

@@ -35,7 +35,7 @@ impl Command for Arguments {
         let registry = session.registry(timeouts::CHECK)?;
         registry.announce(&self.image.repository, Access::Pull)?;
         let found = resolve(&registry, &self.image).await?;
-        let manifest = Descriptor::of(&found.media_type, &found.bytes);
+        let manifest = Descriptor::from_content(&found.media_type, &found.bytes);
         Ok(Finished::success(ResolveReport { repository: self.image.repository.clone(), manifest }))
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use jiff::SignedDuration;
 
 use crate::oci::Platform;
-use crate::oci::place::{Archive, LAYOUT_SCHEME};
+use crate::oci::place::{ArchiveFormat, LAYOUT_SCHEME};
 use crate::oci::platform::PlatformError;
 use crate::sigstore::signer::KeySource;
 
@@ -88,7 +88,7 @@ pub(super) fn plain(text: &str) -> String {
     };
     let name = SCHEMES.iter().find_map(|scheme| text.strip_prefix(scheme));
     let text = name.filter(|name| !text.starts_with(LAYOUT_SCHEME) || is_host(name)).unwrap_or(text);
-    if text.starts_with(LAYOUT_SCHEME) || Archive::named_in(text).is_some() {
+    if text.starts_with(LAYOUT_SCHEME) || ArchiveFormat::from_scheme_prefix(text).is_some() {
         return text.to_owned();
     }
     let tag = || text.rfind(':').filter(|at| text.rfind('/').is_none_or(|slash| slash < *at));
@@ -104,7 +104,7 @@ impl FromStr for AnyPlatform {
     type Err = PlatformError;
 
     fn from_str(text: &str) -> Result<Self, PlatformError> {
-        Platform::called(text).map(Self)
+        Platform::from_any_name(text).map(Self)
     }
 }
 

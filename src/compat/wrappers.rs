@@ -15,7 +15,7 @@ use crate::image::contents::{list_built_layer, list_stored_layer};
 use crate::image::outgoing::Outgoing;
 use crate::interrupt::Interrupt;
 use crate::oci::difference::Files;
-use crate::oci::{Digest, Repository, Store};
+use crate::oci::{Digest, ImageStore, Repository};
 use crate::registry::Registry;
 use crate::registry::tag_writer::{CandidateTag, name_candidates};
 use crate::sigstore::log::{By, Log, Logged, log_envelope, log_message};
@@ -109,7 +109,7 @@ impl Webhook {
 /// When the layer cannot be read, or is not an archive.
 pub async fn files(
     registry: &Registry,
-    store: impl Into<Store>,
+    store: impl Into<ImageStore>,
     layer: Digest,
 ) -> Result<Option<Files>, Error> {
     let listing = list_stored_layer(registry, &store.into(), layer, 0, PathSelection::default()).await?;

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use crate::error::Error;
 use crate::files;
 use crate::oci::handover::{
-    DockerMetadata, HandoverError, Plan, Source, Stated, descriptors as in_json, digest_name, env,
+    AssemblyPlan, DockerMetadata, HandoverFileError, ImageSource, StatedImageProperties,
+    parse_digest_file_name, parse_env_file, parse_image_sources as in_json,
 };
 use crate::oci::{Repository, Tag};
 use crate::text::unmarked;
@@ -20,7 +21,7 @@ const DOCKER_METADATA: &str = "DOCKER_METADATA_OUTPUT_JSON";
 ///
 /// # Errors
 /// When the folder is empty or contains anything else.
-pub fn digests(folder: &Path, repository: &Repository) -> Result<Vec<Source>, Error> {
+pub fn digests(folder: &Path, repository: &Repository) -> Result<Vec<ImageSource>, Error> {
     let hint = "each file must be empty and named by the 64 hex digits of a digest; `merge-multiple: true` \
                 makes actions/download-artifact put all of them into one folder";
     entries(folder)?
@@ -35,7 +36,7 @@ pub fn digests(folder: &Path, repository: &Repository) -> Result<Vec<Source>, Er
             if !metadata.is_file() {
                 return Err(wrong("it is not a file".to_owned()));
             }
-            digest_name(&entry.file_name().to_string_lossy(), metadata.len(), repository)
+            parse_digest_file_name(&entry.file_name().to_string_lossy(), metadata.len(), repository)
                 .map(|source| with_file(&entry.path(), source))
                 .map_err(|error| wrong(error.to_string()))
         })
@@ -47,7 +48,7 @@ pub fn digests(folder: &Path, repository: &Repository) -> Result<Vec<Source>, Er
 ///
 /// # Errors
 /// When no file has an image of `repository`, or a file is malformed or of another type.
-pub fn descriptors(path: &Path, repository: &Repository) -> Result<Vec<Source>, Error> {
+pub fn descriptors(path: &Path, repository: &Repository) -> Result<Vec<ImageSource>, Error> {
     let paths: Vec<PathBuf> = if path.is_dir() {
         entries(path)?.iter().map(DirEntry::path).collect()
     } else {
@@ -63,9 +64,9 @@ pub fn descriptors(path: &Path, repository: &Repository) -> Result<Vec<Source>, 
                 sources.extend(named.into_iter().map(|source| with_file(path, source)));
             }
             Some("env") => {
-                let file = env(&bytes).map_err(|error| malformed(path, error))?;
+                let file = parse_env_file(&bytes).map_err(|error| malformed(path, error))?;
                 if file.is_for(repository) {
-                    let source = file.source(repository).map_err(|error| malformed(path, error))?;
+                    let source = file.to_image_source(repository).map_err(|error| malformed(path, error))?;
                     sources.push(with_file(path, source));
                 }
             }
@@ -86,14 +87,17 @@ pub fn descriptors(path: &Path, repository: &Repository) -> Result<Vec<Source>, 
 ///
 /// # Errors
 /// When the plan cannot be read, is malformed, or is for another repository.
-pub fn plan(path: &Path, repository: &Repository, tag: Option<&Tag>) -> Result<Plan, Error> {
-    let plan = Plan::parse(&read(path)?, repository, tag).map_err(|error| malformed(path, error))?;
-    Ok(Plan { sources: plan.sources.into_iter().map(|source| with_file(path, source)).collect(), ..plan })
+pub fn plan(path: &Path, repository: &Repository, tag: Option<&Tag>) -> Result<AssemblyPlan, Error> {
+    let plan = AssemblyPlan::parse(&read(path)?, repository, tag).map_err(|error| malformed(path, error))?;
+    Ok(AssemblyPlan {
+        sources: plan.sources.into_iter().map(|source| with_file(path, source)).collect(),
+        ..plan
+    })
 }
 
-fn with_file(path: &Path, source: Source) -> Source {
+fn with_file(path: &Path, source: ImageSource) -> ImageSource {
     let by = Some(path.display().to_string());
-    Source { stated: Stated { by, ..source.stated }, ..source }
+    ImageSource { stated: StatedImageProperties { by, ..source.stated }, ..source }
 }
 
 /// The output of `docker/metadata-action` in the environment.
@@ -117,7 +121,7 @@ fn read(path: &Path) -> Result<Vec<u8>, Error> {
         .map_err(|error| Error::request(format!("cannot read `{}`", path.display())).because(error))
 }
 
-fn malformed(path: &Path, error: HandoverError) -> Error {
+fn malformed(path: &Path, error: HandoverFileError) -> Error {
     Error::request(format!("`{}` cannot be used", path.display()))
         .because(error)
         .hint("`quorate assemble --help` describes these files")

@@ -19,7 +19,7 @@ use crate::attestation::{BundleRejection, bundle};
 use crate::cluster::{Cluster, Mode};
 use crate::error::Error;
 use crate::limits::{MAX_VOTE_FILES, MAX_VOTE_FILES_BYTES};
-use crate::oci::pack::Parts;
+use crate::oci::pack::ImageParts;
 use crate::policy::{Policy, PolicyError};
 use crate::reason::Reason;
 
@@ -241,11 +241,11 @@ fn cannot(path: &Path, error: std::io::Error) -> Error {
 ///
 /// # Errors
 /// When the file cannot be read, or is not a valid proof pack.
-pub fn pack(path: &Path) -> Result<Parts, Error> {
+pub fn pack(path: &Path) -> Result<ImageParts, Error> {
     let shown = path.display();
     let bytes = read(path)
         .map_err(|error| Error::request(format!("cannot read the proof pack `{shown}`")).because(error))?;
-    Parts::unpack(bytes).map_err(|error| {
+    ImageParts::from_offline_bundle(bytes).map_err(|error| {
         let reason = error.reason();
         Error::request(format!("`{shown}` is not a valid proof pack ({reason})"))
             .because(error)

@@ -3,13 +3,13 @@
 use url::Url;
 
 use super::pool::find_certs_folder;
-use crate::oci::reference::is_loopback;
+use crate::oci::reference::is_loopback_host;
 
 /// Whether a registry is reached without TLS. An image reference has no scheme, so the option must also name the port:
 /// another port of the host may have TLS.
 pub(super) fn is_used_for_registry(authority: &str, plain_http: &[String], tls: &[String]) -> bool {
     // A registry with certificates in `certs.d` uses TLS, even on loopback.
-    let is_local = is_loopback(authority) && find_certs_folder(authority).is_none();
+    let is_local = is_loopback_host(authority) && find_certs_folder(authority).is_none();
     (is_local || contains(plain_http, authority)) && !contains(tls, authority)
 }
 
@@ -17,7 +17,7 @@ pub(super) fn is_used_for_registry(authority: &str, plain_http: &[String], tls: 
 pub(crate) fn is_allowed_for_service(url: &Url, plain_http: &[String]) -> bool {
     let host = url.host_str().unwrap_or_default();
     let is_named_with_port = url.port().is_some_and(|port| contains(plain_http, &format!("{host}:{port}")));
-    is_loopback(host) || contains(plain_http, host) || is_named_with_port
+    is_loopback_host(host) || contains(plain_http, host) || is_named_with_port
 }
 
 fn contains(hosts: &[String], host: &str) -> bool {

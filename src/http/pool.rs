@@ -17,7 +17,7 @@ use super::address::Reach;
 use super::certificates::{Certificates, config_without_roots};
 use crate::error::Error;
 use crate::files;
-use crate::oci::reference::is_loopback;
+use crate::oci::reference::is_loopback_host;
 
 /// The hint for a [`SetupError`].
 pub(crate) const SETUP_HINT: &str = "check the certificates: `--ca-file`, SSL_CERT_FILE, `certs.d`";
@@ -59,7 +59,7 @@ pub(crate) enum Route {
 impl Route {
     /// The route to a host (`host` or `host:port`) that the user named.
     pub(crate) fn to_named_host(host: &str) -> Self {
-        if is_loopback(host) { Self::Loopback } else { Self::NamedByUser }
+        if is_loopback_host(host) { Self::Loopback } else { Self::NamedByUser }
     }
 }
 

@@ -7,8 +7,8 @@ use std::io::{self, Read, Seek as _, SeekFrom, Write};
 use std::path::Path;
 
 use super::layers;
-use crate::nix::archive::{ArchiveReader, Archived, Wanted};
-use crate::oci::unpack::{Packing, Unpacker};
+use crate::nix::archive::{ArchiveReader, ArchiveSelection, ArchivedImage};
+use crate::oci::decompress::{CompressionFormat, Decompressor};
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
@@ -25,12 +25,12 @@ pub(super) type Failure = Box<dyn std::error::Error + Send + Sync>;
 /// When the archive is malformed, or does not contain the wanted image.
 pub(super) fn read(
     mut from: impl Read,
-    packing: Packing,
-    wanted: &Wanted,
+    packing: CompressionFormat,
+    wanted: &ArchiveSelection,
     scratch: Option<&File>,
-) -> Result<Archived, Failure> {
+) -> Result<ArchivedImage, Failure> {
     let sink = ArchiveSink { reader: ArchiveReader::default(), length: 0, scratch };
-    let mut unpacker = Unpacker::new(packing, sink);
+    let mut unpacker = Decompressor::new(packing, sink);
     let mut buffer = vec![0; READ_SIZE];
     loop {
         let read = from.read(&mut buffer)?;
@@ -47,7 +47,7 @@ pub(super) fn read(
 ///
 /// # Errors
 /// When the archive is malformed, or does not contain the wanted image.
-pub(super) fn look_through(path: &Path, wanted: &Wanted) -> Result<Archived, Failure> {
+pub(super) fn look_through(path: &Path, wanted: &ArchiveSelection) -> Result<ArchivedImage, Failure> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
     if length > MAX_ARCHIVE {
@@ -59,17 +59,17 @@ pub(super) fn look_through(path: &Path, wanted: &Wanted) -> Result<Archived, Fai
         if read == 0 {
             return found(reader, wanted);
         }
-        reader.take(buffer.get(..read).unwrap_or_default())?;
+        reader.feed(buffer.get(..read).unwrap_or_default())?;
         at += read as u64;
-        let passed = reader.pass(length.saturating_sub(at));
+        let passed = reader.skip_layer_bytes(length.saturating_sub(at));
         if passed > 0 {
             at = file.seek(SeekFrom::Start(at + passed))?;
         }
     }
 }
 
-fn found(reader: ArchiveReader, wanted: &Wanted) -> Result<Archived, Failure> {
-    let archived = reader.find(wanted)?;
+fn found(reader: ArchiveReader, wanted: &ArchiveSelection) -> Result<ArchivedImage, Failure> {
+    let archived = reader.finish_with_selection(wanted)?;
     // A docker-archive has no manifest, so there is nothing to check.
     let named = archived.manifest.iter().flat_map(|manifest| &manifest.layers);
     for (layer, diff_id) in named.zip(&archived.config.diff_ids) {
@@ -91,7 +91,7 @@ impl Write for ArchiveSink<'_> {
         if self.length > MAX_ARCHIVE {
             return Err(io::Error::other(TOO_LARGE));
         }
-        self.reader.take(bytes).map_err(io::Error::other)?;
+        self.reader.feed(bytes).map_err(io::Error::other)?;
         if let Some(mut scratch) = self.scratch {
             scratch.write_all(bytes)?;
         }

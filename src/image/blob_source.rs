@@ -12,7 +12,7 @@ use super::compressor::Compressor;
 use super::store_layer;
 use crate::error::Error;
 use crate::nix::layer::StorePath;
-use crate::oci::hashing::Hashing;
+use crate::oci::hashing::HashingWriter;
 use crate::oci::{Descriptor, Digest};
 use crate::reason::PushCode;
 
@@ -41,7 +41,7 @@ pub(super) enum BlobSource {
 impl BlobSource {
     /// Writes the content, and verifies size and digest.
     pub(super) fn checked(&self, named: &Descriptor, to: &mut dyn Write) -> Result<(), Error> {
-        let mut hashing = Hashing::new(to);
+        let mut hashing = HashingWriter::new(to);
         let written = match self {
             Self::Bytes(bytes) => hashing.write_all(bytes),
             Self::Archived(path, offset, Some(before)) => {

@@ -10,12 +10,12 @@ use super::layers::{self, Depth};
 use super::layout::{Layout, skopeo_dir_hint};
 use crate::error::Error;
 use crate::files;
-use crate::nix::archive::Wanted;
+use crate::nix::archive::ArchiveSelection;
 use crate::nix::image;
-use crate::oci::choice::{self, ChoiceError};
-use crate::oci::place::{Archive, ArchiveReference, Entry, LAYOUT_SCHEME, LayoutReference};
-use crate::oci::unpack::Packing;
-use crate::oci::{Config, Descriptor, Digest, Manifest, Store, System};
+use crate::oci::choice::{self, ImageSelectionError};
+use crate::oci::decompress::CompressionFormat;
+use crate::oci::place::{ArchiveFormat, ArchiveReference, ImageSelector, LAYOUT_SCHEME, LayoutReference};
+use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore, Manifest, NixSystem};
 use crate::registry::Registry;
 
 /// Bytes read at a time.
@@ -48,7 +48,7 @@ impl FromStr for Built {
             ))
         } else if text.starts_with(LAYOUT_SCHEME) {
             text.parse().map(Self::Layout)
-        } else if Archive::named_in(text).is_some() {
+        } else if ArchiveFormat::from_scheme_prefix(text).is_some() {
             text.parse().map(Self::Archive)
         } else {
             Ok(Self::Path(text.into()))
@@ -69,7 +69,7 @@ impl std::fmt::Display for Built {
 /// The type of a build result, recognised from its first bytes.
 pub(super) enum Form {
     ImageJson,
-    Archive(Packing),
+    Archive(CompressionFormat),
     Layout,
     /// A script, such as one that prints an image.
     Script,
@@ -87,13 +87,13 @@ impl Built {
     }
 
     /// Selects the image in a build result with several.
-    pub(super) fn wanted(&self, system: Option<System>) -> Wanted {
+    pub(super) fn wanted(&self, system: Option<NixSystem>) -> ArchiveSelection {
         let (kind, entry) = match self {
-            Self::Path(_) => (None, Entry::Only),
-            Self::Layout(reference) => (Some(Archive::Layout), reference.entry.clone()),
+            Self::Path(_) => (None, ImageSelector::Only),
+            Self::Layout(reference) => (Some(ArchiveFormat::Layout), reference.entry.clone()),
             Self::Archive(reference) => (Some(reference.kind), reference.entry.clone()),
         };
-        Wanted { kind, entry, system }
+        ArchiveSelection { kind, entry, system }
     }
 
     /// The type of the build result. A folder is always treated as a layout if the user gave a prefix such as
@@ -110,9 +110,13 @@ impl Built {
     ///
     /// # Errors
     /// When the image is malformed, its layers do not match the configuration, or it is for another platform.
-    pub async fn config_digest(&self, registry: &Registry, system: System) -> Result<Option<Digest>, Error> {
+    pub async fn config_digest(
+        &self,
+        registry: &Registry,
+        system: NixSystem,
+    ) -> Result<Option<Digest>, Error> {
         let Some(config) = self.config(registry, Some(system)).await? else { return Ok(None) };
-        if !config.fits(&system.platform()) {
+        if !config.matches_platform(&system.platform()) {
             return Err(Error::request(format!(
                 "the image in `{self}` is for {}, and `--system {system}` is {}",
                 config.platform,
@@ -127,7 +131,11 @@ impl Built {
     /// # Errors
     /// When the image is malformed, its layers do not match the configuration, or it is not clear which image
     /// is meant.
-    pub async fn config(&self, registry: &Registry, system: Option<System>) -> Result<Option<Config>, Error> {
+    pub async fn config(
+        &self,
+        registry: &Registry,
+        system: Option<NixSystem>,
+    ) -> Result<Option<ImageConfig>, Error> {
         let malformed = |error: Failure| {
             Error::request(format!("the image in `{self}` cannot be used"))
                 .because(error)
@@ -137,7 +145,7 @@ impl Built {
         Ok(Some(match self.form().map_err(|error| malformed(error.into()))? {
             Form::ImageJson => files::read(self.path())
                 .map_err(Into::into)
-                .and_then(|bytes| image::config(&bytes).map_err(Into::into))
+                .and_then(|bytes| image::derive_image_config(&bytes).map_err(Into::into))
                 .map_err(malformed)?,
             Form::Archive(packing) => {
                 let archived = open(self.path()).and_then(|file| archive::read(file, packing, &wanted, None));
@@ -180,10 +188,10 @@ fn form(path: &Path) -> io::Result<Form> {
     }
     let mut head = Vec::new();
     File::open(path)?.take(HEAD).read_to_end(&mut head)?;
-    Ok(match (Packing::of(&head), head.as_slice()) {
-        (Packing::Plain, [b'#', b'!', ..]) => Form::Script,
-        (Packing::Plain, [b'{', ..]) => Form::ImageJson,
-        (Packing::Plain, head) if head.get(257..262) != Some(b"ustar") => Form::Other,
+    Ok(match (CompressionFormat::detect(&head), head.as_slice()) {
+        (CompressionFormat::Uncompressed, [b'#', b'!', ..]) => Form::Script,
+        (CompressionFormat::Uncompressed, [b'{', ..]) => Form::ImageJson,
+        (CompressionFormat::Uncompressed, head) if head.get(257..262) != Some(b"ustar") => Form::Other,
         (packing, _) => Form::Archive(packing),
     })
 }
@@ -196,8 +204,8 @@ pub(super) fn open(path: &Path) -> Result<BufReader<File>, Failure> {
 pub(super) async fn in_layout(
     registry: &Registry,
     folder: &Path,
-    wanted: &Wanted,
-) -> Result<(Manifest, Config), Error> {
+    wanted: &ArchiveSelection,
+) -> Result<(Manifest, ImageConfig), Error> {
     let layout = Layout::open(folder)?;
     let malformed = |error: &dyn std::fmt::Display| {
         Error::request(format!("the image `{layout}{}` cannot be used: {error}", wanted.entry))
@@ -210,8 +218,8 @@ pub(super) async fn in_layout(
         Ok(found) => Ok(found.map(|raw| raw.bytes)),
         Err(error) => Err(error.with_causes()),
     };
-    let manifest = choice::image(&listed, wanted.system, &read).map_err(|error| {
-        let several = matches!(error, ChoiceError::Several(_));
+    let manifest = choice::select_image(&listed, wanted.system, &read).map_err(|error| {
+        let several = matches!(error, ImageSelectionError::Several(_));
         let error = malformed(&error);
         if several {
             return error.hint(format!(
@@ -222,10 +230,10 @@ pub(super) async fn in_layout(
         error
     })?;
     let named = &manifest.config;
-    let bytes = layout.content(named.digest, Config::MAX_BYTES)?;
-    let bytes = bytes.ok_or_else(|| malformed(&ChoiceError::Absent(named.digest)))?;
-    let config = Config::parse(&bytes).map_err(|error| malformed(&error))?;
-    let store = Store::Layout(folder.to_owned());
+    let bytes = layout.content(named.digest, ImageConfig::MAX_BYTES)?;
+    let bytes = bytes.ok_or_else(|| malformed(&ImageSelectionError::Absent(named.digest)))?;
+    let config = ImageConfig::parse(&bytes).map_err(|error| malformed(&error))?;
+    let store = ImageStore::Layout(folder.to_owned());
     match layers::bind(registry, &store, &manifest, &config, Depth::Bind).await? {
         Ok(_) => Ok((manifest, config)),
         Err(unbound) => Err(malformed(&format!("{} ({})", unbound.detail, unbound.reason))),

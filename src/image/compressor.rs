@@ -10,8 +10,8 @@ use tempfile::NamedTempFile;
 use super::blob_source::{BlobSource, unreadable};
 use super::gzip::Gzip;
 use crate::error::Error;
-use crate::oci::hashing::Hashing;
-use crate::oci::unpack::Packing;
+use crate::oci::decompress::CompressionFormat;
+use crate::oci::hashing::HashingWriter;
 use crate::oci::{Descriptor, Digest, media_type};
 
 const FIRST_RELEASE_LEVEL: Compression = Compression::new(6);
@@ -29,14 +29,14 @@ pub(crate) enum Compressor {
 }
 
 impl Compressor {
-    pub(super) fn packing(self) -> Packing {
-        if self == Self::Zstd { Packing::Zstd } else { Packing::Gzip }
+    pub(super) fn packing(self) -> CompressionFormat {
+        if self == Self::Zstd { CompressionFormat::Zstd } else { CompressionFormat::Gzip }
     }
 
     /// The descriptor of a blob that this compressor wrote.
     pub(super) fn describe_blob(self, digest: Digest, size: u64) -> Descriptor {
         let media_type = if self == Self::Zstd { media_type::LAYER_ZSTD } else { media_type::LAYER_GZIP };
-        Descriptor { digest, size, ..Descriptor::of(media_type, b"") }
+        Descriptor { digest, size, ..Descriptor::from_content(media_type, b"") }
     }
 
     /// Compresses a layer into a scratch file.
@@ -47,7 +47,7 @@ impl Compressor {
     ) -> Result<(Descriptor, BlobSource), Error> {
         let compressed = tokio::task::spawn_blocking(move || {
             let file = NamedTempFile::new().map_err(|error| unreadable(layer.digest, error))?;
-            let mut written = Hashing::new(file.as_file());
+            let mut written = HashingWriter::new(file.as_file());
             self.write(&layer, &source, &mut written)?;
             let blob = self.describe_blob(written.digest(), written.length());
             Ok((blob, BlobSource::Checked(Arc::new(file.into_temp_path()))))
@@ -87,7 +87,7 @@ impl Compressor {
     /// other bytes.
     pub(super) fn fingerprint(self) -> Result<Digest, Error> {
         let sample: Vec<u8> = (0_u64..4096).flat_map(|at| (at * at).to_be_bytes()).collect();
-        let (layer, mut blob) = (Descriptor::of(media_type::LAYER, &sample), Vec::new());
+        let (layer, mut blob) = (Descriptor::from_content(media_type::LAYER, &sample), Vec::new());
         self.write(&layer, &BlobSource::Bytes(sample.into()), &mut blob)?;
         Ok(Digest::of(&blob))
     }
@@ -99,7 +99,7 @@ mod tests {
 
     fn layer() -> (Descriptor, Vec<u8>) {
         let bytes: Vec<u8> = (0_u64..400_000).flat_map(|at| (at * at).to_be_bytes()).collect();
-        (Descriptor::of(media_type::LAYER, &bytes), bytes)
+        (Descriptor::from_content(media_type::LAYER, &bytes), bytes)
     }
 
     #[test]
@@ -120,7 +120,7 @@ mod tests {
             let mut blob = Vec::new();
             Compressor::Zstd.write(&layer, &source, &mut blob).unwrap();
             assert_eq!(
-                Digest::of(&blob).hex(),
+                Digest::of(&blob).to_hex(),
                 "1bc009e8e4d2a44cecb645bb32ce34ebe8f21f59e89592f6315a073a7ebd12d7"
             );
         }

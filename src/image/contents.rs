@@ -8,9 +8,9 @@ use super::{images, layers};
 use crate::diagnosis::{LayerListing, PathSelection};
 use crate::error::Error;
 use crate::http::traffic::ByteCounter;
-use crate::oci::tar::Reader;
-use crate::oci::unpack::{Packing, Unpacker};
-use crate::oci::{Config, Descriptor, Digest, Store};
+use crate::oci::decompress::{CompressionFormat, Decompressor};
+use crate::oci::tar::TarReader;
+use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore};
 use crate::registry::Registry;
 
 /// The largest layer, compressed or not: 8 GiB.
@@ -23,7 +23,7 @@ pub(crate) static COMPARED: ByteCounter = ByteCounter::new();
 /// compression. `None` if the store does not have the layer.
 pub(crate) async fn list_stored_layer(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     layer: Digest,
     at: usize,
     selection: PathSelection,
@@ -31,7 +31,7 @@ pub(crate) async fn list_stored_layer(
     // The layer may be compressed with zstd, which needs much memory. That is only known after the first
     // bytes.
     let _permit = layers::zstd_permit().await?;
-    let named = Descriptor { digest: layer, size: MAX_LAYER, ..Descriptor::of("", b"") };
+    let named = Descriptor { digest: layer, size: MAX_LAYER, ..Descriptor::from_content("", b"") };
     let start = move || Ok(LayerReader::new(LayerListing::new(at, selection.clone())));
     let Some(read) = images::read(registry, store, &named, start).await? else { return Ok(None) };
     if read.hash.digest() != layer {
@@ -64,10 +64,10 @@ fn incomparable(layer: impl std::fmt::Display, error: io::Error) -> Error {
 /// When the configuration cannot be read, is larger than 4 MiB, or has another digest.
 pub async fn config(
     registry: &Registry,
-    store: impl Into<Store>,
+    store: impl Into<ImageStore>,
     digest: Digest,
 ) -> Result<Option<Vec<u8>>, Error> {
-    let named = Descriptor { digest, size: Config::MAX_BYTES, ..Descriptor::of("", b"") };
+    let named = Descriptor { digest, size: ImageConfig::MAX_BYTES, ..Descriptor::from_content("", b"") };
     let Some(read) = images::read(registry, &store.into(), &named, || Ok(Vec::new())).await? else {
         return Ok(None);
     };
@@ -86,7 +86,7 @@ struct LayerReader {
     head: Vec<u8>,
     /// The empty listing, until the compression is known.
     listing: LayerListing,
-    archive: Option<io::Result<Unpacker<ArchiveFiles>>>,
+    archive: Option<io::Result<Decompressor<ArchiveFiles>>>,
 }
 
 impl LayerReader {
@@ -99,7 +99,7 @@ impl LayerReader {
             return self.unpack(bytes);
         }
         self.head.extend_from_slice(bytes);
-        if self.head.len() >= Packing::HEAD {
+        if self.head.len() >= CompressionFormat::MAGIC_BYTES {
             self.begin();
         }
     }
@@ -107,8 +107,8 @@ impl LayerReader {
     /// Determines the compression from the first bytes, and unpacks them.
     fn begin(&mut self) {
         let head = std::mem::take(&mut self.head);
-        let files = ArchiveFiles { contents: Reader::new(std::mem::take(&mut self.listing)), length: 0 };
-        self.archive = Some(Ok(Unpacker::new(Packing::of(&head), files)));
+        let files = ArchiveFiles { contents: TarReader::new(std::mem::take(&mut self.listing)), length: 0 };
+        self.archive = Some(Ok(Decompressor::new(CompressionFormat::detect(&head), files)));
         self.unpack(&head);
     }
 
@@ -125,9 +125,9 @@ impl LayerReader {
         if self.archive.is_none() {
             self.begin();
         }
-        let archive = self.archive.unwrap_or_else(|| Ok(Unpacker::Plain(ArchiveFiles::default())));
+        let archive = self.archive.unwrap_or_else(|| Ok(Decompressor::Uncompressed(ArchiveFiles::default())));
         archive
-            .and_then(Unpacker::finish)
+            .and_then(Decompressor::finish)
             .and_then(|archive| archive.contents.finish().map_err(io::Error::other))
     }
 }
@@ -146,7 +146,7 @@ impl Write for LayerReader {
 /// Receives the uncompressed archive of a layer.
 #[derive(Default)]
 struct ArchiveFiles {
-    contents: Reader<LayerListing>,
+    contents: TarReader<LayerListing>,
     length: u64,
 }
 
@@ -157,7 +157,7 @@ impl Write for ArchiveFiles {
             return Err(io::Error::other(format!("it contains more than {MAX_LAYER} bytes")));
         }
         COMPARED.add(bytes.len());
-        self.contents.take(bytes).map_err(io::Error::other)?;
+        self.contents.feed(bytes).map_err(io::Error::other)?;
         Ok(bytes.len())
     }
 

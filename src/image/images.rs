@@ -10,8 +10,8 @@ use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 
 use super::layout::Layout;
 use crate::error::Error;
-use crate::oci::hashing::Hashing;
-use crate::oci::{Descriptor, Digest, Manifest, Place, Store};
+use crate::oci::hashing::HashingWriter;
+use crate::oci::{Descriptor, Digest, ImageLocation, ImageStore, Manifest};
 use crate::registry::{RawManifest, Registry, Sink};
 use crate::sync::lock;
 
@@ -24,7 +24,7 @@ const READ_SIZE: usize = 64 * 1024;
 ///
 /// # Errors
 /// When it does not exist, or cannot be read.
-pub async fn find(registry: &Registry, place: &Place) -> Result<RawManifest, Error> {
+pub async fn find(registry: &Registry, place: &ImageLocation) -> Result<RawManifest, Error> {
     look(registry, place).await?.ok_or_else(|| absent(place))
 }
 
@@ -32,10 +32,10 @@ pub async fn find(registry: &Registry, place: &Place) -> Result<RawManifest, Err
 ///
 /// # Errors
 /// When it cannot be read.
-pub async fn look(registry: &Registry, place: &Place) -> Result<Option<RawManifest>, Error> {
+pub async fn look(registry: &Registry, place: &ImageLocation) -> Result<Option<RawManifest>, Error> {
     match place {
-        Place::Registry(reference) => Ok(registry.manifest(reference).await?),
-        Place::Layout(reference) => {
+        ImageLocation::Registry(reference) => Ok(registry.manifest(reference).await?),
+        ImageLocation::Layout(reference) => {
             let layout = Layout::open(&reference.path)?;
             let listed = layout.find(&reference.entry)?;
             Ok(listed.map(|listed| layout.named(&listed)).transpose()?.flatten())
@@ -51,12 +51,12 @@ pub fn absent(named: &impl std::fmt::Display) -> Error {
 /// Reads a manifest or index by its digest. `None` if the store does not have it.
 pub async fn manifest(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     digest: Digest,
 ) -> Result<Option<RawManifest>, Error> {
     match store {
-        Store::Repository(repository) => Ok(registry.manifest(&repository.at_digest(digest)).await?),
-        Store::Layout(path) => Layout::open(path)?.manifest(digest),
+        ImageStore::Repository(repository) => Ok(registry.manifest(&repository.at_digest(digest)).await?),
+        ImageStore::Layout(path) => Layout::open(path)?.manifest(digest),
     }
 }
 
@@ -66,15 +66,15 @@ pub async fn manifest(
 /// When the blob cannot be read, or does not match its descriptor.
 pub async fn blob(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     named: &Descriptor,
     limit: u64,
 ) -> Result<Option<Vec<u8>>, Error> {
     match store {
-        Store::Repository(repository) => {
+        ImageStore::Repository(repository) => {
             Ok(registry.blob(repository, named.digest, Some(named.size), limit).await?)
         }
-        Store::Layout(path) => {
+        ImageStore::Layout(path) => {
             let found = Layout::open(path)?.content(named.digest, limit)?;
             match found {
                 Some(bytes) if bytes.len() as u64 != named.size => Err(Error::request(format!(
@@ -93,20 +93,20 @@ pub async fn blob(
 /// decision checks that, and refuses the image if it is wrong.
 pub async fn content(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     digest: Digest,
     limit: u64,
 ) -> Result<Option<Vec<u8>>, Error> {
     match store {
-        Store::Repository(repository) => Ok(registry.blob(repository, digest, None, limit).await?),
-        Store::Layout(path) => Layout::open(path)?.content(digest, limit),
+        ImageStore::Repository(repository) => Ok(registry.blob(repository, digest, None, limit).await?),
+        ImageStore::Layout(path) => Layout::open(path)?.content(digest, limit),
     }
 }
 
 /// A blob that was streamed into a writer. The caller must check its length and digest.
 pub(super) struct Streamed<W> {
     /// Covers all bytes, also those after an error of the writer.
-    pub(super) hash: Hashing,
+    pub(super) hash: HashingWriter,
     /// The writer, or its first error.
     pub(super) content: io::Result<W>,
 }
@@ -114,11 +114,11 @@ pub(super) struct Streamed<W> {
 /// Streams a blob into a writer. Each attempt gets a new writer from `start`. `None` if the store does not have the blob.
 pub(super) async fn read<W: Write + Send + 'static>(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     named: &Descriptor,
     start: impl Fn() -> io::Result<W> + Send + 'static,
 ) -> Result<Option<Streamed<W>>, Error> {
-    let start = move || Streamed { hash: Hashing::default(), content: start() };
+    let start = move || Streamed { hash: HashingWriter::default(), content: start() };
     let streamed = Arc::new(Mutex::new(Some(start())));
     let shared = streamed.clone();
     let sink = move |piece: Option<&[u8]>| match (piece, &mut *lock(&shared)) {
@@ -139,15 +139,15 @@ pub(super) async fn read<W: Write + Send + 'static>(
 /// Passes the pieces of a blob to `sink`, and `None` before each attempt. `false` if the store does not have the blob.
 async fn read_pieces(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     named: &Descriptor,
     sink: Sink,
 ) -> Result<bool, Error> {
     match store {
-        Store::Repository(repository) => {
+        ImageStore::Repository(repository) => {
             Ok(registry.read_blob(repository, named.digest, named.size, sink).await?)
         }
-        Store::Layout(path) => {
+        ImageStore::Layout(path) => {
             let Some(file) = Layout::open(path)?.reader(named.digest)? else { return Ok(false) };
             // One more byte shows that the blob is larger than its descriptor.
             let mut file = file.take(named.size.saturating_add(1));
@@ -175,9 +175,13 @@ async fn read_pieces(
 ///
 /// # Errors
 /// When a blob is missing, has another digest, or cannot be read or written.
-pub async fn bring(registry: &Registry, images: &[(Store, &Manifest)], to: &Store) -> Result<(), Error> {
+pub async fn bring(
+    registry: &Registry,
+    images: &[(ImageStore, &Manifest)],
+    to: &ImageStore,
+) -> Result<(), Error> {
     // A layer that several images share is copied once.
-    let blobs: BTreeMap<Digest, (&Store, &Descriptor)> = images
+    let blobs: BTreeMap<Digest, (&ImageStore, &Descriptor)> = images
         .iter()
         .flat_map(|(from, image)| image.layers.iter().chain([&image.config]).map(move |blob| (from, blob)))
         .map(|(from, blob)| (blob.digest, (from, blob)))
@@ -187,13 +191,13 @@ pub async fn bring(registry: &Registry, images: &[(Store, &Manifest)], to: &Stor
         .try_collect::<()>()
         .await?;
     match to {
-        Store::Repository(repository) => {
+        ImageStore::Repository(repository) => {
             let pushes = images
                 .iter()
                 .map(|(_, image)| registry.push_manifest(repository, &image.media_type, image.bytes()));
             try_join_all(pushes).await?;
         }
-        Store::Layout(path) => {
+        ImageStore::Layout(path) => {
             let layout = Layout::create(path)?;
             images.iter().try_for_each(|(_, image)| layout.write_blob(image.bytes()).map(|_| ()))?;
         }
@@ -201,18 +205,23 @@ pub async fn bring(registry: &Registry, images: &[(Store, &Manifest)], to: &Stor
     Ok(())
 }
 
-async fn bring_blob(registry: &Registry, from: &Store, to: &Store, blob: &Descriptor) -> Result<(), Error> {
+async fn bring_blob(
+    registry: &Registry,
+    from: &ImageStore,
+    to: &ImageStore,
+    blob: &Descriptor,
+) -> Result<(), Error> {
     match (from, to) {
-        (Store::Repository(from), Store::Repository(to))
+        (ImageStore::Repository(from), ImageStore::Repository(to))
             if registry.mount_blob(to, from, blob.digest).await? =>
         {
             return Ok(());
         }
-        (_, Store::Repository(to)) if registry.has_blob(to, blob.digest).await? => return Ok(()),
-        (_, Store::Layout(path)) if Layout::create(path)?.has(blob) => return Ok(()),
+        (_, ImageStore::Repository(to)) if registry.has_blob(to, blob.digest).await? => return Ok(()),
+        (_, ImageStore::Layout(path)) if Layout::create(path)?.has(blob) => return Ok(()),
         _ => {}
     }
-    if let (Store::Repository(from), Store::Repository(to)) = (from, to)
+    if let (ImageStore::Repository(from), ImageStore::Repository(to)) = (from, to)
         && from.host() != to.host()
         && registry.relay_blob(from, to, blob).await?
     {
@@ -220,8 +229,8 @@ async fn bring_blob(registry: &Registry, from: &Store, to: &Store, blob: &Descri
     }
     let file = fetch(registry, from, blob).await?;
     match to {
-        Store::Repository(to) => registry.upload_file(to, file, 0..blob.size, blob.digest).await?,
-        Store::Layout(path) => {
+        ImageStore::Repository(to) => registry.upload_file(to, file, 0..blob.size, blob.digest).await?,
+        ImageStore::Layout(path) => {
             let (layout, digest) = (Layout::create(path)?, blob.digest);
             blocking(move || layout.adopt(file, digest)).await.map_err(|error| {
                 Error::undecided(format!("cannot write the blob {digest} to `{to}`")).because(error)
@@ -232,7 +241,7 @@ async fn bring_blob(registry: &Registry, from: &Store, to: &Store, blob: &Descri
 }
 
 /// Reads a blob into an unnamed file, and verifies its size and digest.
-async fn fetch(registry: &Registry, from: &Store, blob: &Descriptor) -> Result<File, Error> {
+async fn fetch(registry: &Registry, from: &ImageStore, blob: &Descriptor) -> Result<File, Error> {
     let failed = |error: io::Error| {
         Error::undecided(format!("cannot store the blob {} in a temporary file", blob.digest)).because(error)
     };

@@ -14,7 +14,7 @@ use tempfile::NamedTempFile;
 
 use super::compressor::Compressor;
 use crate::files;
-use crate::oci::unpack::Packing;
+use crate::oci::decompress::CompressionFormat;
 use crate::oci::{Descriptor, Digest};
 
 /// Layers with less content are always processed, and get no entry.
@@ -35,12 +35,18 @@ impl LayerCache {
     }
 
     /// Whether this machine has seen that `blob` decompresses to the content with the digest `diff_id`.
-    pub(super) fn is_checked(&self, blob: &Descriptor, packing: Packing, diff_id: Digest) -> bool {
+    pub(super) fn is_checked(&self, blob: &Descriptor, packing: CompressionFormat, diff_id: Digest) -> bool {
         self.read(&content_key(blob, packing)) == Some(diff_id.to_string())
     }
 
     /// Records that `blob` decompresses to `length` bytes with the digest `diff_id`.
-    pub(super) fn record_checked(&self, blob: &Descriptor, packing: Packing, diff_id: Digest, length: u64) {
+    pub(super) fn record_checked(
+        &self,
+        blob: &Descriptor,
+        packing: CompressionFormat,
+        diff_id: Digest,
+        length: u64,
+    ) {
         if length >= MIN_LAYER_BYTES {
             self.write(&content_key(blob, packing), &diff_id.to_string());
         }
@@ -87,12 +93,12 @@ impl LayerCache {
     }
 }
 
-fn content_key(blob: &Descriptor, packing: Packing) -> String {
+fn content_key(blob: &Descriptor, packing: CompressionFormat) -> String {
     format!("content of {} {} as {}", blob.digest, blob.size, packing.name())
 }
 
 fn file_name(key: &str) -> String {
-    Digest::of(key.as_bytes()).hex()
+    Digest::of(key.as_bytes()).to_hex()
 }
 
 /// The content of an entry's file: the value and the checksum.

@@ -13,11 +13,11 @@ use tokio::task::JoinSet;
 use super::images;
 use super::layer_cache::LayerCache;
 use crate::error::Error;
-use crate::oci::hashing::Hashing;
-use crate::oci::layer::{Machine, Programs};
+use crate::oci::decompress::{CompressionFormat, Decompressor};
+use crate::oci::hashing::HashingWriter;
+use crate::oci::layer::{ElfMachine, ElfMachineScanner};
 use crate::oci::tar::TarError;
-use crate::oci::unpack::{Packing, Unpacker};
-use crate::oci::{Config, Descriptor, Digest, Manifest, Store, media_type};
+use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore, Manifest, media_type};
 use crate::reason::Mismatch;
 use crate::registry::{Access, Registry};
 
@@ -49,11 +49,15 @@ impl Unbound {
 }
 
 /// The compression of a layer with this media type (image-spec, `layer.md`). Docker has no type for zstd.
-fn packing(media_type: &str) -> Option<Packing> {
+fn packing(media_type: &str) -> Option<CompressionFormat> {
     match media_type {
-        media_type::LAYER | "application/vnd.docker.image.rootfs.diff.tar" => Some(Packing::Plain),
-        media_type::LAYER_GZIP | "application/vnd.docker.image.rootfs.diff.tar.gzip" => Some(Packing::Gzip),
-        media_type::LAYER_ZSTD => Some(Packing::Zstd),
+        media_type::LAYER | "application/vnd.docker.image.rootfs.diff.tar" => {
+            Some(CompressionFormat::Uncompressed)
+        }
+        media_type::LAYER_GZIP | "application/vnd.docker.image.rootfs.diff.tar.gzip" => {
+            Some(CompressionFormat::Gzip)
+        }
+        media_type::LAYER_ZSTD => Some(CompressionFormat::Zstd),
         _ => None,
     }
 }
@@ -80,7 +84,7 @@ pub enum Depth {
 }
 
 /// The machine types of the programs in some layers, each with the path of one program.
-pub type Machines = BTreeMap<Machine, String>;
+pub type Machines = BTreeMap<ElfMachine, String>;
 
 /// The result of comparing layers with the configuration.
 pub(crate) enum LayerCheck {
@@ -107,9 +111,9 @@ impl LayerCheck {
 /// When a layer cannot be read.
 pub async fn bind(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     manifest: &Manifest,
-    config: &Config,
+    config: &ImageConfig,
     depth: Depth,
 ) -> Result<Result<Machines, Unbound>, Error> {
     bind_with_cache(registry, store, manifest, config, depth, &LayerCache::default())
@@ -120,9 +124,9 @@ pub async fn bind(
 /// Like [`bind`], but only checks that a layer exists if the cache has its content. Adds the other layers to the cache.
 pub(crate) async fn bind_with_cache(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     manifest: &Manifest,
-    config: &Config,
+    config: &ImageConfig,
     depth: Depth,
     cache: &LayerCache,
 ) -> Result<LayerCheck, Error> {
@@ -166,7 +170,7 @@ pub(crate) async fn bind_with_cache(
 ///
 /// # Errors
 /// When the descriptor is not allowed for any content, or cannot match the `diff_id`.
-pub(super) fn packing_of(layer: &Descriptor, diff_id: Digest) -> Result<Packing, Unbound> {
+pub(super) fn packing_of(layer: &Descriptor, diff_id: Digest) -> Result<CompressionFormat, Unbound> {
     if layer.has_urls {
         return Err(unbound(
             layer,
@@ -183,10 +187,10 @@ pub(super) fn packing_of(layer: &Descriptor, diff_id: Digest) -> Result<Packing,
     // The digest proves that the layer is not compressed. skopeo states gzip for a plain layer that the
     // registry already had.
     if layer.digest == diff_id && media_type::is_layer(&layer.media_type) {
-        return Ok(Packing::Plain);
+        return Ok(CompressionFormat::Uncompressed);
     }
     match packing(&layer.media_type) {
-        Some(Packing::Plain) => {
+        Some(CompressionFormat::Uncompressed) => {
             Err(unbound(layer, diff_id, Mismatch::LayerDiffers, "is not compressed, and has another digest"))
         }
         Some(packing) => Ok(packing),
@@ -208,7 +212,7 @@ fn unbound(layer: &Descriptor, diff_id: Digest, what: Mismatch, why: impl fmt::D
 
 async fn check(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     layer: &Descriptor,
     diff_id: Digest,
     depth: Depth,
@@ -216,21 +220,23 @@ async fn check(
 ) -> Result<LayerCheck, Error> {
     let differs = |kind, why: String| Ok(LayerCheck::Differs(unbound(layer, diff_id, kind, why)));
     let packing = match packing_of(layer, diff_id) {
-        Ok(Packing::Plain) if depth == Depth::Bind => return Ok(LayerCheck::Matches(Machines::new())),
+        Ok(CompressionFormat::Uncompressed) if depth == Depth::Bind => {
+            return Ok(LayerCheck::Matches(Machines::new()));
+        }
         Ok(packing) => packing,
         Err(mismatch) => return Ok(LayerCheck::Differs(mismatch)),
     };
-    if let Store::Repository(repository) = store
+    if let ImageStore::Repository(repository) = store
         && depth == Depth::Bind
         && cache.is_checked(layer, packing, diff_id)
         && registry.has_blob_for(repository, layer.digest, Access::Pull).await?
     {
         return Ok(LayerCheck::Matches(Machines::new()));
     }
-    let _permit = if packing == Packing::Zstd { Some(zstd_permit().await?) } else { None };
+    let _permit = if packing == CompressionFormat::Zstd { Some(zstd_permit().await?) } else { None };
     let start = move || {
-        let programs = ProgramSearch(Ok((depth == Depth::Read).then(Programs::default)));
-        Ok(Unpacker::new(packing, Hashing::new(programs)))
+        let programs = ProgramSearch(Ok((depth == Depth::Read).then(ElfMachineScanner::default)));
+        Ok(Decompressor::new(packing, HashingWriter::new(programs)))
     };
     let Some(read) = images::read(registry, store, layer, start).await? else {
         return differs(Mismatch::LayerAbsent, "is absent".to_owned());
@@ -250,7 +256,7 @@ async fn check(
             format!("has {length} bytes, its descriptor states {}", layer.size),
         );
     }
-    match read.content.and_then(Unpacker::finish) {
+    match read.content.and_then(Decompressor::finish) {
         Err(error) => differs(Mismatch::LayerMalformed, format!("is not valid {}: {error}", packing.name())),
         Ok(content) if content.digest() != diff_id => {
             differs(Mismatch::LayerDiffers, format!("contains {}", content.digest()))
@@ -266,18 +272,18 @@ async fn check(
 }
 
 /// Looks for programs in a layer, if that is wanted. A malformed archive does not stop the hashing.
-struct ProgramSearch(Result<Option<Programs>, TarError>);
+struct ProgramSearch(Result<Option<ElfMachineScanner>, TarError>);
 
 impl ProgramSearch {
     fn finish(self) -> Result<Machines, TarError> {
-        self.0?.map_or_else(|| Ok(Machines::new()), Programs::finish)
+        self.0?.map_or_else(|| Ok(Machines::new()), ElfMachineScanner::finish)
     }
 }
 
 impl Write for ProgramSearch {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if let Ok(Some(programs)) = &mut self.0
-            && let Err(error) = programs.take(bytes)
+            && let Err(error) = programs.feed(bytes)
         {
             self.0 = Err(error);
         }

@@ -11,8 +11,8 @@ use crate::error::Error;
 use crate::files;
 use crate::limits::MAX_MANIFEST;
 use crate::oci::choice::REF_NAME;
-use crate::oci::json::{Shape, parse};
-use crate::oci::place::{Entry, LAYOUT_SCHEME};
+use crate::oci::json::{JsonShape, parse_strict};
+use crate::oci::place::{ImageSelector, LAYOUT_SCHEME};
 use crate::oci::{Descriptor, Digest, ImageIndex, Manifest, Tag, media_type};
 use crate::registry::RawManifest;
 
@@ -77,7 +77,7 @@ impl Layout {
     ///
     /// # Errors
     /// When `index.json` is malformed, or several images match.
-    pub fn find(&self, entry: &Entry) -> Result<Option<Descriptor>, Error> {
+    pub fn find(&self, entry: &ImageSelector) -> Result<Option<Descriptor>, Error> {
         let mut found = self.listed(entry)?;
         // An image may be listed with several names.
         found.dedup_by_key(|listed| listed.digest);
@@ -101,13 +101,13 @@ impl Layout {
     ///
     /// # Errors
     /// When `index.json` is malformed.
-    pub(super) fn listed(&self, entry: &Entry) -> Result<Vec<Descriptor>, Error> {
-        if let Entry::Digest(digest) = entry {
+    pub(super) fn listed(&self, entry: &ImageSelector) -> Result<Vec<Descriptor>, Error> {
+        if let ImageSelector::Digest(digest) = entry {
             let Some(bytes) = self.content(*digest, MAX_MANIFEST)? else { return Ok(Vec::new()) };
-            return Ok(vec![Descriptor::of(&self.kind(*digest, &bytes)?, &bytes)]);
+            return Ok(vec![Descriptor::from_content(&self.kind(*digest, &bytes)?, &bytes)]);
         }
         let mut all = self.entries()?;
-        all.retain(|listed| entry.means(listed));
+        all.retain(|listed| entry.selects(listed));
         all.sort_by_key(|listed| listed.digest);
         Ok(all)
     }
@@ -155,7 +155,7 @@ impl Layout {
 
     /// The media type of a document.
     fn kind(&self, digest: Digest, bytes: &[u8]) -> Result<String, Error> {
-        media_type::of_document(bytes)
+        media_type::detect_media_type(bytes)
             .map_err(|unclear| self.malformed(digest, "cannot be used").because(unclear))
     }
 
@@ -245,7 +245,7 @@ impl Layout {
     fn index(&self) -> Result<Value, Error> {
         let malformed = || Error::request(format!("`{self}` has a malformed `index.json`"));
         let index = match self.read("index.json", MAX_MANIFEST) {
-            Ok(bytes) => parse(&bytes, &Shape::Any).map_err(|error| malformed().because(error))?,
+            Ok(bytes) => parse_strict(&bytes, &JsonShape::Any).map_err(|error| malformed().because(error))?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 json!({ "schemaVersion": 2, "mediaType": media_type::INDEX, "manifests": [] })
             }
@@ -307,7 +307,7 @@ fn open_file(path: &Path) -> io::Result<File> {
 }
 
 fn blob(digest: Digest) -> String {
-    format!("blobs/sha256/{}", digest.hex())
+    format!("blobs/sha256/{}", digest.to_hex())
 }
 
 #[cfg(test)]
@@ -336,7 +336,7 @@ mod tests {
         let name: Tag = "app".parse().unwrap();
         for bytes in [&one, &two] {
             layout.write_blob(bytes).unwrap();
-            layout.list(&Descriptor::of(media_type::INDEX, bytes), Some(&name)).unwrap();
+            layout.list(&Descriptor::from_content(media_type::INDEX, bytes), Some(&name)).unwrap();
         }
         let layout = Layout::open(&path).unwrap();
         let find = |rest: &str| layout.find(&at(&path, rest).entry);
@@ -346,21 +346,21 @@ mod tests {
         assert_eq!(find(":other").unwrap(), None);
         assert_eq!(layout.manifest(Digest::of(&one)).unwrap().unwrap().bytes, one);
         assert_eq!(layout.manifest(Digest::of(b"absent")).unwrap(), None);
-        layout.list(&Descriptor::of(media_type::INDEX, &one), None).unwrap();
+        layout.list(&Descriptor::from_content(media_type::INDEX, &one), None).unwrap();
         assert!(find("").unwrap_err().to_string().contains("contains 2 images"));
 
         let folder = tempfile::tempdir().unwrap();
         let layout = Layout::create(folder.path()).unwrap();
-        let image = Descriptor::of(media_type::INDEX, &one);
-        let layer = Descriptor::of(media_type::BUNDLE, b"{}");
-        let signature = Manifest::artifact("a/b", layer, &image, BTreeMap::new()).unwrap();
+        let image = Descriptor::from_content(media_type::INDEX, &one);
+        let layer = Descriptor::from_content(media_type::BUNDLE, b"{}");
+        let signature = Manifest::new_referrer("a/b", layer, &image, BTreeMap::new()).unwrap();
         for bytes in [&one[..], signature.bytes()] {
             layout.write_blob(bytes).unwrap();
         }
         layout.list(&image, Some(&name)).unwrap();
         layout.list(&image, Some(&"second".parse().unwrap())).unwrap();
         layout.list(&signature.descriptor(), None).unwrap();
-        assert_eq!(layout.find(&Entry::Only).unwrap().unwrap().digest, image.digest);
+        assert_eq!(layout.find(&ImageSelector::Only).unwrap().unwrap().digest, image.digest);
     }
 
     #[test]
@@ -373,13 +373,13 @@ mod tests {
             let entry = json!({ "mediaType": kind, "digest": digest, "size": bytes.len() });
             let listed = json!({ "schemaVersion": 2, "manifests": [entry] }).to_string();
             fs::write(folder.path().join("index.json"), listed).unwrap();
-            layout.named(&layout.find(&Entry::Only).unwrap().unwrap())
+            layout.named(&layout.find(&ImageSelector::Only).unwrap().unwrap())
         };
         let raw = list(media_type::INDEX).unwrap().unwrap();
         assert_eq!((raw.media_type.as_str(), raw.digest), (media_type::INDEX, digest));
         assert_eq!(
-            layout.find(&Entry::Digest(digest)).unwrap(),
-            Some(Descriptor::of(media_type::INDEX, bytes))
+            layout.find(&ImageSelector::Digest(digest)).unwrap(),
+            Some(Descriptor::from_content(media_type::INDEX, bytes))
         );
         let refused = list(media_type::MANIFEST).unwrap_err().to_string();
         assert!(refused.contains("its descriptor states"), "{refused}");
@@ -422,6 +422,6 @@ mod tests {
         fs::rename(folder.path().join("elsewhere"), &path).unwrap();
         assert!(layout.manifest(digest).unwrap().is_some());
         fs::write(folder.path().join("index.json"), r#"{"manifests":1,"manifests":2}"#).unwrap();
-        assert!(layout.find(&Entry::Only).is_err());
+        assert!(layout.find(&ImageSelector::Only).is_err());
     }
 }

@@ -24,10 +24,10 @@ use super::layout::skopeo_dir_hint;
 use super::store_layer;
 use crate::error::Error;
 use crate::files;
-use crate::nix::archive::{Archived, Wanted};
-use crate::nix::image::{self, LayerContent};
-use crate::oci::unpack::Packing;
-use crate::oci::{Config, Descriptor, Digest, Manifest, Repository, System, media_type};
+use crate::nix::archive::{ArchiveSelection, ArchivedImage};
+use crate::nix::image::{self, NixLayerSource};
+use crate::oci::decompress::CompressionFormat;
+use crate::oci::{Descriptor, Digest, ImageConfig, Manifest, NixSystem, Repository, media_type};
 use crate::process::{keep_variables, new_command, start_program};
 use crate::registry::Registry;
 
@@ -43,7 +43,7 @@ pub struct Outgoing {
     /// The manifest to push.
     pub manifest: Manifest,
     /// The configuration of the image.
-    pub config: Config,
+    pub config: ImageConfig,
     blobs: Vec<(Descriptor, BlobSource)>,
     /// The uncompressed blobs, if layers were compressed here.
     plain: Vec<(Descriptor, BlobSource)>,
@@ -97,7 +97,7 @@ pub struct How {
     /// Whether a program that prints an image is run.
     pub run: bool,
     /// The system of the image, if the build has several.
-    pub system: Option<System>,
+    pub system: Option<NixSystem>,
 }
 
 impl Outgoing {
@@ -132,9 +132,11 @@ impl Outgoing {
         let (settings, from) = (how.clone(), source.clone());
         let read = tokio::task::spawn_blocking(move || {
             let outgoing = match (form, printed) {
-                (_, Some(printed)) => from_unpacked_archive(printed, Packing::Plain, &wanted),
+                (_, Some(printed)) => {
+                    from_unpacked_archive(printed, CompressionFormat::Uncompressed, &wanted)
+                }
                 (Form::ImageJson, None) => from_nix2container(&path, &settings.store_root),
-                (Form::Archive(Packing::Plain), None) => {
+                (Form::Archive(CompressionFormat::Uncompressed), None) => {
                     archive::look_through(&path, &wanted).and_then(|found| from_archive(found, &path, None))
                 }
                 (Form::Archive(packing), None) => {
@@ -157,11 +159,11 @@ impl Outgoing {
         if how.gzip { outgoing.compressed(None).await } else { Ok(outgoing) }
     }
 
-    async fn of_layout(registry: &Registry, folder: &Path, wanted: &Wanted) -> Result<Self, Error> {
+    async fn of_layout(registry: &Registry, folder: &Path, wanted: &ArchiveSelection) -> Result<Self, Error> {
         let (manifest, config) = built::in_layout(registry, folder, wanted).await?;
         let folder = folder.join("blobs/sha256");
         let blobs = manifest.layers.iter().chain([&manifest.config]);
-        let blobs = blobs.map(|blob| (blob.clone(), BlobSource::Part(folder.join(blob.digest.hex()), 0)));
+        let blobs = blobs.map(|blob| (blob.clone(), BlobSource::Part(folder.join(blob.digest.to_hex()), 0)));
         Ok(Self { blobs: blobs.collect(), plain: Vec::new(), manifest, config, made: false, _scratch: None })
     }
 
@@ -247,7 +249,7 @@ impl Outgoing {
             }
         }
         let (config, layers) = split(&blobs)?;
-        let is_there = match Manifest::image(config, layers) {
+        let is_there = match Manifest::new_image(config, layers) {
             Ok(manifest) => has(&manifest).await?,
             Err(_) => false,
         };
@@ -257,7 +259,7 @@ impl Outgoing {
     /// Replaces the blobs, and creates the manifest for them.
     fn with_blobs(mut self, blobs: Vec<(Descriptor, BlobSource)>) -> Result<Self, Error> {
         let (config, layers) = split(&blobs)?;
-        self.manifest = Manifest::image(config, layers).map_err(|error| {
+        self.manifest = Manifest::new_image(config, layers).map_err(|error| {
             Error::undecided("cannot create a manifest for the compressed layers").because(error)
         })?;
         self.blobs = blobs;
@@ -351,15 +353,15 @@ async fn send(
 
 /// Reads the image JSON of nix2container.
 fn from_nix2container(path: &Path, root: &Path) -> Result<Outgoing, Failure> {
-    let read = image::image(&files::read(path)?)?;
+    let read = image::parse_nix_image(&files::read(path)?)?;
     let mut blobs = Vec::new();
     for layer in read.layers {
         let (content, size) = match layer.content {
-            LayerContent::Paths(paths) => {
+            NixLayerSource::Paths(paths) => {
                 let size = layer.size.ok_or_else(|| format!("the layer {} has no size", layer.digest))?;
                 (BlobSource::Paths(paths.into(), root.to_owned()), size)
             }
-            LayerContent::File(file) => {
+            NixLayerSource::File(file) => {
                 let file = store_layer::below(root, Path::new(&file));
                 let metadata =
                     std::fs::metadata(&file).map_err(|error| format!("{}: {error}", file.display()))?;
@@ -369,14 +371,19 @@ fn from_nix2container(path: &Path, root: &Path) -> Result<Outgoing, Failure> {
                 (BlobSource::Part(file, 0), layer.size.unwrap_or(metadata.len()))
             }
         };
-        let named = Descriptor { digest: layer.digest, size, ..Descriptor::of(&layer.media_type, b"") };
+        let named =
+            Descriptor { digest: layer.digest, size, ..Descriptor::from_content(&layer.media_type, b"") };
         blobs.push((named, content));
     }
     with_new_manifest(read.config, read.config_bytes, blobs, None)
 }
 
 /// Unpacks an archive to a scratch file. This is for archives that are compressed or cannot be read twice.
-fn from_unpacked_archive(from: impl Read, packing: Packing, wanted: &Wanted) -> Result<Outgoing, Failure> {
+fn from_unpacked_archive(
+    from: impl Read,
+    packing: CompressionFormat,
+    wanted: &ArchiveSelection,
+) -> Result<Outgoing, Failure> {
     let scratch = NamedTempFile::new()?;
     let found = archive::read(from, packing, wanted, Some(scratch.as_file()))?;
     let place = scratch.path().to_owned();
@@ -384,10 +391,17 @@ fn from_unpacked_archive(from: impl Read, packing: Packing, wanted: &Wanted) -> 
 }
 
 /// Prepares an image from an uncompressed archive at `place`.
-fn from_archive(archived: Archived, place: &Path, scratch: Option<TempPath>) -> Result<Outgoing, Failure> {
+fn from_archive(
+    archived: ArchivedImage,
+    place: &Path,
+    scratch: Option<TempPath>,
+) -> Result<Outgoing, Failure> {
     let blobs = archived.layers.into_iter().map(|layer| {
-        let named =
-            Descriptor { digest: layer.digest, size: layer.size, ..Descriptor::of(layer.media_type, b"") };
+        let named = Descriptor {
+            digest: layer.digest,
+            size: layer.size,
+            ..Descriptor::from_content(layer.media_type, b"")
+        };
         (named, BlobSource::Archived(place.to_owned(), layer.offset, layer.crc))
     });
     let made = with_new_manifest(archived.config, archived.config_bytes, blobs.collect(), scratch)?;
@@ -409,14 +423,14 @@ fn start_image_stream(path: &Path) -> io::Result<(Child, PipeReader)> {
 
 /// Creates the manifest for an image whose build has none.
 fn with_new_manifest(
-    config: Config,
+    config: ImageConfig,
     config_bytes: Vec<u8>,
     mut blobs: Vec<(Descriptor, BlobSource)>,
     scratch: Option<TempPath>,
 ) -> Result<Outgoing, Failure> {
-    let named = Descriptor::of(media_type::CONFIG, &config_bytes);
+    let named = Descriptor::from_content(media_type::CONFIG, &config_bytes);
     let layers = blobs.iter().map(|(layer, _)| layer.clone()).collect();
-    let manifest = Manifest::image(named.clone(), layers)?;
+    let manifest = Manifest::new_image(named.clone(), layers)?;
     blobs.push((named, BlobSource::Bytes(config_bytes.into())));
     Ok(Outgoing { manifest, config, blobs, plain: Vec::new(), made: true, _scratch: scratch })
 }

@@ -6,8 +6,8 @@ use crate::error::Error;
 use crate::files;
 use crate::nix::NarHash;
 use crate::nix::nar::NarHasher;
-use crate::oci::handover::Pushed;
-use crate::oci::{Digest, ImageIndex, Manifest, Repository, System, media_type};
+use crate::oci::handover::PushedImageId;
+use crate::oci::{Digest, ImageIndex, Manifest, NixSystem, Repository, media_type};
 use crate::registry::{Access, Registry};
 
 /// The digest of the configuration, from a file that the build created.
@@ -21,15 +21,15 @@ use crate::registry::{Access, Registry};
 pub async fn config_digest(
     registry: &Registry,
     path: &Path,
-    system: System,
+    system: NixSystem,
     released: &[Repository],
 ) -> Result<Digest, Error> {
     let shown = path.display();
     let unusable = || Error::request(format!("`{shown}` cannot be used"));
     let bytes = files::read(path).map_err(|error| unusable().because(error))?;
-    let (digest, names) = match Pushed::parse(bytes).map_err(|error| unusable().because(error))? {
-        Pushed::Config(digest) => return Ok(digest),
-        Pushed::Manifest(digest, names) => (digest, names),
+    let (digest, names) = match PushedImageId::parse(bytes).map_err(|error| unusable().because(error))? {
+        PushedImageId::Config(digest) => return Ok(digest),
+        PushedImageId::Manifest(digest, names) => (digest, names),
     };
     let Some(repository) = names.into_iter().find(|name| !released.contains(name)) else {
         return Err(Error::request(format!(
@@ -43,7 +43,8 @@ pub async fn config_digest(
     let raw = registry.manifest(&repository.at_digest(digest)).await?.ok_or_else(absent)?;
     let raw = if media_type::is_index(&raw.media_type) {
         let index = ImageIndex::parse(raw.bytes).map_err(|error| unusable().because(error))?;
-        let child = index.child(&system.platform()).map_err(|error| unusable().because(error))?.digest;
+        let child =
+            index.child_for_platform(&system.platform()).map_err(|error| unusable().because(error))?.digest;
         registry.manifest(&repository.at_digest(child)).await?.ok_or_else(absent)?
     } else {
         raw
@@ -55,8 +56,8 @@ pub async fn config_digest(
 /// The narHash of a file that contains only the digest of the configuration, as `--iidfile` writes it.
 pub(crate) fn hash_image_id(config_digest: Digest) -> NarHash {
     let (id, mut hasher) = (config_digest.to_string(), NarHasher::default());
-    hasher.file(false, id.len() as u64);
-    hasher.content(id.as_bytes());
+    hasher.begin_file(false, id.len() as u64);
+    hasher.add_content(id.as_bytes());
     hasher.end_file(id.len() as u64);
     hasher.finish()
 }

@@ -5,8 +5,8 @@ use std::io::{self, Read as _, Write};
 use std::path::{Path, PathBuf};
 
 use super::tree::bytes_of;
-use crate::nix::header::Kind;
-use crate::nix::layer::{Entries, StorePath};
+use crate::nix::header::LayerEntryKind;
+use crate::nix::layer::{LayerEntries, StorePath};
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
@@ -22,12 +22,12 @@ const END: [u8; 1024] = [0; 1024];
 /// # Errors
 /// When a file cannot be read, changes while it is read, or cannot be in a layer.
 pub(super) fn write(paths: &[StorePath], root: &Path, to: &mut impl Write) -> io::Result<()> {
-    let mut entries = Entries::default();
+    let mut entries = LayerEntries::default();
     for path in paths {
         collect(&mut entries, path, root, Path::new(&path.path), 0)?;
     }
     let mut buffer = vec![0; READ_SIZE];
-    entries.write(&mut |header, content| {
+    entries.write_each(&mut |header, content| {
         to.write_all(header)?;
         let Some((source, size)) = content else { return Ok(()) };
         let source = below(root, &path_of(source));
@@ -54,7 +54,7 @@ pub(super) fn write(paths: &[StorePath], root: &Path, to: &mut impl Write) -> io
 }
 
 fn collect(
-    entries: &mut Entries,
+    entries: &mut LayerEntries,
     from: &StorePath,
     root: &Path,
     path: &Path,
@@ -69,11 +69,11 @@ fn collect(
     let kind = metadata.file_type();
     let is_dir = kind.is_dir();
     let kind = if kind.is_symlink() {
-        Kind::Symlink(bytes_of(fs::read_link(&real).map_err(at)?.as_os_str()).to_vec())
+        LayerEntryKind::Symlink(bytes_of(fs::read_link(&real).map_err(at)?.as_os_str()).to_vec())
     } else if is_dir {
-        Kind::Directory
+        LayerEntryKind::Directory
     } else if kind.is_file() {
-        Kind::File(metadata.len())
+        LayerEntryKind::File(metadata.len())
     } else {
         return Err(at(io::Error::other("is neither a file, a directory nor a symbolic link")));
     };

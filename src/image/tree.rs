@@ -66,23 +66,23 @@ fn node(hasher: &mut NarHasher, path: &Path, buffer: &mut [u8], depth: usize) ->
     let metadata = fs::symlink_metadata(path).map_err(at)?;
     let kind = metadata.file_type();
     if kind.is_symlink() {
-        hasher.symlink(bytes_of(fs::read_link(path).map_err(at)?.as_os_str()));
+        hasher.add_symlink(bytes_of(fs::read_link(path).map_err(at)?.as_os_str()));
     } else if kind.is_dir() {
         let mut names = fs::read_dir(path)
             .and_then(|entries| entries.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>())
             .map_err(at)?;
         names.sort_by(|a, b| bytes_of(a).cmp(bytes_of(b)));
-        hasher.directory();
+        hasher.begin_directory();
         for name in names {
-            hasher.entry(bytes_of(&name));
+            hasher.begin_entry(bytes_of(&name));
             node(hasher, &path.join(&name), buffer, depth + 1)?;
             hasher.end_entry();
         }
-        hasher.end();
+        hasher.end_directory();
     } else if kind.is_file() {
         let mut file = File::open(path).map_err(at)?;
         let length = metadata.len();
-        hasher.file(is_executable(&metadata), length);
+        hasher.begin_file(is_executable(&metadata), length);
         let mut left = length;
         loop {
             let read = file.read(buffer).map_err(at)?;
@@ -90,7 +90,7 @@ fn node(hasher: &mut NarHasher, path: &Path, buffer: &mut [u8], depth: usize) ->
                 break;
             }
             left = left.checked_sub(read as u64).ok_or_else(|| other("grew while it was read"))?;
-            hasher.content(&buffer[..read]);
+            hasher.add_content(&buffer[..read]);
         }
         if left > 0 {
             return Err(other("shrank while it was read"));

@@ -12,7 +12,7 @@ use crate::cluster::kubeconfig::{
 };
 use crate::error::Error;
 use crate::files;
-use crate::oci::reference::is_loopback;
+use crate::oci::reference::is_loopback_host;
 use crate::text::unmarked;
 
 impl ApiLogin {
@@ -56,7 +56,7 @@ async fn read_login(paths: &[PathBuf], context: Option<&str>) -> Result<ApiLogin
     };
     let proxy = match &cluster.proxy {
         Some(proxy) => ApiProxy::Url(parse_url("proxy-url", proxy)?),
-        None if server.host_str().is_some_and(is_loopback) => ApiProxy::None,
+        None if server.host_str().is_some_and(is_loopback_host) => ApiProxy::None,
         None => ApiProxy::OfEnvironment,
     };
     let identity = match &user.identity {

@@ -334,11 +334,11 @@ async fn attach(
     let others = others.map(|(_, layer)| layer.clone());
     let new = added.iter().filter_map(|new| new.proof.clone()).map(|proof| {
         let bytes = proof.into_bytes();
-        Descriptor { data: Some(bytes.clone()), ..Descriptor::of(LOG_PROOF, &bytes) }
+        Descriptor { data: Some(bytes.clone()), ..Descriptor::from_content(LOG_PROOF, &bytes) }
     });
     let layers = others.chain(new);
     let failed = |error| Error::undecided("the proofs of the release cannot be written").because(error);
-    let manifest = Manifest::artifact_of(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
+    let manifest = Manifest::new_referrer_with_layers(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
     registry.attach_proofs(repository, subject.digest, &manifest.map_err(failed)?).await?;
     Ok(())
 }
@@ -357,7 +357,7 @@ pub async fn submit(
     let context = &Context::new(registry, policy, trusts, evidence_from).with_unlisted_votes();
     let expected = expected(policy, &image.repository, None, None, VerdictPurpose::Verify)?;
     let raw = resolve(registry, image).await?;
-    let subject = Descriptor::of(&raw.media_type, &raw.bytes);
+    let subject = Descriptor::from_content(&raw.media_type, &raw.bytes);
     let Judged { gathered, verdict, .. } = context.judge((&image.repository).into(), raw, &expected).await?;
     if verdict.approval().is_none() {
         return Ok((verdict, Report::default()));

@@ -8,9 +8,9 @@ use super::stop::{Stop, join_in_order};
 use crate::error::Error;
 use crate::image::layout::Layout;
 use crate::image::{images, layers};
-use crate::oci::handover::Source;
-use crate::oci::release::{self, Expected, Fault, Image, Refusal};
-use crate::oci::{Annotations, ImageIndex, Store, Tag, media_type};
+use crate::oci::handover::ImageSource;
+use crate::oci::release::{self, AssemblyRefusal, Fault, ReleaseRequirements, SourceImage};
+use crate::oci::{Annotations, ImageIndex, ImageStore, Tag, media_type};
 use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{self, Registry};
 use crate::report::assemble::{Assembled, Report};
@@ -34,13 +34,13 @@ pub enum IndexType {
 #[derive(Debug)]
 pub struct Request {
     /// The destination of the index.
-    pub store: Store,
+    pub store: ImageStore,
     /// The tags of the index. Without tags, the index is written only by digest.
     pub tags: Vec<CandidateTag>,
     /// The images. Images from other locations are copied to the destination.
-    pub sources: Vec<Source>,
+    pub sources: Vec<ImageSource>,
     /// The required platforms and commit.
-    pub expected: Expected,
+    pub expected: ReleaseRequirements,
     /// Annotations of the index and its descriptors.
     pub annotations: Annotations,
     /// The media type of the index. The default is OCI, with a fallback to Docker's type if the registry
@@ -80,18 +80,19 @@ pub async fn run(registry: &Registry, request: Request) -> Result<Report, Error>
 
 async fn assemble(registry: &Registry, request: Request) -> Result<Assembled, Stop> {
     let SourceContent { images, artifacts, recompressed } = read_sources(registry, &request.sources).await?;
-    let (mut index, sources) = release::assemble(&images, &request.expected, &request.annotations)?;
+    let (mut index, sources) =
+        release::assemble_release_index(&images, &request.expected, &request.annotations)?;
     if request.check_content {
         join_in_order(images.iter().map(|image| check_content(registry, image))).await?;
     }
     if request.index_type == Some(IndexType::Docker) {
-        index = index.to_docker().map_err(|error| {
+        index = index.to_docker_manifest_list().map_err(|error| {
             Error::request("the index cannot be written with Docker's media type")
                 .because(error)
                 .hint("leave out the annotations and `--commit-time`, or write an OCI index")
         })?;
     }
-    let (here, elsewhere): (Vec<&Image>, Vec<&Image>) =
+    let (here, elsewhere): (Vec<&SourceImage>, Vec<&SourceImage>) =
         images.iter().partition(|image| image.place.store() == request.store);
     if !request.dry_run {
         let elsewhere: Vec<_> =
@@ -128,9 +129,9 @@ async fn assemble(registry: &Registry, request: Request) -> Result<Assembled, St
 
 /// Stores the images that the target already has by digest, so that they outlast their tags. Returns a warning for each
 /// failure.
-async fn store_by_digest(registry: &Registry, images: &[&Image], store: &Store) -> Vec<String> {
-    let Store::Repository(repository) = store else { return Vec::new() };
-    let pushes = images.iter().map(|Image { manifest, .. }| async move {
+async fn store_by_digest(registry: &Registry, images: &[&SourceImage], store: &ImageStore) -> Vec<String> {
+    let ImageStore::Repository(repository) = store else { return Vec::new() };
+    let pushes = images.iter().map(|SourceImage { manifest, .. }| async move {
         let error = registry.retain_manifest(repository, &manifest.media_type, manifest.bytes()).await.err()?;
         Some(format!(
             "{} could not be stored by digest, so some registries delete it with its tag: {error}; run the same command \
@@ -153,7 +154,7 @@ async fn write_index(registry: &Registry, done: &mut Assembled, request: &Reques
                     .push("a Docker manifest list has no creation time, so the time is left out".to_owned());
             }
             let list = ImageIndex::assemble(done.index.manifests.clone(), annotations)
-                .and_then(|index| index.to_docker());
+                .and_then(|index| index.to_docker_manifest_list());
             done.index = list.map_err(|why| {
                 error.hint(format!("the images have Docker's media types, and the index may need one: {why}"))
             })?;
@@ -171,21 +172,21 @@ fn is_refused(error: &Error) -> bool {
 }
 
 /// Checks the layers of an image against its configuration and platform.
-async fn check_content(registry: &Registry, image: &Image) -> Result<(), Stop> {
+async fn check_content(registry: &Registry, image: &SourceImage) -> Result<(), Stop> {
     let store = image.place.store();
     let read = layers::bind(registry, &store, &image.manifest, &image.config, layers::Depth::Read).await?;
-    let programs = read.map_err(|unbound| Refusal {
+    let programs = read.map_err(|unbound| AssemblyRefusal {
         fault: Fault::Content,
         detail: format!("`{}`: {}: {}", image.place, unbound.reason, unbound.detail),
     })?;
-    Ok(image.runs(&programs)?)
+    Ok(image.check_has_native_program(&programs)?)
 }
 
 /// Writes the index under all tags, or by digest if there are none. Returns the new version tags.
 async fn write(registry: &Registry, done: &Assembled, tags: &[CandidateTag]) -> Result<Vec<Tag>, Error> {
     let repository = match &done.store {
-        Store::Repository(repository) => repository,
-        Store::Layout(path) => {
+        ImageStore::Repository(repository) => repository,
+        ImageStore::Layout(path) => {
             let layout = Layout::create(path)?;
             layout.write_blob(done.index.bytes())?;
             if tags.is_empty() {

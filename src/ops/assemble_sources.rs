@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use super::stop::{Stop, join_in_order};
 use crate::error::Error;
 use crate::image::images;
-use crate::oci::handover::{Source, Stated};
-use crate::oci::release::{self, Image, IndexEntries, Refusal};
-use crate::oci::{Config, Descriptor, Digest, Manifest, Place, Store, media_type};
+use crate::oci::handover::{ImageSource, StatedImageProperties};
+use crate::oci::release::{self, AssemblyRefusal, IndexEntries, SourceImage};
+use crate::oci::{Descriptor, Digest, ImageConfig, ImageLocation, ImageStore, Manifest, media_type};
 use crate::registry::{RawManifest, Registry};
 
 /// The maximum number of sources, and of images in a source index.
@@ -22,9 +22,9 @@ const MISSING_IMAGE_HINT: &str = "check that the build pushes to this repository
 #[derive(Default)]
 pub(super) struct SourceContent {
     /// The images for the index.
-    pub images: Vec<Image>,
+    pub images: Vec<SourceImage>,
     /// The entries of source indexes that are not images, with their locations.
-    pub artifacts: Vec<(Store, Descriptor)>,
+    pub artifacts: Vec<(ImageStore, Descriptor)>,
     /// Images that a source also has with gzip layers.
     pub recompressed: Vec<Digest>,
 }
@@ -33,15 +33,18 @@ pub(super) struct SourceContent {
 struct Entry {
     descriptor: Descriptor,
     /// The platforms that the entries of the surrounding indexes state.
-    outer: Vec<Stated>,
+    outer: Vec<StatedImageProperties>,
 }
 
 /// Reads all sources. A refusal names the file that listed its source.
-pub(super) async fn read_sources(registry: &Registry, sources: &[Source]) -> Result<SourceContent, Stop> {
+pub(super) async fn read_sources(
+    registry: &Registry,
+    sources: &[ImageSource],
+) -> Result<SourceContent, Stop> {
     let reads = sources.iter().map(|source| async move {
         read_source(registry, source).await.map_err(|stop| match (stop, &source.stated.by) {
-            (Stop::Refused(Refusal { fault, detail }), Some(by)) => {
-                Stop::Refused(Refusal { fault, detail: format!("{detail} (`{by}` names it)") })
+            (Stop::Refused(AssemblyRefusal { fault, detail }), Some(by)) => {
+                Stop::Refused(AssemblyRefusal { fault, detail: format!("{detail} (`{by}` names it)") })
             }
             (stop, _) => stop,
         })
@@ -55,17 +58,18 @@ pub(super) async fn read_sources(registry: &Registry, sources: &[Source]) -> Res
     Ok(all)
 }
 
-async fn read_source(registry: &Registry, source: &Source) -> Result<SourceContent, Stop> {
-    let Source { place, stated } = source;
+async fn read_source(registry: &Registry, source: &ImageSource) -> Result<SourceContent, Stop> {
+    let ImageSource { place, stated } = source;
     let raw = images::look(registry, place).await?.ok_or_else(|| match &stated.by {
         None => images::absent(place)
             .hint("push the image first; images with other names can be given after TARGET"),
         Some(by) => Error::request(format!("there is no image `{place}`, which `{by}` names"))
             .hint(MISSING_IMAGE_HINT),
     })?;
-    release::as_stated(place, stated, &raw.media_type, raw.bytes.len())?;
+    release::check_stated_type_and_size(place, stated, &raw.media_type, raw.bytes.len())?;
     if !media_type::is_index(&raw.media_type) {
-        let image = read_image(registry, place, &[stated], release::manifest(place, raw.bytes)?).await?;
+        let image =
+            read_image(registry, place, &[stated], release::parse_image_manifest(place, raw.bytes)?).await?;
         return Ok(SourceContent { images: vec![image], ..SourceContent::default() });
     }
     let (entries, mut artifacts) = flatten_index(registry, place, raw.bytes).await?;
@@ -78,9 +82,9 @@ async fn read_source(registry: &Registry, source: &Source) -> Result<SourceConte
         }
     }
     if images.is_empty() {
-        return Err(release::without_images(place).into());
+        return Err(release::empty_index_refusal(place).into());
     }
-    let recompressed = release::remove_recompressed(&mut images);
+    let recompressed = release::remove_non_gzip_duplicates(&mut images);
     let artifacts = artifacts.into_iter().map(|artifact| (place.store(), artifact)).collect();
     Ok(SourceContent { images, artifacts, recompressed })
 }
@@ -88,7 +92,7 @@ async fn read_source(registry: &Registry, source: &Source) -> Result<SourceConte
 /// Lists the manifests of an index and of the indexes inside it: first those that may be images, then the artifacts.
 async fn flatten_index(
     registry: &Registry,
-    place: &Place,
+    place: &ImageLocation,
     bytes: Vec<u8>,
 ) -> Result<(Vec<Entry>, Vec<Descriptor>), Stop> {
     let (mut manifests, mut all_artifacts) = (Vec::new(), Vec::new());
@@ -98,7 +102,7 @@ async fn flatten_index(
         let mut nested = Vec::new();
         for (bytes, outer) in level {
             let IndexEntries { images, indexes, artifacts } =
-                release::divide_entries(place, bytes, outer.len())?;
+                release::classify_index_entries(place, bytes, outer.len())?;
             let to_entry = |descriptor| Entry { descriptor, outer: outer.clone() };
             manifests.extend(images.into_iter().map(to_entry));
             nested
@@ -123,34 +127,48 @@ async fn flatten_index(
 }
 
 /// Reads an entry of a source index; `None` if it is an artifact.
-async fn read_entry(registry: &Registry, source: &Source, entry: &Entry) -> Result<Option<Image>, Stop> {
+async fn read_entry(
+    registry: &Registry,
+    source: &ImageSource,
+    entry: &Entry,
+) -> Result<Option<SourceImage>, Stop> {
     let (place, child) = (&source.place, &entry.descriptor);
     let raw = read_listed(registry, place, child).await?;
-    if release::is_artifact(child, &raw.bytes) {
+    if release::is_artifact_entry(child, &raw.bytes) {
         return Ok(None);
     }
     // Errors name the child instead of the index.
-    let manifest = release::manifest(&place.at_digest(child.digest), raw.bytes)?;
-    let listed = Stated::from(child);
-    let stated: Vec<&Stated> = [&source.stated].into_iter().chain(&entry.outer).chain([&listed]).collect();
+    let manifest = release::parse_image_manifest(&place.at_digest(child.digest), raw.bytes)?;
+    let listed = StatedImageProperties::from(child);
+    let stated: Vec<&StatedImageProperties> =
+        [&source.stated].into_iter().chain(&entry.outer).chain([&listed]).collect();
     Ok(Some(read_image(registry, place, &stated, manifest).await?))
 }
 
 /// Reads a manifest or index that the index at `place` lists, and compares it with its descriptor.
-async fn read_listed(registry: &Registry, place: &Place, listed: &Descriptor) -> Result<RawManifest, Stop> {
+async fn read_listed(
+    registry: &Registry,
+    place: &ImageLocation,
+    listed: &Descriptor,
+) -> Result<RawManifest, Stop> {
     let raw = images::manifest(registry, &place.store(), listed.digest).await?;
-    let raw = raw.ok_or_else(|| release::absent(place, listed.digest))?;
-    release::as_stated(place, &Stated::from(listed), &raw.media_type, raw.bytes.len())?;
+    let raw = raw.ok_or_else(|| release::missing_part_refusal(place, listed.digest))?;
+    release::check_stated_type_and_size(
+        place,
+        &StatedImageProperties::from(listed),
+        &raw.media_type,
+        raw.bytes.len(),
+    )?;
     Ok(raw)
 }
 
 /// Reads an image whose manifest was fetched from `place`.
 async fn read_image(
     registry: &Registry,
-    place: &Place,
-    stated: &[&Stated],
+    place: &ImageLocation,
+    stated: &[&StatedImageProperties],
     manifest: Manifest,
-) -> Result<Image, Stop> {
-    let config = images::blob(registry, &place.store(), &manifest.config, Config::MAX_BYTES).await?;
-    Ok(Image::new(place, stated, manifest, config.as_deref())?)
+) -> Result<SourceImage, Stop> {
+    let config = images::blob(registry, &place.store(), &manifest.config, ImageConfig::MAX_BYTES).await?;
+    Ok(SourceImage::new(place, stated, manifest, config.as_deref())?)
 }

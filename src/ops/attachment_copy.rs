@@ -15,8 +15,8 @@ use crate::attestation::summary::SUMMARY_V1;
 use crate::error::Error;
 use crate::image::images;
 use crate::image::layout::Layout;
-use crate::oci::attachment::{Attachment, Obstacle, ReferrerRoom, describe_referrer};
-use crate::oci::{Descriptor, Digest, Manifest, Repository, Store, Tag};
+use crate::oci::attachment::{Attachment, AttachmentError, ReferrerBudget, to_referrer_descriptor};
+use crate::oci::{Descriptor, Digest, ImageStore, Manifest, Repository, Tag};
 use crate::registry::{Referrers, Registry};
 use crate::report::attachments::{AttachmentAction, AttachmentResult};
 
@@ -35,11 +35,11 @@ pub(super) async fn copy_attachments(
 ) -> Vec<AttachmentResult> {
     let registry = &limit_client(&context.registry);
     let images: Vec<Digest> = release.candidate.parsed_manifests().map(Manifest::digest).collect();
-    let (source, vote_types) = (Store::from(from), predicate_types(context.policy, to));
+    let (source, vote_types) = (ImageStore::from(from), predicate_types(context.policy, to));
     let target = Target { registry, store: &to.into(), images: &images, vote_types: &vote_types };
     let votes: BTreeSet<Digest> = release.proven.iter().map(|proven| Digest::of(&proven.bundle)).collect();
     let is_copied_elsewhere = |attachment: &Attachment| {
-        is_own_artifact(&describe_referrer(attachment.manifest()))
+        is_own_artifact(&to_referrer_descriptor(attachment.manifest()))
             || attachment.blobs().any(|blob| votes.contains(&blob.digest))
     };
     let mut search = AttachmentSearch::new(registry);
@@ -68,9 +68,9 @@ pub(super) async fn copy_attachments(
 /// Keeps the `artifacts` of source indexes as referrers of their `images`. The target must have the images.
 pub(super) async fn keep_index_artifacts(
     registry: &Registry,
-    artifacts: &[(Store, Descriptor)],
+    artifacts: &[(ImageStore, Descriptor)],
     images: &[Descriptor],
-    to: &Store,
+    to: &ImageStore,
     dry_run: bool,
 ) -> Vec<AttachmentResult> {
     let registry = &limit_client(registry);
@@ -97,12 +97,12 @@ fn limit_client(registry: &Registry) -> Registry {
 }
 
 /// An attachment, and the repository or layout that has its blobs.
-type SourcedAttachment = (Store, Attachment);
+type SourcedAttachment = (ImageStore, Attachment);
 
 /// The repository or layout that gets the attachments of one release.
 struct Target<'a> {
     registry: &'a Registry,
-    store: &'a Store,
+    store: &'a ImageStore,
     /// The manifests that have votes.
     images: &'a [Digest],
     /// The predicate types of votes. An empty list stands for all types.
@@ -123,7 +123,7 @@ impl Target<'_> {
         let (mut tagged, mut seen) = (Vec::new(), BTreeSet::new());
         for sourced @ (from, attachment) in attachments {
             match (attachment.tag(), self.store) {
-                (Some(tag), Store::Repository(to)) => tagged.push(async move {
+                (Some(tag), ImageStore::Repository(to)) => tagged.push(async move {
                     let written = self.write_tagged(from, to, tag, attachment).await;
                     AttachmentResult::new(attachment, written.unwrap_or_else(AttachmentAction::Skipped))
                 }),
@@ -142,11 +142,11 @@ impl Target<'_> {
     /// Writes an attachment under one of cosign's tags. An existing tag stays as it is.
     async fn write_tagged(
         &self,
-        from: &Store,
+        from: &ImageStore,
         to: &Repository,
         tag: &Tag,
         attachment: &Attachment,
-    ) -> Result<AttachmentAction, Obstacle> {
+    ) -> Result<AttachmentAction, AttachmentError> {
         let manifest = attachment.manifest();
         let existing = self.registry.digest_now(&to.at_tag(tag.clone())).await.map_err(to_obstacle)?;
         let (named, action) = if let Some(existing) = existing {
@@ -158,7 +158,7 @@ impl Target<'_> {
                 AttachmentAction::Copied,
             )
         };
-        if named == manifest.digest() { Ok(action) } else { Err(Obstacle::TagTaken(named)) }
+        if named == manifest.digest() { Ok(action) } else { Err(AttachmentError::TagTaken(named)) }
     }
 
     /// Writes referrers of one subject, as far as they leave room for votes.
@@ -178,8 +178,8 @@ impl Target<'_> {
             .collect()
     }
 
-    async fn list_referrers(&self, subject: Digest) -> Result<ExistingReferrers, Obstacle> {
-        let Store::Repository(to) = self.store else { return Ok(ExistingReferrers::default()) };
+    async fn list_referrers(&self, subject: Digest) -> Result<ExistingReferrers, AttachmentError> {
+        let ImageStore::Repository(to) = self.store else { return Ok(ExistingReferrers::default()) };
         match self.registry.referrers(to, subject).await.map_err(to_obstacle)? {
             Referrers::Listed(entries) => Ok(ExistingReferrers { entries, are_in_tag: false }),
             Referrers::Unsupported => {
@@ -195,7 +195,7 @@ impl Target<'_> {
         referrers: &[&SourcedAttachment],
         existing: &ExistingReferrers,
     ) -> Vec<AttachmentAction> {
-        let mut room = ReferrerRoom::new(&existing.entries, self.images.len(), is_own_artifact);
+        let mut room = ReferrerBudget::new(&existing.entries, self.images.len(), is_own_artifact);
         let writes = referrers.iter().map(|(from, attachment)| {
             let is_present =
                 existing.entries.iter().any(|entry| entry.digest == attachment.manifest().digest());
@@ -225,12 +225,12 @@ impl Target<'_> {
     }
 
     /// Checks that a new referrer cannot get in the way of votes or of the record.
-    fn admit(&self, attachment: &Attachment, room: &mut ReferrerRoom) -> Result<(), Obstacle> {
+    fn admit(&self, attachment: &Attachment, room: &mut ReferrerBudget) -> Result<(), AttachmentError> {
         if self.images.contains(&attachment.subject()) && attachment.is_read_as_bundle(self.vote_types) {
-            return Err(Obstacle::MayBeVote);
+            return Err(AttachmentError::MayBeVote);
         }
         if attachment.is_read_as_bundle(&[SUMMARY_V1]) && attachment.size() > MAX_RECORD_BYTES {
-            return Err(Obstacle::NoRoom);
+            return Err(AttachmentError::NoRoomForReferrer);
         }
         room.reserve(attachment.manifest())
     }
@@ -241,14 +241,16 @@ impl Target<'_> {
         subject: Digest,
         new: &[&Manifest],
         existing: &ExistingReferrers,
-    ) -> Result<(), Obstacle> {
+    ) -> Result<(), AttachmentError> {
         match self.store {
-            Store::Repository(to) if existing.are_in_tag && !new.is_empty() => {
+            ImageStore::Repository(to) if existing.are_in_tag && !new.is_empty() => {
                 let added = self.registry.add_to_fallback(to, subject, new).await;
-                added.map_err(|why| Obstacle::Failed(format!("the referrers tag was not updated: {why}")))
+                added.map_err(|why| {
+                    AttachmentError::RequestFailed(format!("the referrers tag was not updated: {why}"))
+                })
             }
-            Store::Repository(_) => Ok(()),
-            Store::Layout(path) => {
+            ImageStore::Repository(_) => Ok(()),
+            ImageStore::Layout(path) => {
                 let layout = Layout::create(path).map_err(to_obstacle)?;
                 new.iter()
                     .try_for_each(|manifest| layout.list(&manifest.descriptor(), None))
@@ -258,11 +260,11 @@ impl Target<'_> {
     }
 
     /// Writes the blobs of an attachment, and then its manifest by digest.
-    async fn write_content(&self, from: &Store, attachment: &Attachment) -> Result<(), Error> {
+    async fn write_content(&self, from: &ImageStore, attachment: &Attachment) -> Result<(), Error> {
         // The source need not have a blob that is inlined, but registries require it.
         let inlined: BTreeSet<&Vec<u8>> = attachment.blobs().filter_map(|blob| blob.data.as_ref()).collect();
         match self.store {
-            Store::Repository(to) => {
+            ImageStore::Repository(to) => {
                 try_join_all(inlined.into_iter().map(|data| self.registry.push_blob(to, data.clone())))
                     .await?;
                 if from == self.store {
@@ -271,7 +273,7 @@ impl Target<'_> {
                     return Ok(());
                 }
             }
-            Store::Layout(path) => {
+            ImageStore::Layout(path) => {
                 let layout = Layout::create(path)?;
                 inlined.into_iter().try_for_each(|data| layout.write_blob(data).map(drop))?;
             }

@@ -6,10 +6,10 @@ use super::gather::PREDICATE_TYPES;
 use crate::error::Error;
 use crate::image::images;
 use crate::oci::attachment::{
-    Attachment, MAX_ATTACHMENT_BYTES, MAX_ATTACHMENTS, Obstacle, PREDICATE_TYPE, find_attested_image,
-    list_cosign_tags,
+    Attachment, AttachmentError, MAX_ATTACHMENT_BYTES, MAX_ATTACHMENTS, PREDICATE_TYPE_ANNOTATION,
+    find_attested_image, list_cosign_tags,
 };
-use crate::oci::{Descriptor, Digest, Repository, Store, media_type};
+use crate::oci::{Descriptor, Digest, ImageStore, Repository, media_type};
 use crate::registry::Registry;
 use crate::report::attachments::{AttachmentAction, AttachmentName, AttachmentResult};
 
@@ -43,11 +43,11 @@ impl<'a> AttachmentSearch<'a> {
         let mut found: Vec<FoundAttachment> = Vec::new();
         for attachment in tagged.into_iter().flatten() {
             found.push(attachment.and_then(|attachment| match self.take_count(1) {
-                0 => Err(report_as_skipped(&attachment, Obstacle::TooMany)),
+                0 => Err(report_as_skipped(&attachment, AttachmentError::TooMany)),
                 _ => Ok(attachment),
             }));
         }
-        let store = Store::from(repository);
+        let store = ImageStore::from(repository);
         let mut reads = Vec::new();
         for (&subject, listed) in subjects.iter().zip(lists) {
             let unlisted = |obstacle| Err(Box::new(AttachmentName::unlisted(subject, None).skip(obstacle)));
@@ -56,7 +56,7 @@ impl<'a> AttachmentSearch<'a> {
                 Ok(mut listed) => {
                     listed.retain(|entry| !is_own_artifact(entry));
                     if !listed.split_off(self.take_count(listed.len())).is_empty() {
-                        found.push(unlisted(Obstacle::TooMany));
+                        found.push(unlisted(AttachmentError::TooMany));
                     }
                     reads.extend(
                         listed.into_iter().map(|entry| read_referrer(registry, &store, subject, entry)),
@@ -72,9 +72,9 @@ impl<'a> AttachmentSearch<'a> {
     /// of its blobs.
     pub(super) async fn find_in_index(
         &mut self,
-        artifacts: &[(Store, Descriptor)],
+        artifacts: &[(ImageStore, Descriptor)],
         images: &[Descriptor],
-    ) -> Vec<(Store, FoundAttachment)> {
+    ) -> Vec<(ImageStore, FoundAttachment)> {
         let registry = self.registry;
         let artifacts: Vec<_> =
             artifacts.iter().filter(|(_, entry)| media_type::is_manifest(&entry.media_type)).collect();
@@ -82,7 +82,7 @@ impl<'a> AttachmentSearch<'a> {
         let reads = artifacts.into_iter().enumerate().map(|(position, (store, entry))| async move {
             let read = async {
                 if position >= allowed {
-                    return Err(Obstacle::TooMany);
+                    return Err(AttachmentError::TooMany);
                 }
                 Attachment::parse_index_entry(entry, read_manifest(registry, store, entry).await?, images)
             };
@@ -107,7 +107,7 @@ impl<'a> AttachmentSearch<'a> {
 
     fn take_bytes(&mut self, attachment: Attachment) -> FoundAttachment {
         let left = self.bytes_left.checked_sub(attachment.size());
-        self.bytes_left = left.ok_or_else(|| report_as_skipped(&attachment, Obstacle::TooLarge))?;
+        self.bytes_left = left.ok_or_else(|| report_as_skipped(&attachment, AttachmentError::TooLarge))?;
         Ok(attachment)
     }
 }
@@ -118,16 +118,16 @@ pub(super) fn is_own_artifact(entry: &Descriptor) -> bool {
     matches!(entry.artifact_type.as_deref(), Some(media_type::PACK | media_type::LOG_PROOF))
         || entry
             .annotations
-            .get(PREDICATE_TYPE)
+            .get(PREDICATE_TYPE_ANNOTATION)
             .is_some_and(|stated| PREDICATE_TYPES.contains(&stated.as_str()))
 }
 
 /// The obstacle for a request that failed.
-pub(super) fn to_obstacle(error: impl Into<Error>) -> Obstacle {
-    Obstacle::Failed(error.into().with_causes())
+pub(super) fn to_obstacle(error: impl Into<Error>) -> AttachmentError {
+    AttachmentError::RequestFailed(error.into().with_causes())
 }
 
-fn report_as_skipped(attachment: &Attachment, obstacle: Obstacle) -> Box<AttachmentResult> {
+fn report_as_skipped(attachment: &Attachment, obstacle: AttachmentError) -> Box<AttachmentResult> {
     Box::new(AttachmentResult::new(attachment, AttachmentAction::Skipped(obstacle)))
 }
 
@@ -146,7 +146,7 @@ async fn read_cosign_tags(
 
 async fn read_referrer(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     subject: Digest,
     entry: Descriptor,
 ) -> FoundAttachment {
@@ -155,7 +155,11 @@ async fn read_referrer(
     read.map_err(|obstacle| Box::new(AttachmentName::listed(Some(subject), &entry).skip(obstacle)))
 }
 
-async fn read_manifest(registry: &Registry, store: &Store, entry: &Descriptor) -> Result<Vec<u8>, Obstacle> {
+async fn read_manifest(
+    registry: &Registry,
+    store: &ImageStore,
+    entry: &Descriptor,
+) -> Result<Vec<u8>, AttachmentError> {
     let raw = images::manifest(registry, store, entry.digest).await.map_err(to_obstacle)?;
-    Ok(raw.ok_or(Obstacle::Absent)?.bytes)
+    Ok(raw.ok_or(AttachmentError::MissingAtSource)?.bytes)
 }

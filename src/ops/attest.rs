@@ -22,8 +22,8 @@ use crate::image::layer_cache::LayerCache;
 use crate::image::layers;
 use crate::limits::MAX_ATTESTATIONS;
 use crate::oci::{
-    Config, Descriptor, Digest, ImageIndex, Manifest, Platform, Reference, Repository, Slot, Store, System,
-    Tag, media_type,
+    Descriptor, Digest, ImageConfig, ImageIndex, ImageStore, Manifest, NixSystem, Platform, Reference,
+    Repository, Slot, Tag, media_type,
 };
 use crate::policy::collected_votes::RECOMPRESSED_HINT;
 use crate::policy::{AgreementLevel, Policy};
@@ -460,13 +460,13 @@ pub(super) async fn child(
     registry: &Registry,
     image: &Reference,
     raw: &RawManifest,
-    system: System,
+    system: NixSystem,
 ) -> Result<(Descriptor, Manifest), Error> {
     let malformed =
         |error: &dyn std::fmt::Display| Error::request(format!("`{image}` cannot be attested: {error}"));
     let raw = if media_type::is_index(&raw.media_type) {
         let index = ImageIndex::parse(raw.bytes.clone()).map_err(|error| malformed(&error))?;
-        let child = index.child(&system.platform()).map_err(|error| malformed(&error))?.digest;
+        let child = index.child_for_platform(&system.platform()).map_err(|error| malformed(&error))?.digest;
         resolve(registry, &image.repository.at_digest(child)).await?
     } else {
         raw.clone()
@@ -503,27 +503,28 @@ async fn compare(
         );
     }
     let size = manifest.config.size;
-    let Some(bytes) = registry.blob(repository, config_digest, Some(size), Config::MAX_BYTES).await? else {
+    let Some(bytes) = registry.blob(repository, config_digest, Some(size), ImageConfig::MAX_BYTES).await?
+    else {
         return differs(
             Mismatch::ConfigAbsent,
             format!("the registry does not have the configuration {config_digest}"),
         );
     };
-    let config = match Config::parse(&bytes) {
+    let config = match ImageConfig::parse(&bytes) {
         Ok(config) => config,
         Err(error) => {
             return differs(Mismatch::ConfigMalformed, format!("the configuration {config_digest}: {error}"));
         }
     };
     let platform: Platform = build.system.platform();
-    if !config.fits(&platform) {
+    if !config.matches_platform(&platform) {
         let (system, states) = (build.system, &config.platform);
         return differs(
             Mismatch::PlatformDiffers,
             format!("this build is for the platform {platform} ({system}), the pushed image for {states}"),
         );
     }
-    let store = Store::Repository(repository.clone());
+    let store = ImageStore::Repository(repository.clone());
     let bound =
         layers::bind_with_cache(registry, &store, manifest, &config, layers::Depth::Bind, cache).await?;
     Ok(bound.into_result().err().map(|unbound| Difference {

@@ -12,7 +12,7 @@ use crate::attestation::NamedTrusts;
 use crate::clock;
 use crate::cluster::{Answer, Cluster, Running, Standing, Use, Workload, standing};
 use crate::error::{Error, Kind};
-use crate::oci::{Digest, Reference, Repository, Target};
+use crate::oci::{Digest, Reference, Repository, TagOrDigest};
 use crate::policy::Policy;
 use crate::registry::Registry;
 use crate::report::audit::{Audit, Image};
@@ -174,7 +174,7 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
             let ImageCheck { image: Ok(image), running: Some(Running::Image(_)), .. } = check else {
                 return None;
             };
-            let tagged = matches!(image.target, Target::Tag(_)) && self.first(check).is_some();
+            let tagged = matches!(image.target, TagOrDigest::Tag(_)) && self.first(check).is_some();
             Some(image.clone()).filter(|image| tagged && !self.judged.contains_key(image))
         };
         let tags: BTreeSet<Reference> = all.iter().filter_map(begun).collect();
@@ -312,7 +312,7 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
 /// The digest of an image, if it is known without a registry request.
 fn digest_of(image: &Reference, running: Option<&Running>) -> Option<Digest> {
     match (running, &image.target) {
-        (Some(Running::Image(digest)), _) | (_, Target::Digest(digest)) => Some(*digest),
+        (Some(Running::Image(digest)), _) | (_, TagOrDigest::Digest(digest)) => Some(*digest),
         _ => None,
     }
 }

@@ -13,7 +13,7 @@ use crate::clock;
 use crate::error::Error;
 use crate::limits::MAX_CHILDREN;
 use crate::monitor::{OpenSignature, SignedDigest};
-use crate::oci::{Digest, ImageIndex, Repository, Tag, Target, media_type};
+use crate::oci::{Digest, ImageIndex, Repository, Tag, TagOrDigest, media_type};
 use crate::policy::consent::{AnyStatement, is_confirmed_by_other_operator};
 use crate::policy::{ImageEvidence, Policy};
 use crate::registry::tag_writer;
@@ -35,7 +35,7 @@ pub(super) async fn remove_corroborated(
     let mut errors = Vec::new();
     let known: BTreeSet<_> = open.iter().filter_map(|open| open.image.clone()).collect();
     for image in known {
-        let Target::Digest(digest) = image.target else { continue };
+        let TagOrDigest::Digest(digest) = image.target else { continue };
         for unlisted in [false, true] {
             if !open.iter().any(|open| open.image.as_ref() == Some(&image)) {
                 break;

@@ -12,8 +12,10 @@ use crate::error::Error;
 use crate::image::built::Built;
 use crate::image::images;
 use crate::image::outgoing::{How, Outgoing};
-use crate::oci::difference::{Cause, Difference};
-use crate::oci::{Config, Descriptor, Digest, ImageIndex, Manifest, Place, Platform, Store, media_type};
+use crate::oci::difference::{BuildDifference, Cause};
+use crate::oci::{
+    Descriptor, Digest, ImageConfig, ImageIndex, ImageLocation, ImageStore, Manifest, Platform, media_type,
+};
 use crate::registry::Registry;
 use crate::report::split::Split;
 
@@ -21,7 +23,7 @@ use crate::report::split::Split;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Source {
     /// A registry, or an OCI image layout.
-    Place(Place),
+    Place(ImageLocation),
     /// The output of a build.
     Built(Built),
 }
@@ -54,7 +56,7 @@ pub async fn compare(registry: &Registry, one: &Source, other: &Source) -> Resul
         } else {
             let [ours, theirs] =
                 sides.map(|side| if side.is_some() { "there" } else { "not there" }.to_owned());
-            Comparison::of_unexplained(Difference {
+            Comparison::of_unexplained(BuildDifference {
                 cause: Cause::Fields,
                 at: platform.to_string(),
                 ours,
@@ -129,14 +131,14 @@ async fn open(registry: &Registry, source: &Source) -> Result<ImagesByPlatform, 
 /// Reads an image. `None` for another artifact.
 async fn image(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     manifest: Manifest,
     named: &str,
 ) -> Result<Option<(Platform, ComparedImage)>, Error> {
     if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
         return Ok(None);
     }
-    let config = images::blob(registry, store, &manifest.config, Config::MAX_BYTES).await?;
+    let config = images::blob(registry, store, &manifest.config, ImageConfig::MAX_BYTES).await?;
     let is_artifact = !manifest.is_image();
     let image =
         config.and_then(|config| ComparedImage::new(Some(manifest), &config, Layers::Store(store.clone())));

@@ -11,8 +11,8 @@ use super::gather::{Gathered, assess, children, content, predicate_types, withhe
 use crate::attestation::{BundleRejection, NamedTrusts};
 use crate::clock;
 use crate::error::Error;
-use crate::oci::pack::Parts;
-use crate::oci::{Digest, Repository, Slot, Store};
+use crate::oci::pack::ImageParts;
+use crate::oci::{Digest, ImageStore, Repository, Slot};
 use crate::policy::{ImageRule, Policy, ReleaseExpectations, Verdict, VerdictOutcome, VoteStatus, decide};
 use crate::registry::{Collected, RawManifest, Referrers, Registry, Skipped};
 
@@ -130,10 +130,10 @@ impl<'a> Context<'a> {
         &self,
         location: Location<'_>,
         image: RawManifest,
-    ) -> Result<(Parts, Vec<BundleRejection>), Error> {
-        let mut parts = Parts::of(&image.media_type, image.bytes);
+    ) -> Result<(ImageParts, Vec<BundleRejection>), Error> {
+        let mut parts = ImageParts::from_root(&image.media_type, image.bytes);
         let children = children(&parts, self.policy, location.judged_as);
-        let store = Store::Repository(location.stored_in.clone());
+        let store = ImageStore::Repository(location.stored_in.clone());
         let places = self.places_of_votes(location.stored_in);
         let found = try_join_all(children.iter().map(|child| {
             let votes = places.iter().map(|place| self.collect_votes(location, place, child.digest));
@@ -165,7 +165,7 @@ impl<'a> Context<'a> {
     pub(crate) async fn judge_parts(
         &self,
         location: Location<'_>,
-        parts: &mut Parts,
+        parts: &mut ImageParts,
         skipped: &[BundleRejection],
         kept: BTreeMap<Digest, Arc<[u8]>>,
         expected: &ReleaseExpectations,
@@ -206,7 +206,7 @@ impl<'a> Context<'a> {
     fn decide(
         &self,
         location: Location<'_>,
-        parts: &Parts,
+        parts: &ImageParts,
         skipped: &[BundleRejection],
         expected: &ReleaseExpectations,
     ) -> Judged {
@@ -219,7 +219,7 @@ impl<'a> Context<'a> {
     async fn judge_own_votes(
         &self,
         location: Location<'_>,
-        parts: &mut Parts,
+        parts: &mut ImageParts,
         skipped: &[BundleRejection],
         expected: &ReleaseExpectations,
     ) -> Result<Judged, Error> {
@@ -262,7 +262,7 @@ impl<'a> Context<'a> {
         location: Location<'_>,
         places: &BTreeSet<&Repository>,
         verdict: &Verdict,
-        parts: &mut Parts,
+        parts: &mut ImageParts,
     ) -> Result<bool, Error> {
         if self.vote_tags == ReadVoteTags::Always || !lacks_votes(verdict) {
             return Ok(false);
@@ -306,7 +306,7 @@ impl<'a> Context<'a> {
     async fn add_votes_of_other_names(
         &self,
         location: Location<'_>,
-        parts: &mut Parts,
+        parts: &mut ImageParts,
     ) -> Result<Option<UnreadVotes>, Error> {
         let names = self.other_names(location);
         if names.is_empty() {

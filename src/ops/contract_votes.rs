@@ -150,7 +150,7 @@ pub async fn calls(
     let context = &Context::new(registry, policy, trusts, evidence_from);
     let expected = expected(policy, repository, None, None, VerdictPurpose::Verify)?;
     let raw = resolve(registry, image).await?;
-    let subject = Descriptor::of(&raw.media_type, &raw.bytes);
+    let subject = Descriptor::from_content(&raw.media_type, &raw.bytes);
     let Judged { gathered, verdict, .. } = context.judge((&image.repository).into(), raw, &expected).await?;
     if verdict.approval().is_none() {
         return Ok((verdict, Vec::new()));
@@ -225,10 +225,10 @@ async fn attach(
     let others = before.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
     let new = releases.iter().map(|release| {
         let record = release.to_bytes();
-        Descriptor { data: Some(record.clone()), ..Descriptor::of(LOG_RECORD, &record) }
+        Descriptor { data: Some(record.clone()), ..Descriptor::from_content(LOG_RECORD, &record) }
     });
     let layers = others.unwrap_or_default().into_iter().filter(|layer| layer.data.is_some()).chain(new);
-    let manifest = Manifest::artifact_of(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
+    let manifest = Manifest::new_referrer_with_layers(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
     let manifest =
         manifest.map_err(|error| Error::undecided("the record cannot be written").because(error))?;
     registry.attach_proofs(repository, subject.digest, &manifest).await?;

@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::image::images;
 #[cfg(feature = "anchor-evm")]
 use crate::oci::Descriptor;
-use crate::oci::{Manifest, Repository, Slot, Store};
+use crate::oci::{ImageStore, Manifest, Repository, Slot};
 use crate::report::promote::Copied;
 
 /// Copies the images of a release, all verified votes on them including dissents, and then the index.
@@ -39,7 +39,7 @@ pub(super) async fn copy_release(
     }
     #[cfg(feature = "anchor-evm")]
     if !context.policy.contracts_for(to).is_empty() {
-        let image = Descriptor::of(image.media_type(), image.bytes());
+        let image = Descriptor::from_content(image.media_type(), image.bytes());
         super::contract_votes::copy_records(&context.registry, from, to, &image).await?;
     }
     Ok(Copied {
@@ -67,8 +67,8 @@ async fn copy_child(
 ) -> Result<PlatformCopy, Error> {
     let exists = context.registry.has(&to.at_digest(child.digest())).await?;
     if !exists {
-        let source = Store::Repository(from.clone());
-        images::bring(&context.registry, &[(source, child)], &Store::Repository(to.clone())).await?;
+        let source = ImageStore::Repository(from.clone());
+        images::bring(&context.registry, &[(source, child)], &ImageStore::Repository(to.clone())).await?;
     }
     // This comes after the image: some registries do not list votes on an image that they do not have.
     let (slots, types) = (context.policy.slots(), predicate_types(context.policy, to));

@@ -13,9 +13,9 @@ use crate::error::Error;
 use crate::image::contents::{list_built_layer, list_stored_layer};
 use crate::image::layers::{self, Depth};
 use crate::image::outgoing::Outgoing;
-use crate::oci::difference::{Cause, Difference, fields};
-use crate::oci::json::{Shape, parse};
-use crate::oci::{Config, Descriptor, Digest, Manifest, Store};
+use crate::oci::difference::{BuildDifference, Cause, diff_json_fields};
+use crate::oci::json::{JsonShape, parse_strict};
+use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore, Manifest};
 use crate::reason::Mismatch;
 use crate::registry::Registry;
 
@@ -26,19 +26,19 @@ const MAX_COMPARED_LAYERS: usize = 256;
 #[derive(Default)]
 pub(super) struct Comparison {
     /// The fields that differ, and the most severe difference of each layer.
-    pub(super) differences: Vec<Difference>,
+    pub(super) differences: Vec<BuildDifference>,
     pub(super) causes: Vec<CauseGroup>,
 }
 
 impl Comparison {
     /// The result for images that could not be compared.
-    pub(super) fn of_unexplained(difference: Difference) -> Self {
+    pub(super) fn of_unexplained(difference: BuildDifference) -> Self {
         let differences = vec![difference];
         Self { causes: CauseGroup::of_unexplained(&differences), differences }
     }
 
     /// The result for images with the same files and the same configuration.
-    pub(super) fn of_equal_images(differences: Vec<Difference>) -> Self {
+    pub(super) fn of_equal_images(differences: Vec<BuildDifference>) -> Self {
         Self { differences, causes: Vec::new() }
     }
 }
@@ -46,14 +46,14 @@ impl Comparison {
 /// An image whose configuration could be read.
 pub(super) struct ComparedImage {
     pub(super) manifest: Option<Manifest>,
-    pub(super) config: Config,
+    pub(super) config: ImageConfig,
     document: Value,
     layers: Layers,
 }
 
 /// Where the layers of an image are.
 pub(super) enum Layers {
-    Store(Store),
+    Store(ImageStore),
     /// In the output of a build.
     Built(Arc<Outgoing>),
 }
@@ -61,8 +61,8 @@ pub(super) enum Layers {
 impl ComparedImage {
     /// An image with this configuration. `None` if the configuration is malformed.
     pub(super) fn new(manifest: Option<Manifest>, config: &[u8], layers: Layers) -> Option<Self> {
-        let document = parse(config, &Shape::Any).ok()?;
-        Some(Self { manifest, config: Config::parse(config).ok()?, document, layers })
+        let document = parse_strict(config, &JsonShape::Any).ok()?;
+        Some(Self { manifest, config: ImageConfig::parse(config).ok()?, document, layers })
     }
 
     pub(super) fn as_built(&self) -> BuiltImage<'_> {
@@ -120,7 +120,7 @@ impl ComparedImage {
         &self,
         registry: &Registry,
         theirs: &Self,
-    ) -> Result<Option<Difference>, Error> {
+    ) -> Result<Option<BuildDifference>, Error> {
         let digests = |image: &Self| {
             image
                 .manifest
@@ -134,15 +134,15 @@ impl ComparedImage {
         let cause = ours.iter().chain(&others).map(|(cause, _)| *cause).min();
         let [ours, theirs] = [ours, others]
             .map(|side| side.map_or_else(|| "as in the configuration".to_owned(), |(_, detail)| detail));
-        Ok(cause.map(|cause| Difference { cause, at: "layers".to_owned(), ours, theirs }))
+        Ok(cause.map(|cause| BuildDifference { cause, at: "layers".to_owned(), ours, theirs }))
     }
 
-    fn field_differences(&self, theirs: &Self) -> Vec<Difference> {
-        let mut found = fields("config", &self.document, &theirs.document);
+    fn field_differences(&self, theirs: &Self) -> Vec<BuildDifference> {
+        let mut found = diff_json_fields("config", &self.document, &theirs.document);
         found.retain(|difference| !difference.at.starts_with("config/rootfs/"));
         let [ours, theirs] = [self, theirs].map(|image| image.config.diff_ids.len().to_string());
         if ours != theirs {
-            found.push(Difference { cause: Cause::Files, at: "layers".to_owned(), ours, theirs });
+            found.push(BuildDifference { cause: Cause::Files, at: "layers".to_owned(), ours, theirs });
         }
         found
     }
@@ -201,7 +201,7 @@ impl ComparedImage {
     }
 
     /// The differences between two manifests with the same configuration.
-    pub(super) fn manifest_differences(&self, theirs: &Manifest) -> Vec<Difference> {
+    pub(super) fn manifest_differences(&self, theirs: &Manifest) -> Vec<BuildDifference> {
         let Some(manifest) = &self.manifest else { return Vec::new() };
         let pairs = manifest.layers.iter().zip(&theirs.layers).enumerate();
         let layers =
@@ -210,14 +210,15 @@ impl ComparedImage {
                     format!("{}, {} bytes, {}", layer.digest, layer.size, layer.media_type)
                 };
                 let at = format!("layer {} of {}", at + 1, manifest.layers.len());
-                Difference { cause: Cause::Compression, at, ours: shown(one), theirs: shown(other) }
+                BuildDifference { cause: Cause::Compression, at, ours: shown(one), theirs: shown(other) }
             });
-        let found: Vec<Difference> = layers.collect();
+        let found: Vec<BuildDifference> = layers.collect();
         if !found.is_empty() {
             return found;
         }
-        let document = |manifest: &Manifest| parse(manifest.bytes(), &Shape::Any).unwrap_or_default();
-        fields("manifest", &document(manifest), &document(theirs))
+        let document =
+            |manifest: &Manifest| parse_strict(manifest.bytes(), &JsonShape::Any).unwrap_or_default();
+        diff_json_fields("manifest", &document(manifest), &document(theirs))
     }
 }
 
@@ -228,7 +229,7 @@ async fn compare_layers(
     images: [&ComparedImage; 2],
     pair: &LayerPair,
     diagnosis: &mut Diagnosis<'_>,
-) -> Result<Vec<Difference>, Error> {
+) -> Result<Vec<BuildDifference>, Error> {
     let name = images[0].name_layers(pair);
     let [ours, theirs] = [0, 1].map(|side| {
         let top = pair.layers[side].clone().next_back().and_then(|at| images[side].stored_digest(at));
@@ -240,11 +241,11 @@ async fn compare_layers(
     while let Some(selection) = comparison.next_window() {
         let Some(one) = list(0, selection).await? else {
             let ours = format!("{ours}, which is not in the registry");
-            return Ok(vec![Difference { cause: Cause::Unknown, at: name, ours, theirs }]);
+            return Ok(vec![BuildDifference { cause: Cause::Unknown, at: name, ours, theirs }]);
         };
         let Some(other) = list(1, one.selection()).await? else {
             let theirs = format!("{theirs}, which is not in the registry");
-            return Ok(vec![Difference { cause: Cause::Unknown, at: name, ours, theirs }]);
+            return Ok(vec![BuildDifference { cause: Cause::Unknown, at: name, ours, theirs }]);
         };
         comparison.add_window([&one, &other]);
     }
@@ -255,9 +256,9 @@ async fn compare_layers(
     }
     let Some(entry) = comparison.finish() else { return Ok(Vec::new()) };
     let at = if entry.at.is_empty() { name.clone() } else { format!("{name}: {}", entry.at) };
-    Ok(vec![Difference { cause: entry.cause, at: name, ours, theirs }, Difference { at, ..entry }])
+    Ok(vec![BuildDifference { cause: entry.cause, at: name, ours, theirs }, BuildDifference { at, ..entry }])
 }
 
-pub(super) fn unknown(what: &str, why: String) -> Difference {
-    Difference { cause: Cause::Unknown, at: what.to_owned(), ours: "read".to_owned(), theirs: why }
+pub(super) fn unknown(what: &str, why: String) -> BuildDifference {
+    BuildDifference { cause: Cause::Unknown, at: what.to_owned(), ours: "read".to_owned(), theirs: why }
 }

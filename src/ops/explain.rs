@@ -8,9 +8,9 @@ use super::difference::{ComparedImage, Comparison, Layers, unknown};
 use crate::attestation::StatementClaim;
 use crate::error::Error;
 use crate::image::contents;
-use crate::oci::difference::{Cause, Difference};
-use crate::oci::pack::Parts;
-use crate::oci::{Digest, Manifest, Repository, Store};
+use crate::oci::difference::{BuildDifference, Cause};
+use crate::oci::pack::ImageParts;
+use crate::oci::{Digest, ImageStore, Manifest, Repository};
 use crate::policy::{ImageEvidence, PlatformRow, Policy, Verdict};
 use crate::registry::Registry;
 use crate::report::split::Split;
@@ -30,12 +30,12 @@ pub(super) async fn explain(
     registry: &Registry,
     repository: &Repository,
     policy: &Policy,
-    parts: &Parts,
+    parts: &ImageParts,
     evidence: &ImageEvidence,
     verdict: &Verdict,
 ) -> Vec<Split> {
     let mut splits = Vec::new();
-    let store = Store::Repository(repository.clone());
+    let store = ImageStore::Repository(repository.clone());
     for row in &verdict.platforms {
         let ours = row.digest.and_then(|digest| judged_image(parts, digest, &store));
         let Some(ours) = ours else { continue };
@@ -63,9 +63,9 @@ pub(super) async fn explain(
     splits
 }
 
-fn judged_image(parts: &Parts, digest: Digest, store: &Store) -> Option<ComparedImage> {
-    let manifest = Manifest::parse(parts.child(digest)?.to_vec()).ok()?;
-    let config = parts.child(manifest.config.digest)?;
+fn judged_image(parts: &ImageParts, digest: Digest, store: &ImageStore) -> Option<ComparedImage> {
+    let manifest = Manifest::parse(parts.child_bytes(digest)?.to_vec()).ok()?;
+    let config = parts.child_bytes(manifest.config.digest)?;
     ComparedImage::new(Some(manifest.clone()), config, Layers::Store(store.clone()))
 }
 
@@ -117,7 +117,7 @@ async fn compare(
         return Ok(Comparison::of_equal_images(match &manifest {
             Some(theirs) => ours.manifest_differences(theirs),
             None if other.manifest.is_some() => vec![absent("manifest", other.manifest)],
-            None => vec![Difference {
+            None => vec![BuildDifference {
                 cause: Cause::StorePath,
                 at: "narHash".to_owned(),
                 ours: "the same configuration".to_owned(),
@@ -125,7 +125,7 @@ async fn compare(
             }],
         }));
     }
-    let store = Store::Repository(repository.clone());
+    let store = ImageStore::Repository(repository.clone());
     let Some(config) = contents::config(registry, &store, other.config).await? else {
         return Ok(Comparison::of_unexplained(absent("configuration", Some(other.config))));
     };
@@ -137,7 +137,7 @@ async fn compare(
     }
 }
 
-fn absent(what: &str, digest: Option<Digest>) -> Difference {
+fn absent(what: &str, digest: Option<Digest>) -> BuildDifference {
     let named = digest.map(|digest| digest.to_string()).unwrap_or_default();
     let next = "let the builder push its image there, with `quorate push --compress none`";
     unknown(what, format!("{named} is not in the registry: {next}"))

@@ -9,8 +9,8 @@ use crate::attestation::BundleRejection;
 use crate::attestation::predicate::{BUILD_V1, DISSENT_V1};
 use crate::error::Error;
 use crate::image::images::{self, absent};
-use crate::oci::pack::{Part, Parts};
-use crate::oci::{Config, Descriptor, Manifest, Reference, Repository, Store};
+use crate::oci::pack::{ImagePart, ImageParts};
+use crate::oci::{Descriptor, ImageConfig, ImageStore, Manifest, Reference, Repository};
 use crate::policy::Policy;
 use crate::reason::Reason;
 use crate::registry::{RawManifest, Registry};
@@ -39,12 +39,12 @@ pub(crate) fn withheld(policy: &Policy, place: &Repository, skipped: &[BundleRej
 /// Reads the parts of `image` from a store, without bundles.
 pub(crate) async fn fetch_content(
     registry: &Registry,
-    store: &Store,
+    store: &ImageStore,
     place: &Repository,
     image: RawManifest,
     policy: &Policy,
-) -> Result<Parts, Error> {
-    let mut parts = Parts::of(&image.media_type, image.bytes);
+) -> Result<ImageParts, Error> {
+    let mut parts = ImageParts::from_root(&image.media_type, image.bytes);
     let children = children(&parts, policy, place);
     let found = try_join_all(children.iter().map(|child| content(registry, store, &parts, child))).await?;
     for part in found.into_iter().flatten() {
@@ -56,24 +56,24 @@ pub(crate) async fn fetch_content(
 /// The manifest and configuration of a child, as far as the store has them.
 pub(super) async fn content(
     registry: &Registry,
-    store: &Store,
-    parts: &Parts,
+    store: &ImageStore,
+    parts: &ImageParts,
     child: &Descriptor,
-) -> Result<Vec<Part>, Error> {
-    let manifest = if let Some(bytes) = parts.child(child.digest) {
-        Part { media_type: child.media_type.clone(), bytes: bytes.to_vec() }
+) -> Result<Vec<ImagePart>, Error> {
+    let manifest = if let Some(bytes) = parts.child_bytes(child.digest) {
+        ImagePart { media_type: child.media_type.clone(), bytes: bytes.to_vec() }
     } else {
         let Some(raw) = images::manifest(registry, store, child.digest).await? else {
             return Ok(Vec::new());
         };
-        Part { media_type: raw.media_type, bytes: raw.bytes }
+        ImagePart { media_type: raw.media_type, bytes: raw.bytes }
     };
     let config = match Manifest::parse(manifest.bytes.clone()) {
         // The decision refuses a larger configuration.
-        Ok(read) if read.config.size <= Config::MAX_BYTES => {
-            images::content(registry, store, read.config.digest, Config::MAX_BYTES)
+        Ok(read) if read.config.size <= ImageConfig::MAX_BYTES => {
+            images::content(registry, store, read.config.digest, ImageConfig::MAX_BYTES)
                 .await?
-                .map(|bytes| Part { media_type: read.config.media_type, bytes })
+                .map(|bytes| ImagePart { media_type: read.config.media_type, bytes })
         }
         _ => None,
     };

@@ -11,7 +11,8 @@ use crate::error::Error;
 use crate::limits::MAX_CHILDREN;
 use crate::oci::attachment::list_cosign_tags;
 use crate::oci::{
-    Config, Descriptor, Digest, ImageIndex, Manifest, Reference, Repository, Slot, Target, media_type,
+    Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Reference, Repository, Slot, TagOrDigest,
+    media_type,
 };
 use crate::policy::Policy;
 use crate::registry::{Collected, RawManifest, Referrers, Registry};
@@ -43,13 +44,13 @@ pub async fn run(registry: &Registry, request: &Request) -> Result<Inspected, Er
     let resolved = async { resolve(registry, &request.image).await };
     // If the digest is known, the attached artifacts are listed while the image is read.
     let (raw, listed) = match request.image.target {
-        Target::Digest(digest) => {
+        TagOrDigest::Digest(digest) => {
             let (raw, listed) = try_join(resolved, inspection.listed(digest)).await?;
             (raw, Some(listed))
         }
-        Target::Tag(_) => (resolved.await?, None),
+        TagOrDigest::Tag(_) => (resolved.await?, None),
     };
-    let descriptor = Descriptor::of(&raw.media_type, &raw.bytes);
+    let descriptor = Descriptor::from_content(&raw.media_type, &raw.bytes);
     let digest = descriptor.digest;
     let collected = async {
         let listed = match listed {
@@ -154,17 +155,19 @@ impl Inspection<'_> {
         if !media_type::is_config(&named.media_type) {
             return Ok(ManifestContent::OtherArtifact);
         }
-        if named.size > Config::MAX_BYTES {
+        if named.size > ImageConfig::MAX_BYTES {
             let problem = format!("the configuration {} has {} bytes", named.digest, named.size);
             return Ok(ManifestContent::Unreadable(problem));
         }
-        let found =
-            self.registry.blob(self.repository, named.digest, Some(named.size), Config::MAX_BYTES).await?;
+        let found = self
+            .registry
+            .blob(self.repository, named.digest, Some(named.size), ImageConfig::MAX_BYTES)
+            .await?;
         let Some(bytes) = found else {
             let problem = format!("the registry does not have the configuration {}", named.digest);
             return Ok(ManifestContent::Unreadable(problem));
         };
-        Ok(match Config::parse(&bytes) {
+        Ok(match ImageConfig::parse(&bytes) {
             Err(error) => ManifestContent::Unreadable(error.to_string()),
             Ok(config) => ManifestContent::Image(Image {
                 config: config.digest,
@@ -212,7 +215,7 @@ impl Inspection<'_> {
             let found = self.registry.fetch_cosign_tag(self.repository, &tag).await?;
             Ok::<_, Error>(found.map(|bytes| Descriptor {
                 annotations: [(TAG_ANNOTATION.to_owned(), tag.to_string())].into(),
-                ..Descriptor::of(&media_type::of_document(&bytes).unwrap_or_default(), &bytes)
+                ..Descriptor::from_content(&media_type::detect_media_type(&bytes).unwrap_or_default(), &bytes)
             }))
         });
         Ok(try_join_all(reads).await?.into_iter().flatten().collect())

@@ -272,7 +272,7 @@ impl ReleaseLogSource for Online<'_> {
     }
 
     async fn proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
-        let crate::oci::Target::Digest(digest) = &image.target else { return Ok(Vec::new()) };
+        let crate::oci::TagOrDigest::Digest(digest) = &image.target else { return Ok(Vec::new()) };
         let found = self.context.registry.proofs(&image.repository, *digest).await?;
         Ok(found.map(proofs_in).unwrap_or_default())
     }

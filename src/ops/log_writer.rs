@@ -18,7 +18,7 @@ use crate::anchor::log::{ReleaseLog, verify_checkpoint_time};
 use crate::clock;
 use crate::error::Error;
 use crate::http::service::Service;
-use crate::oci::{Reference, Target};
+use crate::oci::{Reference, TagOrDigest};
 use crate::policy::{AgreementLevel, ReleaseLogRule};
 use crate::reason::Reason;
 use crate::registry::Registry;
@@ -288,7 +288,7 @@ impl<'a> Writer<'a> {
             failed(Error::undecided(error.to_string()))
                 .hint("create a key for a new log with `quorate anchor key`")
         })?;
-        let Target::Tag(tag) = &place.target else { return Ok(()) };
+        let TagOrDigest::Tag(tag) = &place.target else { return Ok(()) };
         let kept = self.registry.keep_as(&place.repository, tag, &manifest, parts).await;
         kept.map_err(|error| failed(error.into()))
     }

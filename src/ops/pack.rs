@@ -11,8 +11,8 @@ use crate::attestation::{CommitHash, NamedTrusts};
 pub use crate::compat::ops::pack::*;
 use crate::error::Error;
 use crate::oci::media_type::LOG_PROOF;
-use crate::oci::pack::Part;
-use crate::oci::{Digest, Manifest, Reference, Repository, Target};
+use crate::oci::pack::ImagePart;
+use crate::oci::{Digest, Manifest, Reference, Repository, TagOrDigest};
 use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictOutcome, VerdictPurpose};
 use crate::reason::Reason;
 use crate::registry::Registry;
@@ -57,8 +57,8 @@ pub(crate) async fn pack_image(
     )?;
     // An offline bundle is verified by digest, so its tag can only be checked here.
     let tag = match &request.image.target {
-        Target::Tag(tag) => Some(tag),
-        Target::Digest(_) => None,
+        TagOrDigest::Tag(tag) => Some(tag),
+        TagOrDigest::Digest(_) => None,
     };
     let expected = ReleaseExpectations { tag: tag.cloned(), ..expected };
     let context = &Context::new(registry, policy, trusts, &request.evidence_from).with_unlisted_votes();
@@ -90,9 +90,10 @@ pub(crate) async fn pack_image(
         return Ok(Report { verdict, packed: None });
     }
     for proof in source.proofs_for_offline(policy, &verdict).await? {
-        parts.add_child(Part { media_type: LOG_PROOF.to_owned(), bytes: proof.to_string().into_bytes() });
+        parts
+            .add_child(ImagePart { media_type: LOG_PROOF.to_owned(), bytes: proof.to_string().into_bytes() });
     }
-    let pack: Manifest = parts.pack().map_err(|error| {
+    let pack: Manifest = parts.to_offline_bundle().map_err(|error| {
         let reason = error.reason();
         Error::no(format!(
             "`{}@{}` does not fit into an offline bundle ({reason})",

@@ -12,8 +12,8 @@ use super::stop::Stop;
 use crate::error::Error;
 use crate::image::outgoing::{How, Outgoing, not_compressible};
 use crate::oci::reference::ReferenceError;
-use crate::oci::release::{Fault, Refusal};
-use crate::oci::{Config, Repository, System, Tag};
+use crate::oci::release::{AssemblyRefusal, Fault};
+use crate::oci::{ImageConfig, NixSystem, Repository, Tag};
 use crate::registry::Registry;
 use crate::registry::tag_writer::CandidateTag;
 use crate::report::push::{Pushed, Report, Target};
@@ -73,10 +73,10 @@ async fn push(registry: &Registry, request: &Request) -> Result<Pushed, Stop> {
 }
 
 /// The system of the image. `stated` decides if the configuration matches several systems.
-fn system(config: &Config, stated: Option<System>) -> Result<Option<System>, Refusal> {
+fn system(config: &ImageConfig, stated: Option<NixSystem>) -> Result<Option<NixSystem>, AssemblyRefusal> {
     match stated {
-        Some(system) if config.fits(&system.platform()) => Ok(Some(system)),
-        Some(system) => Err(Refusal {
+        Some(system) if config.matches_platform(&system.platform()) => Ok(Some(system)),
+        Some(system) => Err(AssemblyRefusal {
             fault: Fault::PlatformMismatch,
             detail: format!(
                 "the image is for {}, and `--system {system}` is {}",
@@ -89,14 +89,19 @@ fn system(config: &Config, stated: Option<System>) -> Result<Option<System>, Ref
 }
 
 /// The tag with its suffix, unless it ends in that already.
-fn suffixed(tag: &Tag, suffix: Option<Suffix>, system: Option<System>, config: &Config) -> Result<Tag, Stop> {
-    let in_tag = System::from_tag_suffix(tag.as_str());
+fn suffixed(
+    tag: &Tag,
+    suffix: Option<Suffix>,
+    system: Option<NixSystem>,
+    config: &ImageConfig,
+) -> Result<Tag, Stop> {
+    let in_tag = NixSystem::from_tag_suffix(tag.as_str());
     if let Some(in_tag) = in_tag
-        && !system.map_or_else(|| config.fits(&in_tag.platform()), |system| system == in_tag)
+        && !system.map_or_else(|| config.matches_platform(&in_tag.platform()), |system| system == in_tag)
     {
         let detail =
             format!("the tag `{tag}` is for {}, and the image for {}", in_tag.platform(), config.platform);
-        return Err(Refusal { fault: Fault::SuffixMismatch, detail }.into());
+        return Err(AssemblyRefusal { fault: Fault::SuffixMismatch, detail }.into());
     }
     let Some(suffix) = suffix.filter(|_| in_tag.is_none()) else { return Ok(tag.clone()) };
     let Some(system) = system else {
@@ -104,10 +109,10 @@ fn suffixed(tag: &Tag, suffix: Option<Suffix>, system: Option<System>, config: &
             "the platform `{}` of the image matches no single system; add `--system`",
             config.platform
         );
-        return Err(Refusal { fault: Fault::PlatformUnknown, detail }.into());
+        return Err(AssemblyRefusal { fault: Fault::PlatformUnknown, detail }.into());
     };
     let end = match suffix {
-        Suffix::Architecture => system.suffix(),
+        Suffix::Architecture => system.tag_suffix(),
         Suffix::System => system.as_str(),
     };
     let named = format!("{tag}-{end}").parse().map_err(|error: ReferenceError| {

@@ -51,7 +51,7 @@ pub(super) async fn record(
     };
     let recorded = async {
         let summary = approval.to_verification_summary(&recording.verifier, clock::now());
-        let subject = Descriptor::of(release.media_type(), release.bytes());
+        let subject = Descriptor::from_content(release.media_type(), release.bytes());
         let slot = slot_of(RECORD_SLOT)?;
         let repository = approval.repository();
         let collected =

@@ -335,7 +335,7 @@ pub(super) async fn legacy(
     subject: Digest,
     warn: &impl Fn(&str),
 ) -> Result<(), Error> {
-    let tag = |suffix: &str| format!("sha256-{}.{suffix}", subject.hex()).parse::<Tag>();
+    let tag = |suffix: &str| format!("sha256-{}.{suffix}", subject.to_hex()).parse::<Tag>();
     let tags = [tag("sig"), tag("att")].into_iter().flatten().map(async |tag| {
         if registry.has(&repository.at_tag(tag.clone())).await? {
             warn(&format!(

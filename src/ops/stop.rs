@@ -3,17 +3,17 @@
 use futures_util::future::join_all;
 
 use crate::error::Error;
-use crate::oci::release::Refusal;
+use crate::oci::release::AssemblyRefusal;
 
 pub(super) enum Stop {
     /// The images are refused.
-    Refused(Refusal),
+    Refused(AssemblyRefusal),
     /// An error, such as a registry that is down.
     Failed(Error),
 }
 
-impl From<Refusal> for Stop {
-    fn from(refusal: Refusal) -> Self {
+impl From<AssemblyRefusal> for Stop {
+    fn from(refusal: AssemblyRefusal) -> Self {
         Self::Refused(refusal)
     }
 }

@@ -19,9 +19,9 @@ pub use crate::compat::ops::verify::*;
 use crate::error::Error;
 use crate::files::Bundles;
 use crate::image::images::{self, absent};
-use crate::oci::pack::{PackError, Parts};
-use crate::oci::place::{Entry, LayoutReference};
-use crate::oci::{Digest, Place, Platform, Reference, Repository, Store, Target};
+use crate::oci::pack::{ImageParts, PackError};
+use crate::oci::place::{ImageSelector, LayoutReference};
+use crate::oci::{Digest, ImageLocation, ImageStore, Platform, Reference, Repository, TagOrDigest};
 use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictPurpose, decide};
 use crate::reason::Reason;
 use crate::registry::Registry;
@@ -56,7 +56,7 @@ pub enum Source {
     /// Only the offline bundle that is attached to the image.
     AttachedPack,
     /// Only an offline bundle that the caller has read. No network is used.
-    Pack(Parts),
+    Pack(ImageParts),
     /// An OCI image layout on disk, which has no votes. No network is used.
     Layout(PathBuf),
 }
@@ -142,8 +142,8 @@ async fn verify_once(
         VerdictPurpose::Verify,
     )?;
     let tag = match &request.image.target {
-        Target::Tag(tag) => Some(tag.clone()),
-        Target::Digest(_) => None,
+        TagOrDigest::Tag(tag) => Some(tag.clone()),
+        TagOrDigest::Digest(_) => None,
     };
     let expected = ReleaseExpectations { platforms: platforms.clone(), tag, ..expected };
     let context = &Context::new(registry, policy, trusts, &request.evidence_from);
@@ -161,19 +161,21 @@ async fn verify_once(
         Source::AttachedPack => (attached_bundle(registry, image).await?, Vec::new(), vec![Note::PackAlone]),
         Source::Pack(parts) => (check_image(parts.clone(), image)?, Vec::new(), vec![Note::PackAlone]),
         Source::Layout(path) => {
-            let place = |entry| Place::Layout(LayoutReference { path: path.clone(), entry });
+            let place = |entry| ImageLocation::Layout(LayoutReference { path: path.clone(), entry });
             let raw = match &image.target {
-                Target::Digest(digest) => images::find(registry, &place(Entry::Digest(*digest))).await?,
+                TagOrDigest::Digest(digest) => {
+                    images::find(registry, &place(ImageSelector::Digest(*digest))).await?
+                }
                 // Some tools write the whole reference, others only the tag.
-                Target::Tag(tag) => {
-                    match images::find(registry, &place(Entry::Called(image.to_string()))).await {
+                TagOrDigest::Tag(tag) => {
+                    match images::find(registry, &place(ImageSelector::Called(image.to_string()))).await {
                         Ok(raw) => raw,
-                        Err(_) => images::find(registry, &place(Entry::Named(tag.clone()))).await?,
+                        Err(_) => images::find(registry, &place(ImageSelector::Named(tag.clone()))).await?,
                     }
                 }
             };
             let parts =
-                fetch_content(registry, &Store::Layout(path.clone()), repository, raw, policy).await?;
+                fetch_content(registry, &ImageStore::Layout(path.clone()), repository, raw, policy).await?;
             (parts, Vec::new(), vec![Note::FilesAlone])
         }
     };
@@ -221,10 +223,10 @@ async fn verify_once(
 }
 
 /// The offline bundle that is attached to an image.
-async fn attached_bundle(registry: &Registry, image: &Reference) -> Result<Parts, Error> {
+async fn attached_bundle(registry: &Registry, image: &Reference) -> Result<ImageParts, Error> {
     let digest = match &image.target {
-        Target::Digest(digest) => *digest,
-        Target::Tag(_) => registry.manifest(image).await?.ok_or_else(|| absent(image))?.digest,
+        TagOrDigest::Digest(digest) => *digest,
+        TagOrDigest::Tag(_) => registry.manifest(image).await?.ok_or_else(|| absent(image))?.digest,
     };
     let image = image.repository.at_digest(digest);
     let bytes = registry.pack(&image.repository, digest).await?.ok_or_else(|| {
@@ -237,22 +239,22 @@ async fn attached_bundle(registry: &Registry, image: &Reference) -> Result<Parts
             .because(error)
             .hint("attach a new one with `quorate pack --attach`, or verify without `--evidence pack`")
     };
-    let parts = Parts::unpack(bytes).map_err(unusable)?;
+    let parts = ImageParts::from_offline_bundle(bytes).map_err(unusable)?;
     let found = parts.digest();
     if found == digest { Ok(parts) } else { Err(unusable(PackError::OtherImage(found))) }
 }
 
 /// Checks that an offline bundle is of the requested image.
-fn check_image(parts: Parts, image: &Reference) -> Result<Parts, Error> {
+fn check_image(parts: ImageParts, image: &Reference) -> Result<ImageParts, Error> {
     let found: Digest = parts.digest();
     let whole = image.repository.at_digest(found);
     match &image.target {
-        Target::Digest(digest) if *digest == found => Ok(parts),
-        Target::Digest(_) => {
+        TagOrDigest::Digest(digest) if *digest == found => Ok(parts),
+        TagOrDigest::Digest(_) => {
             Err(Error::request(format!("the offline bundle is of `{whole}`, not of `{image}`"))
                 .hint("name the image of the offline bundle, or use the offline bundle of the image"))
         }
-        Target::Tag(tag) => {
+        TagOrDigest::Tag(tag) => {
             Err(Error::request(format!("the tag `{tag}` cannot be resolved without a network"))
                 .hint(format!("use the digest: the offline bundle is of `{whole}`")))
         }

@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::image::images;
 use crate::limits::MAX_CHILDREN;
 use crate::oci::{
-    Descriptor, Digest, ImageIndex, Manifest, Platform, Reference, Repository, Store, Tag, media_type,
+    Descriptor, Digest, ImageIndex, ImageStore, Manifest, Platform, Reference, Repository, Tag, media_type,
 };
 use crate::policy::version::ReleaseVersion;
 use crate::registry::Registry;
@@ -36,7 +36,7 @@ pub async fn run(
         return Ok((digest, vec![(None, manifest.config.digest)]));
     }
     let index = ImageIndex::parse(found.bytes).map_err(|error| malformed(digest).because(error))?;
-    let store = Store::Repository(image.repository.clone());
+    let store = ImageStore::Repository(image.repository.clone());
     // A manifest without a platform is not an image of a release.
     let images = index.manifests.iter().filter(|child| child.platform.is_some()).take(MAX_CHILDREN);
     let read = images.map(async |child: &Descriptor| {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::attestation::SigstoreTrust;
 use crate::error::Error;
 use crate::oci::Repository;
-use crate::oci::pack::Parts;
+use crate::oci::pack::ImageParts;
 use crate::policy::{Policy, ReleaseExpectations, TrustedRootSource};
 use crate::report::verdict::{Note, Verified};
 
@@ -73,7 +73,8 @@ impl PageData {
     /// Judges the offline bundle as `verify --pack` does.
     pub(crate) fn check(&self, now: Timestamp) -> Result<Checked, Error> {
         let repository: Repository = self.repository.parse().map_err(unusable("repository"))?;
-        let parts = Parts::unpack(self.bundle.0.clone()).map_err(unusable("offline bundle"))?;
+        let parts =
+            ImageParts::from_offline_bundle(self.bundle.0.clone()).map_err(unusable("offline bundle"))?;
         // Only files that the policy reads are offered for download.
         let mut files = BTreeMap::new();
         let read = |path: &str| {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::attestation::{BuildContent, CommitHash};
 use crate::nix::NarHash;
-use crate::oci::{Digest, Repository, System};
+use crate::oci::{Digest, NixSystem, Repository};
 
 /// A build, and the result that it should have. `--work` passes a list of jobs from the signing half to the building half.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub(crate) struct Job {
     pub(crate) commit: CommitHash,
     pub(crate) committer_time: u64,
     #[serde(serialize_with = "to_text", deserialize_with = "from_text")]
-    pub(crate) system: System,
+    pub(crate) system: NixSystem,
     pub(crate) target: Option<String>,
     pub(crate) manifest: Digest,
     pub(crate) config_digest: Digest,
@@ -57,8 +57,8 @@ impl Job {
         format!(
             "{:.12}-{}-{:.32}",
             self.commit.as_str(),
-            self.system.suffix(),
-            Digest::of(rest.to_string().as_bytes()).hex()
+            self.system.tag_suffix(),
+            Digest::of(rest.to_string().as_bytes()).to_hex()
         )
     }
 

@@ -22,7 +22,7 @@ use crate::attestation::CommitHash;
 use crate::credentials::pull_login::PullLogin;
 use crate::error::Error;
 use crate::image::built::Built;
-use crate::oci::{Digest, System};
+use crate::oci::{Digest, NixSystem};
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MB: u64 = 1_000_000;
@@ -54,7 +54,7 @@ pub(crate) struct BuildOrder<'a> {
     pub(crate) git_ref: &'a str,
     pub(crate) commit: &'a CommitHash,
     pub(crate) committer_time: u64,
-    pub(crate) system: System,
+    pub(crate) system: NixSystem,
     /// The package of a flake, unless the recipe names one.
     pub(crate) target: Option<&'a str>,
     pub(crate) attempt: Attempt,

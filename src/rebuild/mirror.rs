@@ -64,7 +64,7 @@ impl Mirror {
     /// Fetches a repository into the locked state folder. Git uses the logins and settings of the user.
     pub(crate) async fn fetch(state: &Path, url: &str, source_uri: Option<&str>) -> Result<Self, Error> {
         require_program("git", "git")?;
-        let folder = state.join("git").join(Digest::of(url.as_bytes()).hex());
+        let folder = state.join("git").join(Digest::of(url.as_bytes()).to_hex());
         remove_locks(&folder);
         create_bare_repository(&folder).await?;
         let before = refs(&folder).await?;

@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::files;
 use crate::image::built::Built;
 use crate::image::tree;
-use crate::oci::System;
+use crate::oci::NixSystem;
 use crate::registry::Registry;
 
 /// A larger result is refused. A sparse file needs no disk space, but hashing it could take days.
@@ -125,7 +125,7 @@ impl BuildFolder {
     }
 
     /// Reads the result of the build.
-    pub(crate) async fn result(&self, registry: &Registry, system: System) -> Result<BuildResult, Error> {
+    pub(crate) async fn result(&self, registry: &Registry, system: NixSystem) -> Result<BuildResult, Error> {
         if let Ok(derivation) = self.0.join(UNSTABLE_STEP).read_link() {
             return Ok(BuildResult::UnstableStep(derivation.display().to_string()));
         }
@@ -135,7 +135,7 @@ impl BuildFolder {
         self.hash_image(registry, system).await.map(BuildResult::Image)
     }
 
-    async fn hash_image(&self, registry: &Registry, system: System) -> Result<BuildContent, Error> {
+    async fn hash_image(&self, registry: &Registry, system: NixSystem) -> Result<BuildContent, Error> {
         let unusable = |cause: Box<dyn std::error::Error + Send + Sync>| {
             Error::undecided("the build left no usable image")
                 .because(cause)

@@ -89,7 +89,7 @@ pub(super) async fn hash_output(command: &mut Command) -> Result<Digest, Error> 
         Ok(())
     })
     .await?;
-    Ok(Digest::finish(hash))
+    Ok(Digest::from_hasher(hash))
 }
 
 /// Runs a step of a build, and appends its output to `log`.

@@ -7,7 +7,7 @@ use futures_util::future::{try_join, try_join_all};
 use crate::attestation::predicate::DISSENT_V1;
 use crate::http::retry::RetryPolicy;
 use crate::limits::{MAX_ATTESTATION_BYTES, MAX_ATTESTATIONS};
-use crate::oci::attachment::{PREDICATE_TYPE, describe_referrer, may_have_predicate_type};
+use crate::oci::attachment::{PREDICATE_TYPE_ANNOTATION, may_have_predicate_type, to_referrer_descriptor};
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Slot, Tag, media_type};
 use crate::reason::Reason;
 
@@ -98,9 +98,9 @@ impl Registry {
         if bundle.len() as u64 > MAX_BUNDLE {
             return Err(Error::TooLarge { what: "the bundle".to_owned(), limit: MAX_BUNDLE });
         }
-        let mut layer = Descriptor::of(media_type::BUNDLE, bundle);
+        let mut layer = Descriptor::from_content(media_type::BUNDLE, bundle);
         layer.data = Some(bundle.to_vec());
-        let manifest = Manifest::artifact(media_type::BUNDLE, layer, subject, annotations)
+        let manifest = Manifest::new_referrer(media_type::BUNDLE, layer, subject, annotations)
             .map_err(|error| Error::Setup(error.to_string()))?;
         self.announce(repository, Access::Push)?;
         try_join(self.upload_blob(repository, bundle.to_vec()), self.push_blob(repository, b"{}".to_vec()))
@@ -325,7 +325,7 @@ impl Registry {
                     }
                     other => other?,
                 };
-                if entry.annotations.get(PREDICATE_TYPE).is_some_and(|kind| kind == DISSENT_V1) {
+                if entry.annotations.get(PREDICATE_TYPE_ANNOTATION).is_some_and(|kind| kind == DISSENT_V1) {
                     "a dissent".clone_into(&mut about);
                 }
                 let hinted = entry.artifact_type.as_deref() == Some(media_type::BUNDLE);
@@ -349,7 +349,7 @@ impl Registry {
             Err(error) => return skip(error.to_string()),
         };
         let is_referrer = manifest.subject.as_ref().is_some_and(|stated| stated.digest == subject);
-        let other = || Ok(ReadManifest::Other(is_referrer.then(|| describe_referrer(&manifest))));
+        let other = || Ok(ReadManifest::Other(is_referrer.then(|| to_referrer_descriptor(&manifest))));
         if manifest.artifact_type.as_deref() != Some(media_type::BUNDLE) {
             return if hinted {
                 skip("its artifact type is not the type of a bundle".to_owned())

@@ -15,7 +15,7 @@ use super::manifest::{ACCEPT, Fetched, named_digest};
 use super::tag_writer::is_of_evidence;
 use super::transport::{Call, Follow};
 use crate::limits::MAX_HELD_BYTES;
-use crate::oci::{Digest, Reference, Repository, Target};
+use crate::oci::{Digest, Reference, Repository, TagOrDigest};
 use crate::sync::lock;
 
 /// Manifests and blobs whose digests were verified.
@@ -54,7 +54,7 @@ impl Registry {
     ) -> Result<Option<Fetched>, Error> {
         let known = self.downloads.as_ref().and_then(|kept| lock(kept).manifests.get(reference).cloned());
         let Some(known) = known.filter(|known| known.bytes.len() as u64 <= limit) else { return Ok(None) };
-        let Target::Tag(tag) = &reference.target else { return Ok(Some(known)) };
+        let TagOrDigest::Tag(tag) = &reference.target else { return Ok(Some(known)) };
         let host = self.host(&reference.repository)?;
         let call =
             host.call(Method::HEAD, reference.repository.path(), &format!("manifests/{tag}"), Access::Pull)?;
@@ -67,7 +67,7 @@ impl Registry {
     }
 
     pub(super) fn keep_manifest(&self, reference: &Reference, fetched: &Fetched) {
-        let is_release_tag = matches!(&reference.target, Target::Tag(tag) if !is_of_evidence(tag));
+        let is_release_tag = matches!(&reference.target, TagOrDigest::Tag(tag) if !is_of_evidence(tag));
         let Some(mut kept) = self.downloads.as_deref().filter(|_| !is_release_tag).map(lock) else { return };
         if kept.reserve(&fetched.bytes) {
             kept.manifests.insert(reference.clone(), fetched.clone());

@@ -10,7 +10,7 @@ use crate::http::retry::{self, Retry};
 use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem};
 use crate::http::{SETUP_HINT, SetupError};
 use crate::oci::Digest;
-use crate::oci::reference::is_loopback;
+use crate::oci::reference::is_loopback_host;
 use crate::reason::RegistryCode;
 use crate::text::is_hidden;
 
@@ -282,7 +282,7 @@ impl Error {
                 format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", asked.host)
             }
             Self::Denied { asked, .. } => format!("docker login {}", asked.host),
-            Self::Unreachable { asked, tls: Some(TlsProblem::Absent), .. } if is_loopback(&asked.host) => {
+            Self::Unreachable { asked, tls: Some(TlsProblem::Absent), .. } if is_loopback_host(&asked.host) => {
                 format!("the server does not support TLS; leave out --tls {0}, or use --plain-http {0}", asked.host)
             }
             Self::Unreachable { asked, tls: Some(TlsProblem::Absent), .. } => {

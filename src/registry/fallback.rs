@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use crate::http::retry::RetryPolicy;
 use crate::limits::{MAX_MANIFEST, MAX_REFERRERS};
-use crate::oci::attachment::describe_referrer;
-use crate::oci::json::{Shape, parse};
+use crate::oci::attachment::to_referrer_descriptor;
+use crate::oci::json::{JsonShape, parse_strict};
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag, media_type};
 
 use super::Registry;
@@ -20,7 +20,7 @@ use super::referrers::entries;
 
 /// The referrers tag of a subject, `sha256-<hex>`.
 pub(super) fn tag(subject: Digest) -> Option<Tag> {
-    format!("sha256-{}", subject.hex()).parse().ok()
+    format!("sha256-{}", subject.to_hex()).parse().ok()
 }
 
 impl Registry {
@@ -51,7 +51,9 @@ impl Registry {
                 Err(Error::TooMany { what, limit: MAX_REFERRERS })
             }
             Ok(entries) => Ok(entries),
-            Err(_) if parse(&found.bytes, &Shape::Any).is_ok_and(|read| read.is_object()) => Ok(Vec::new()),
+            Err(_) if parse_strict(&found.bytes, &JsonShape::Any).is_ok_and(|read| read.is_object()) => {
+                Ok(Vec::new())
+            }
             // The response may come from a proxy or a login page.
             Err(_) => found.into_manifest().map(|_| Vec::new()),
         }
@@ -103,7 +105,7 @@ fn add_missing_entries(
     let mut index = match current {
         None => json!({"schemaVersion": 2, "mediaType": media_type::INDEX, "manifests": []}),
         Some(raw) if raw.media_type == media_type::INDEX => {
-            parse(&raw.bytes, &Shape::Any).map_err(|error| error.to_string())?
+            parse_strict(&raw.bytes, &JsonShape::Any).map_err(|error| error.to_string())?
         }
         Some(raw) => return Err(format!("it is a {}, not an index", raw.media_type)),
     };
@@ -115,7 +117,7 @@ fn add_missing_entries(
         .and_then(Value::as_array_mut)
         .ok_or_else(|| "it contains no `manifests`".to_owned())?;
     let known = entries.len();
-    for new in manifests.iter().map(|manifest| describe_referrer(manifest)) {
+    for new in manifests.iter().map(|manifest| to_referrer_descriptor(manifest)) {
         if entries.iter().all(|entry| entry.get("digest") != Some(&json!(new.digest))) {
             entries.push(json!({
                 "mediaType": new.media_type,
@@ -147,11 +149,11 @@ mod tests {
 
     #[test]
     fn existing_entries_are_kept() {
-        let subject = Descriptor::of(media_type::MANIFEST, b"subject");
+        let subject = Descriptor::from_content(media_type::MANIFEST, b"subject");
         let annotations = BTreeMap::from([("k".to_owned(), "v".to_owned())]);
-        let ours = Manifest::artifact(
+        let ours = Manifest::new_referrer(
             media_type::BUNDLE,
-            Descriptor::of(media_type::BUNDLE, b"{}"),
+            Descriptor::from_content(media_type::BUNDLE, b"{}"),
             &subject,
             annotations,
         )

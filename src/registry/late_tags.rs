@@ -26,7 +26,8 @@ pub(super) struct LateTagRecord(Option<PathBuf>);
 impl LateTagRecord {
     pub(super) fn of(tag: &Reference) -> Self {
         Self(
-            files::state("late-tags").map(|folder| folder.join(Digest::of(tag.to_string().as_bytes()).hex())),
+            files::state("late-tags")
+                .map(|folder| folder.join(Digest::of(tag.to_string().as_bytes()).to_hex())),
         )
     }
 

@@ -9,7 +9,7 @@ use reqwest::{Method, StatusCode};
 use crate::http::retry::Retry;
 use crate::interrupt::Interrupt;
 use crate::limits::MAX_MANIFEST;
-use crate::oci::{Digest, Reference, Repository, Tag, Target, media_type};
+use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_type};
 
 use super::Registry;
 use super::error::{Asked, Error, Reply};
@@ -57,7 +57,7 @@ impl Fetched {
             )));
         }
         let media_type =
-            media_type::of_document(&self.bytes).map_err(|unclear| malformed(unclear.to_string()))?;
+            media_type::detect_media_type(&self.bytes).map_err(|unclear| malformed(unclear.to_string()))?;
         if media_type != content_type {
             return Err(malformed(format!(
                 "Content-Type is `{content_type}`, the document is `{}`",
@@ -166,8 +166,8 @@ impl Registry {
         }
         let found = Digest::of(&answer.body);
         let wanted = match reference.target {
-            Target::Digest(digest) => Some(digest),
-            Target::Tag(_) => None,
+            TagOrDigest::Digest(digest) => Some(digest),
+            TagOrDigest::Tag(_) => None,
         };
         let named = named_digest(&answer, &asked)?;
         if let Some(expected) = [wanted, named].into_iter().flatten().find(|expected| *expected != found) {

@@ -6,7 +6,7 @@
 
 use url::{Host, Url};
 
-use crate::oci::reference::is_loopback;
+use crate::oci::reference::is_loopback_host;
 
 /// Pairs of a registry and its token service on another site. A `*` stands for one label.
 const TOKEN_SERVICES: &[(&str, &str)] = &[
@@ -98,7 +98,7 @@ pub(super) fn check(
             "it does not use https, but the registry does; correct the URL in the configuration of the registry",
         );
     }
-    if same_host && (same_port || is_loopback(host)) {
+    if same_host && (same_port || is_loopback_host(host)) {
         return Ok(());
     }
     let written = match realm.port() {

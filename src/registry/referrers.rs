@@ -4,7 +4,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::Value;
 
 use crate::limits::{MAX_MANIFEST, MAX_REFERRERS};
-use crate::oci::json::{Shape, parse};
+use crate::oci::json::{JsonShape, parse_strict};
 use crate::oci::{Descriptor, Digest, Repository, media_type};
 
 use super::Registry;
@@ -84,7 +84,7 @@ fn is_unsupported(answer: &Answer) -> bool {
 /// # Errors
 /// The reason as text, when the document is not an index.
 pub(super) fn entries(list: &[u8]) -> Result<Vec<Descriptor>, String> {
-    let list = parse(list, &Shape::Any).map_err(|error| error.to_string())?;
+    let list = parse_strict(list, &JsonShape::Any).map_err(|error| error.to_string())?;
     let list = list.as_object().ok_or("it is not a list of manifests")?;
     match list.get("manifests") {
         Some(Value::Array(entries)) => Ok(entries.iter().filter_map(entry).collect()),

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
-use crate::oci::hashing::Hashing;
+use crate::oci::hashing::HashingWriter;
 use crate::oci::{Descriptor, Digest};
 
 /// The most pieces of a blob that wait to be sent. A piece is what one read from the connection returned.
@@ -20,7 +20,7 @@ type Received = (Digest, u64);
 pub(super) struct RelayedBlob {
     pieces: mpsc::Receiver<Bytes>,
     held: Bytes,
-    hash: Hashing,
+    hash: HashingWriter,
     named: Received,
     ended: bool,
     /// Digest and length of the received bytes, if they are not those of the blob.
@@ -30,7 +30,7 @@ pub(super) struct RelayedBlob {
 impl RelayedBlob {
     pub(super) fn new(named: &Descriptor, other: Arc<OnceLock<Received>>) -> (mpsc::Sender<Bytes>, Self) {
         let (sender, pieces) = mpsc::channel(MAX_QUEUED_PIECES);
-        let (held, hash) = (Bytes::new(), Hashing::default());
+        let (held, hash) = (Bytes::new(), HashingWriter::default());
         let named = (named.digest, named.size);
         (sender, Self { pieces, held, hash, named, ended: false, other })
     }

@@ -103,7 +103,7 @@ impl Registry {
 
 /// `sha256-<hex>.q-<what>`.
 fn artifact_tag(image: Digest, what: &str) -> Result<Tag, Error> {
-    format!("sha256-{}.q-{what}", image.hex())
+    format!("sha256-{}.q-{what}", image.to_hex())
         .parse()
         .map_err(|error: ReferenceError| Error::Setup(error.to_string()))
 }

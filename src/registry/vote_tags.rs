@@ -109,7 +109,7 @@ impl SlotTags<'_> {
     }
 
     fn tag(self, number: usize) -> Result<Tag, Error> {
-        format!("sha256-{}.q-{}.{number}", self.subject.hex(), self.slot)
+        format!("sha256-{}.q-{}.{number}", self.subject.to_hex(), self.slot)
             .parse()
             .map_err(|error: ReferenceError| Error::Setup(error.to_string()))
     }

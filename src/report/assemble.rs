@@ -10,8 +10,10 @@ use super::json::{DescriptorJson, ImageJson, RefusedJson, document, json_types, 
 use super::markdown;
 use super::render::{Render, StepOutputs};
 use super::style::{Style, short, shortened, wrap};
-use crate::oci::release::Refusal;
-use crate::oci::{Descriptor, Digest, ImageIndex, Place, Platform, Reference, Store, Tag, Target};
+use crate::oci::release::AssemblyRefusal;
+use crate::oci::{
+    Descriptor, Digest, ImageIndex, ImageLocation, ImageStore, Platform, Reference, Tag, TagOrDigest,
+};
 use crate::text::in_line;
 
 /// The media type of the JSON document.
@@ -23,20 +25,20 @@ pub enum Report {
     /// The index was written, or with `--dry-run` would be.
     Assembled(Assembled),
     /// The images do not fit together.
-    Refused(Refusal),
+    Refused(AssemblyRefusal),
 }
 
 /// An assembled index.
 #[derive(Debug)]
 pub struct Assembled {
     /// The repository or layout that has the index.
-    pub store: Store,
+    pub store: ImageStore,
     /// The tags that name the index.
     pub tags: Vec<Tag>,
     /// The index.
     pub index: ImageIndex,
     /// The source of each image, in the order of the index.
-    pub sources: Vec<Place>,
+    pub sources: Vec<ImageLocation>,
     /// The entries of source indexes that the index does not list, such as attestations of BuildKit.
     pub left_out: Vec<Digest>,
     /// Whether this was a dry run.
@@ -52,7 +54,7 @@ pub struct Assembled {
 }
 
 impl Assembled {
-    fn children(&self) -> impl Iterator<Item = (String, &Descriptor, &Place)> {
+    fn children(&self) -> impl Iterator<Item = (String, &Descriptor, &ImageLocation)> {
         self.index.manifests.iter().zip(&self.sources).map(|(child, source)| {
             (child.platform.as_ref().map(Platform::to_string).unwrap_or_default(), child, source)
         })
@@ -85,9 +87,13 @@ pub fn text(report: &Report) -> String {
     for (platform, child, source) in done.children() {
         let is_here = source.store() == done.store;
         let place = match source {
-            Place::Registry(Reference { target: Target::Tag(tag), .. }) if is_here => format!("  tag {tag}"),
+            ImageLocation::Registry(Reference { target: TagOrDigest::Tag(tag), .. }) if is_here => {
+                format!("  tag {tag}")
+            }
             // The line has the digest already.
-            Place::Registry(Reference { target: Target::Digest(_), .. }) if is_here => String::new(),
+            ImageLocation::Registry(Reference { target: TagOrDigest::Digest(_), .. }) if is_here => {
+                String::new()
+            }
             source => format!("  from {source}"),
         };
         wrap(&mut text, "  ", 4, &format!("{platform}  {}{}", short(child.digest), shortened(&place)));

@@ -3,7 +3,9 @@
 use super::json::{json_types, optional};
 use super::markdown;
 use super::style::{count, short, shortened, wrap};
-use crate::oci::attachment::{Attachment, Obstacle, PREDICATE_TYPE, describe_referrer};
+use crate::oci::attachment::{
+    Attachment, AttachmentError, PREDICATE_TYPE_ANNOTATION, to_referrer_descriptor,
+};
 use crate::oci::{Descriptor, Digest, Tag};
 use crate::text::{self, in_line};
 
@@ -40,7 +42,7 @@ pub(crate) enum AttachmentAction {
     Present,
     /// A dry run found the attachment.
     Planned,
-    Skipped(Obstacle),
+    Skipped(AttachmentError),
 }
 
 impl AttachmentName {
@@ -64,7 +66,7 @@ impl AttachmentName {
             index_entry: None,
             tag: None,
             artifact_type: entry.artifact_type.clone(),
-            predicate_types: entry.annotations.get(PREDICATE_TYPE).into_iter().cloned().collect(),
+            predicate_types: entry.annotations.get(PREDICATE_TYPE_ANNOTATION).into_iter().cloned().collect(),
         }
     }
 
@@ -83,14 +85,14 @@ impl AttachmentName {
         format!("{}{digest}{subject}", text::shortened(in_line(&kind)))
     }
 
-    pub(crate) fn skip(self, obstacle: Obstacle) -> AttachmentResult {
+    pub(crate) fn skip(self, obstacle: AttachmentError) -> AttachmentResult {
         AttachmentResult { name: self, action: AttachmentAction::Skipped(obstacle) }
     }
 }
 
 impl AttachmentResult {
     pub(crate) fn new(attachment: &Attachment, action: AttachmentAction) -> Self {
-        let entry = describe_referrer(attachment.manifest());
+        let entry = to_referrer_descriptor(attachment.manifest());
         let name = AttachmentName {
             subject: Some(attachment.subject()),
             digest: Some(entry.digest),
@@ -180,7 +182,7 @@ pub(crate) fn describe_skipped(results: &[AttachmentResult]) -> Option<String> {
         AttachmentAction::Skipped(obstacle) => Some(obstacle),
         _ => None,
     });
-    let has_failed = obstacles.map(|obstacle| matches!(obstacle, Obstacle::Failed(_))).max()?;
+    let has_failed = obstacles.map(|obstacle| matches!(obstacle, AttachmentError::RequestFailed(_))).max()?;
     let next_step = if has_failed {
         "run the same command again to copy them"
     } else {
@@ -223,7 +225,7 @@ impl From<&AttachmentResult> for AttachmentJson {
             artifact_type: name.artifact_type.clone(),
             predicate_types: name.predicate_types.clone(),
             action,
-            reason: obstacle.map(Obstacle::code),
+            reason: obstacle.map(AttachmentError::code),
             detail: optional(obstacle),
         }
     }

@@ -10,7 +10,7 @@ use super::render::Render;
 use super::style::{COLUMNS, Style, commit, count, short, shortened, wrap_to_width};
 
 use crate::attestation::{Statement, StatementClaim};
-use crate::oci::attachment::{PREDICATE_TYPE, find_attested_image};
+use crate::oci::attachment::{PREDICATE_TYPE_ANNOTATION, find_attested_image};
 use crate::oci::{Descriptor, Digest, Repository};
 use crate::reason::Reason;
 use crate::text::in_line;
@@ -154,7 +154,7 @@ fn describe_attachment(other: &Descriptor) -> String {
         return format!("cosign's tag .{ending}");
     }
     let kind = other.artifact_type.as_deref().unwrap_or(&other.media_type);
-    match other.annotations.get(PREDICATE_TYPE) {
+    match other.annotations.get(PREDICATE_TYPE_ANNOTATION) {
         Some(predicate_type) => format!("{kind} ({predicate_type})"),
         None => kind.to_owned(),
     }
@@ -234,7 +234,7 @@ fn tree_json(node: &Node) -> TreeJson<'_> {
     let referrers = node.others.iter().map(|other| ReferrerJson {
         descriptor: other.into(),
         artifact_type: other.artifact_type.as_deref(),
-        predicate_type: other.annotations.get(PREDICATE_TYPE),
+        predicate_type: other.annotations.get(PREDICATE_TYPE_ANNOTATION),
         tag: other.annotations.get(TAG_ANNOTATION),
     });
     TreeJson {

@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::error::Error;
-use crate::oci::release::Refusal;
+use crate::oci::release::AssemblyRefusal;
 use crate::oci::{Descriptor, Digest};
 use crate::policy::WeakSpot;
 
@@ -150,8 +150,8 @@ impl From<&Error> for ErrorJson {
     }
 }
 
-impl From<&Refusal> for RefusedJson {
-    fn from(Refusal { fault, detail, .. }: &Refusal) -> Self {
+impl From<&AssemblyRefusal> for RefusedJson {
+    fn from(AssemblyRefusal { fault, detail, .. }: &AssemblyRefusal) -> Self {
         Self { outcome: "refused", reason: fault.code(), detail: detail.clone(), hint: fault.hint() }
     }
 }

@@ -9,8 +9,8 @@ use super::markdown;
 use super::render::{Render, StepOutputs};
 use super::style::{Style, shortened, wrap};
 use crate::error::Error;
-use crate::oci::release::Refusal;
-use crate::oci::{Config, Descriptor, Manifest, Repository, System, Tag};
+use crate::oci::release::AssemblyRefusal;
+use crate::oci::{Descriptor, ImageConfig, Manifest, NixSystem, Repository, Tag};
 use crate::text::in_line;
 
 /// The media type of the JSON document.
@@ -19,7 +19,7 @@ pub const MEDIA_TYPE: &str = "application/vnd.quorate.push.v1+json";
 /// The result of `push`.
 pub enum Report {
     /// The image cannot have the requested tags. Nothing was pushed.
-    Refused(Refusal),
+    Refused(AssemblyRefusal),
     /// The result for each target.
     Pushed(Box<Pushed>),
 }
@@ -29,9 +29,9 @@ pub struct Pushed {
     /// The manifest.
     pub manifest: Manifest,
     /// The configuration.
-    pub config: Config,
+    pub config: ImageConfig,
     /// The Nix system of the image, if it is known.
-    pub system: Option<System>,
+    pub system: Option<NixSystem>,
     /// The repositories.
     pub targets: Vec<Target>,
     /// Whether this was a dry run.

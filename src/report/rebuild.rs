@@ -16,7 +16,7 @@ use super::style::{Style, count, shortened, wrap};
 use crate::attestation::CommitHash;
 use crate::diagnosis::CauseGroup;
 use crate::error::{Error, Kind};
-use crate::oci::{Repository, System};
+use crate::oci::{NixSystem, Repository};
 use crate::policy::rejected_votes::RejectedVote;
 use crate::reason::RebuildCode;
 use crate::text::in_line;
@@ -131,7 +131,7 @@ impl Row {
     pub(crate) fn new(
         repository: &Repository,
         git_ref: Option<(&str, &CommitHash)>,
-        system: Option<System>,
+        system: Option<NixSystem>,
     ) -> Self {
         Self {
             repository: repository.to_string(),

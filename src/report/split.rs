@@ -6,7 +6,7 @@ use super::causes::{CauseJson, describe_causes, list_causes};
 use super::json::json_types;
 pub use crate::compat::report::split::*;
 use crate::diagnosis::CauseGroup;
-use crate::oci::difference::{Cause, Difference};
+use crate::oci::difference::{BuildDifference, Cause};
 use crate::oci::{Digest, Platform};
 use crate::text::in_line;
 
@@ -24,7 +24,7 @@ pub struct Split {
     /// The configuration of the builders' image.
     pub theirs: Digest,
     /// The differences, as far as both images could be read.
-    pub differences: Vec<Difference>,
+    pub differences: Vec<BuildDifference>,
     /// All differences, by cause. It is empty if the images have the same files and configuration.
     #[doc(hidden)]
     pub causes: Vec<CauseGroup>,
@@ -61,7 +61,7 @@ pub(super) fn describe_differences(split: &Split, [one, other]: [&str; 2]) -> St
         return describe_causes(&split.causes, 2, [one, other]);
     }
     let mut text = String::new();
-    for Difference { at, ours, theirs, cause } in &split.differences {
+    for BuildDifference { at, ours, theirs, cause } in &split.differences {
         let at = if at.is_empty() { cause.code() } else { at };
         let [at, ours, theirs] = [at, ours, theirs].map(|text| shortened(&in_line(text)));
         let _ = writeln!(text, "    {at}\n      {one} {ours}\n      {other} {theirs}");
@@ -85,7 +85,7 @@ json_types! {
 
 pub(crate) fn split_json(split: &Split) -> SplitJson<'_> {
     let differences = split.differences.iter();
-    let differences = differences.map(|Difference { cause, at, ours, theirs }| DifferenceJson {
+    let differences = differences.map(|BuildDifference { cause, at, ours, theirs }| DifferenceJson {
         cause: cause.code(),
         at,
         ours,

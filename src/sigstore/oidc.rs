@@ -17,7 +17,7 @@ use crate::clock;
 use crate::credentials::{Secret, program};
 use crate::error::Error;
 use crate::http::service::{Service, Trouble};
-use crate::oci::reference::is_loopback;
+use crate::oci::reference::is_loopback_host;
 
 /// The default audience of tokens. It is never read from a server, which could then obtain tokens for other
 /// services.
@@ -246,7 +246,7 @@ async fn actions(
     let from = "`ACTIONS_ID_TOKEN_REQUEST_URL`";
     let mut url: Url =
         url.parse().map_err(|error| Error::request(format!("{from} is not a URL")).because(error))?;
-    if url.scheme() != "https" && !url.host_str().is_some_and(is_loopback) {
+    if url.scheme() != "https" && !url.host_str().is_some_and(is_loopback_host) {
         return Err(Error::request(format!("{from} is not https, but the request contains a secret")));
     }
     url.query_pairs_mut().append_pair("audience", audience);

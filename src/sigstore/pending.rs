@@ -13,7 +13,7 @@ pub(crate) struct Pending(Option<PathBuf>);
 impl Pending {
     /// The file for the statement with this digest.
     pub(crate) fn new(statement: &Digest) -> Self {
-        Self(files::state("unattached").map(|folder| folder.join(format!("{}.json", statement.hex()))))
+        Self(files::state("unattached").map(|folder| folder.join(format!("{}.json", statement.to_hex()))))
     }
 
     /// The bundle that an earlier run stored. It is not verified.

@@ -66,7 +66,7 @@ impl TrustSource {
             Self::Tuf { url, root } => (url.clone(), root.as_slice()),
             Self::File(_) | Self::Json(_) => return None,
         };
-        let key = Digest::of(&[url.as_str().as_bytes(), first].concat()).hex();
+        let key = Digest::of(&[url.as_str().as_bytes(), first].concat()).to_hex();
         Some(format!("{}-{}", url.host_str().unwrap_or_default(), key.get(..16).unwrap_or_default()))
     }
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use quorate::attestation::Statement;
-use quorate::oci::handover::Plan;
+use quorate::oci::handover::AssemblyPlan;
 use quorate::policy::{Glob, Policy};
 use quorate_bed::image::{self, Image};
 use quorate_bed::issuer::github_job;
@@ -324,7 +324,8 @@ fn every_policy_loads() {
 #[test]
 fn the_example_of_a_plan_is_valid() {
     let (repository, tag) = ("ghcr.io/acme/app".parse().unwrap(), CANDIDATE.parse().unwrap());
-    let plan = Plan::parse(blocks(&read("docs/images.md"), "json")[0].as_bytes(), &repository, Some(&tag));
+    let plan =
+        AssemblyPlan::parse(blocks(&read("docs/images.md"), "json")[0].as_bytes(), &repository, Some(&tag));
     assert_eq!(plan.unwrap().sources.len(), 2);
 }
 

@@ -709,7 +709,7 @@ fn replaced_bytes(bytes: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
 fn signed_statements_must_follow_the_specification() {
     let world = World::new();
     let good = String::from_utf8(payload(b"one")).unwrap();
-    let subject = Digest::of(b"one").hex();
+    let subject = Digest::of(b"one").to_hex();
     let digest = format!("\"sha256\":\"{subject}\"");
     let resource = format!("{{\"digest\":{{{digest}}},\"name\":\"{NAME}\"}}");
     let written = if good.contains(&resource) {
@@ -786,7 +786,7 @@ fn signed_statements_must_follow_the_specification() {
     disputed.claim = StatementClaim::Dissent { disputes: disputed.subject };
     let mut mistaken = disputed.clone();
     disputed.subject = disputed.build.content.config_digest;
-    let other = Digest::of(b"other").hex();
+    let other = Digest::of(b"other").to_hex();
     mistaken.subject = Digest::from_hex(&other).unwrap();
     for (what, statement, expected) in [
         ("a dissent", &disputed, Ok(())),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use quorate::oci::System;
+use quorate::oci::NixSystem;
 use quorate::project::{
     Derived, Forge, NewBuild, OldJobs, PushingLine, ReleaseTags, find_flake_images, image_package,
 };
@@ -42,7 +42,7 @@ impl Checkout {
     /// The suffixes of the systems, and `?` if they have a doubt.
     fn describe_platforms(&self) -> String {
         let Derived { value, doubt, .. } = self.0.select_release_jobs(None).derive_systems(&[]);
-        let suffixes: Vec<&str> = value.iter().map(System::suffix).collect();
+        let suffixes: Vec<&str> = value.iter().map(NixSystem::tag_suffix).collect();
         suffixes.join(",") + if doubt.is_some() { "?" } else { "" }
     }
 

@@ -272,7 +272,7 @@ fn a_flood_of_evidence() {
     let release = env.release("candidate", "hello");
     let subject = &release.images[0];
     let repository: quorate::oci::Repository = env.repository().parse().unwrap();
-    let descriptor = quorate::oci::Descriptor::of(image::MANIFEST, &subject.manifest);
+    let descriptor = quorate::oci::Descriptor::from_content(image::MANIFEST, &subject.manifest);
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
         for n in 0..30 {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use quorate::oci::media_type;
-use quorate::oci::pack::{Part, Parts};
+use quorate::oci::pack::{ImagePart, ImageParts};
 use quorate_bed::image::Image;
 use quorate_bed::{Fault, RegistryOptions, client};
 use quorate_support::{AMD64, ARM64, Release, TestEnv};
@@ -120,10 +120,10 @@ fn random_votes_have_the_same_verdict_in_an_offline_bundle() {
     }
 
     let index = client::manifest(&env.host(), "acme/app", &release.digest).unwrap();
-    let mut whole = Parts::of(media_type::INDEX, index.body);
+    let mut whole = ImageParts::from_root(media_type::INDEX, index.body);
     for Image { manifest, config, .. } in &release.images {
         for (media_type, bytes) in [(media_type::MANIFEST, manifest), (media_type::CONFIG, config)] {
-            whole.add_child(Part { media_type: media_type.to_owned(), bytes: bytes.clone() });
+            whole.add_child(ImagePart { media_type: media_type.to_owned(), bytes: bytes.clone() });
         }
     }
     // Pseudo-random numbers, which are equal in each run (splitmix64).
@@ -145,7 +145,7 @@ fn random_votes_have_the_same_verdict_in_an_offline_bundle() {
         for n in &chosen {
             parts.add_bundle(signed[*n].clone());
         }
-        env.write("case.json", parts.pack().unwrap().bytes());
+        env.write("case.json", parts.to_offline_bundle().unwrap().bytes());
         let files: Vec<String> = chosen.iter().map(|n| format!("{n}.json")).collect();
         let mut online = vec!["verify", &image, "-o", "json", "--quorum", &quorum];
         online.extend(files.iter().flat_map(|file| ["--bundle", file]));

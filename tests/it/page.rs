@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, Timestamp};
 use quorate::oci::Digest;
-use quorate::oci::pack::Parts;
+use quorate::oci::pack::ImageParts;
 use quorate_bed::Tuf;
 use quorate_support::{AMD64, ARM64, COMMIT, Release, Run, SOURCE, TestEnv};
 use serde_json::{Value, json};
@@ -37,7 +37,8 @@ fn recorded(env: &TestEnv, image: &str, pack: &str, policy: &str) -> Option<Valu
     let bundle = fs::read(env.path(pack)).ok()?;
     // A page has no other image than that of its bundle.
     let (repository, digest) = image.split_once('@')?;
-    let digest = Parts::unpack(bundle.clone()).map_or(digest.to_owned(), |parts| parts.digest().to_string());
+    let digest = ImageParts::from_offline_bundle(bundle.clone())
+        .map_or(digest.to_owned(), |parts| parts.digest().to_string());
     let mut files = BTreeMap::new();
     let _ = quorate::edge::files::policy_and(&env.path(policy), |name, bytes| {
         files.insert(name.to_owned(), STANDARD.encode(bytes));
@@ -52,12 +53,12 @@ fn recorded(env: &TestEnv, image: &str, pack: &str, policy: &str) -> Option<Valu
     let image = format!("{repository}@{digest}");
     let result = env.quorate(&["verify", &image, "--pack", pack, "--policy", policy, "-ojson"]).json();
     let case = json!({ "data": data, "result": result, "now": Timestamp::now().as_millisecond() });
-    keep(&format!("{}.verdict", Digest::of(data.to_string().as_bytes()).hex()), case.to_string());
+    keep(&format!("{}.verdict", Digest::of(data.to_string().as_bytes()).to_hex()), case.to_string());
     Some(case)
 }
 
-pub(crate) fn parts(env: &TestEnv, pack: &str) -> Parts {
-    Parts::unpack(fs::read(env.path(pack)).unwrap()).unwrap()
+pub(crate) fn parts(env: &TestEnv, pack: &str) -> ImageParts {
+    ImageParts::from_offline_bundle(fs::read(env.path(pack)).unwrap()).unwrap()
 }
 
 /// Version 1.4.2 with the votes of two builders, and an empty page.
@@ -126,7 +127,7 @@ fn a_page_approves_only_the_unchanged_release() {
     shows(&approved, &["{{.RepoDigests}}"]);
 
     let bundle = data["bundle"].as_str().unwrap();
-    let whole = Parts::unpack(STANDARD.decode(bundle).unwrap()).unwrap();
+    let whole = ImageParts::from_offline_bundle(STANDARD.decode(bundle).unwrap()).unwrap();
     let mut removed = whole.clone();
     let mut vote: Value = serde_json::from_slice(&removed.bundles.pop_first().unwrap().1).unwrap();
     let other: Value = serde_json::from_slice(removed.bundles.values().next().unwrap()).unwrap();
@@ -145,7 +146,7 @@ fn a_page_approves_only_the_unchanged_release() {
     for (name, parts, verdict) in
         [("removed", removed, "short"), ("damaged", damaged, "short"), ("dissent", dissent, "dissent")]
     {
-        let changed = parts.pack().unwrap();
+        let changed = parts.to_offline_bundle().unwrap();
         env.write("changed.json", changed.bytes());
         let image = format!("{}@{}", env.repository(), release.digest);
         let case = recorded(&env, &image, "changed.json", "quorate.toml").unwrap();

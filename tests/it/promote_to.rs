@@ -334,7 +334,7 @@ pub(crate) fn attach_statement(
     let digest: Digest = image.manifest_digest.parse().unwrap();
     let payload = serde_json::json!({
         "_type": "https://in-toto.io/Statement/v1",
-        "subject": [{ "name": env.repository(), "digest": { "sha256": digest.hex() } }],
+        "subject": [{ "name": env.repository(), "digest": { "sha256": digest.to_hex() } }],
         "predicateType": predicate_type,
         "predicate": predicate,
     });

@@ -795,7 +795,7 @@ async fn a_second_bundle_takes_the_next_tag() {
         let Place::Tag(tag) = attached.place else {
             panic!("there is no referrers API");
         };
-        assert_eq!(tag.as_str(), format!("sha256-{}.q-a.{k}", subject.digest.hex()));
+        assert_eq!(tag.as_str(), format!("sha256-{}.q-a.{k}", subject.digest.to_hex()));
         assert!(attached.notes.is_empty(), "{:?}", attached.notes);
     }
     let found = collected(&anonymous(), &bed, &subject, &["a"]).await;
@@ -835,7 +835,7 @@ async fn without_the_referrers_api_every_tag_must_be_readable() {
     let bed = open(false);
     let subject = subject_in(&bed);
     attach(&anonymous(), &bed, &subject, "a").await;
-    let shared = format!("sha256-{}", subject.digest.hex());
+    let shared = format!("sha256-{}", subject.digest.to_hex());
     bed.clear_log();
     // The path of the shared tag is a prefix of the other paths.
     let parts = [".q-a.0", ".q-b.1", ""].map(|end| format!("{shared}{end}"));
@@ -885,9 +885,9 @@ fn entry(manifest: &Manifest) -> serde_json::Value {
 
 fn carrier(subject: &Descriptor, name: &str) -> Manifest {
     let content = bundle(name);
-    let mut layer = Descriptor::of(media_type::BUNDLE, &content);
+    let mut layer = Descriptor::from_content(media_type::BUNDLE, &content);
     layer.data = Some(content);
-    Manifest::artifact(media_type::BUNDLE, layer, subject, BTreeMap::new()).unwrap()
+    Manifest::new_referrer(media_type::BUNDLE, layer, subject, BTreeMap::new()).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -897,8 +897,8 @@ async fn the_shared_tag_is_only_a_hint() {
     let registry = anonymous();
     let repository = repository(&bed);
     registry.push_blob(&repository, b"{}".to_vec()).await.unwrap();
-    let shared = format!("sha256-{}", subject.digest.hex());
-    let other = Descriptor::of(media_type::MANIFEST, b"other");
+    let shared = format!("sha256-{}", subject.digest.to_hex());
+    let other = Descriptor::from_content(media_type::MANIFEST, b"other");
     let (good, astray) = (carrier(&subject, "good"), carrier(&other, "astray"));
     for (manifest, name) in [(&good, "good"), (&astray, "astray")] {
         registry.push_blob(&repository, bundle(name)).await.unwrap();
@@ -946,9 +946,9 @@ async fn junk_next_to_votes_is_reported_and_harmless() {
     attach(&registry, &bed, &subject, "good").await;
     // A bundle over the limit, which is not inlined.
     let big = vec![b' '; 1024 * 1024 + 1];
-    let layer = Descriptor::of(media_type::BUNDLE, &big);
+    let layer = Descriptor::from_content(media_type::BUNDLE, &big);
     registry.push_blob(&repository, big).await.unwrap();
-    let big = Manifest::artifact(media_type::BUNDLE, layer, &subject, BTreeMap::new()).unwrap();
+    let big = Manifest::new_referrer(media_type::BUNDLE, layer, &subject, BTreeMap::new()).unwrap();
     // A manifest with two layers, and a valid bundle that is not inlined.
     let text = String::from_utf8(carrier(&subject, "twice").bytes().to_vec()).unwrap();
     let layers = text.find("\"layers\":[").unwrap() + 10;
@@ -956,9 +956,9 @@ async fn junk_next_to_votes_is_reported_and_harmless() {
     let twice = format!("{},{}", &text[..end], &text[layers..]);
     registry.push_blob(&repository, bundle("twice")).await.unwrap();
     registry.push_blob(&repository, bundle("named")).await.unwrap();
-    let named = Manifest::artifact(
+    let named = Manifest::new_referrer(
         media_type::BUNDLE,
-        Descriptor::of(media_type::BUNDLE, &bundle("named")),
+        Descriptor::from_content(media_type::BUNDLE, &bundle("named")),
         &subject,
         BTreeMap::new(),
     )

@@ -60,7 +60,7 @@ pub(crate) fn subject_in(bed: &Bed) -> Descriptor {
     let image = Image::build("linux", "amd64", None, &[("app", b"hello", 0o755)]);
     image.push_as(bed.authorization().as_deref(), &bed.host(), "acme/app", "v1").unwrap();
     bed.clear_log();
-    Descriptor::of(media_type::MANIFEST, &image.manifest)
+    Descriptor::from_content(media_type::MANIFEST, &image.manifest)
 }
 
 pub(crate) fn tag(bed: &Bed, tag: &str) -> Reference {

@@ -454,7 +454,7 @@ fn the_policy_decides_if_the_log_cannot_be_reached() {
     // Without the proof, the policy decides again.
     let mut parts = crate::page::parts(&harbour.env, "pack.json");
     parts.children.retain(|_, part| part.media_type != quorate::oci::media_type::LOG_PROOF);
-    harbour.env.write("pack.json", parts.pack().unwrap().bytes());
+    harbour.env.write("pack.json", parts.to_offline_bundle().unwrap().bytes());
     assert_eq!(harbour.env.quorate(&offline).exits(0).json()["notes"][1]["code"], "log-missed");
     record();
     harbour.anchor("max_age = \"7d\"\n");

@@ -16,8 +16,8 @@ use quorate::edge::sigstore::service::Service;
 use quorate::edge::sigstore::signer::{KeyPair, KeySource};
 use quorate::edge::sigstore::{log, tsa};
 use quorate::nix::NarHash;
-use quorate::oci::pack::{Part, Parts};
-use quorate::oci::{Descriptor, Digest, Manifest, Repository, System, media_type};
+use quorate::oci::pack::{ImagePart, ImageParts};
+use quorate::oci::{Descriptor, Digest, Manifest, NixSystem, Repository, media_type};
 use quorate_bed::image::{self, Image};
 use quorate_bed::{RegistryOptions, client};
 use quorate_support::TestEnv;
@@ -111,7 +111,7 @@ fn publish(env: &TestEnv, folder: &Path, case: &Case) -> (String, String) {
     for statement in &case.statement {
         parts.add_bundle(stage.attest(statement));
     }
-    env.write("case.json", parts.pack().unwrap().bytes());
+    env.write("case.json", parts.to_offline_bundle().unwrap().bytes());
     crate::page::record(env, &format!("{repository}@{}", parts.digest()), "case.json", "case.toml");
     (name, repository)
 }
@@ -159,7 +159,7 @@ impl Stage<'_> {
         let child = self.case.child.iter().find(|child| child.image == name);
         let platform = match child.and_then(|c| c.config_platform.as_ref().or(c.platform.as_ref())) {
             Some(platform) => platform.clone(),
-            None => system.parse::<System>().unwrap().platform().to_string(),
+            None => system.parse::<NixSystem>().unwrap().platform().to_string(),
         };
         let image = self.images.entry((name.to_owned(), platform.clone())).or_insert_with(|| {
             let mut parts = platform.splitn(3, '/');
@@ -169,9 +169,9 @@ impl Stage<'_> {
         if push == 1 { image.clone() } else { image.gzip(push) }
     }
 
-    fn push_index(&mut self) -> Parts {
+    fn push_index(&mut self) -> ImageParts {
         let (host, path) = (self.env.host(), self.path().to_owned());
-        let (mut children, mut parts) = (Vec::new(), Parts::of(media_type::INDEX, Vec::new()));
+        let (mut children, mut parts) = (Vec::new(), ImageParts::from_root(media_type::INDEX, Vec::new()));
         for child in &self.case.child {
             let image = self.image(&child.image, child.push, "x86_64-linux");
             image.push(&host, &path, &image.manifest_digest).unwrap();
@@ -188,8 +188,8 @@ impl Stage<'_> {
                 }
             }
             children.push(entry);
-            parts.add_child(Part { media_type: media_type::MANIFEST.to_owned(), bytes: image.manifest });
-            parts.add_child(Part { media_type: media_type::CONFIG.to_owned(), bytes: image.config });
+            parts.add_child(ImagePart { media_type: media_type::MANIFEST.to_owned(), bytes: image.manifest });
+            parts.add_child(ImagePart { media_type: media_type::CONFIG.to_owned(), bytes: image.config });
         }
         let kind = "application/vnd.oci.image.index.v1+json";
         let index = json!({ "schemaVersion": 2, "mediaType": kind, "manifests": children });
@@ -247,7 +247,7 @@ impl Stage<'_> {
             let foreign = Foreign {
                 kind,
                 name: &name,
-                manifest: disputes.hex(),
+                manifest: disputes.to_hex(),
                 commit: statement.build.commit.to_string(),
                 source: said.source.as_deref().unwrap_or("https://git.example/app"),
                 git_ref: said.git_ref.as_deref().unwrap_or("refs/heads/main"),

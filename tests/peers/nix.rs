@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use libtest_mimic::Trial;
-use quorate::oci::System;
+use quorate::oci::NixSystem;
 use quorate_bed::RegistryOptions;
 use quorate_bed::image::{Image, minimal_elf};
 use quorate_support::peers::project::{ARCHITECTURES, Project, quorate, said, succeed};
@@ -122,10 +122,10 @@ fn systems(program: &Path) {
     let suffixes = lib(program, "suffixes");
     let suffixes = suffixes.as_object().unwrap();
     for (system, suffix) in suffixes {
-        let found = System::from_suffix(suffix.as_str().unwrap()).unwrap();
+        let found = NixSystem::from_suffix(suffix.as_str().unwrap()).unwrap();
         assert_eq!(found.as_str(), system);
     }
-    let unknown = "none".parse::<System>().unwrap_err().to_string();
+    let unknown = "none".parse::<NixSystem>().unwrap_err().to_string();
     let (_, known) = unknown.split_once("use one of ").unwrap();
     let known: BTreeSet<&str> = known.split(", ").collect();
     assert_eq!(known, suffixes.keys().map(String::as_str).collect());

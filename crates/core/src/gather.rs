@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use crate::attestation::verify::{verify_attestation, verify_provenance};
 use crate::attestation::{Attestation, Bundle, BundleRejection, NamedTrusts, Provenance, RawBundle, Signer};
 use crate::limits::MAX_CHILDREN;
-use crate::oci::pack::{Part, Parts};
+use crate::oci::pack::{ImagePart, ImageParts};
 use crate::oci::{Descriptor, Digest, ImageIndex, Repository, media_type};
 use crate::policy::{Candidate, ImageEvidence, Policy};
 use crate::reason::Reason;
@@ -78,7 +78,7 @@ impl Proof {
 /// Parses the image, and verifies each bundle.
 pub fn assess(
     repository: &Repository,
-    parts: &Parts,
+    parts: &ImageParts,
     skipped: Vec<BundleRejection>,
     policy: &Policy,
     trusts: &NamedTrusts,
@@ -88,9 +88,9 @@ pub fn assess(
         Candidate::from_manifest_bytes(repository.clone(), &root.media_type, root.bytes.clone());
     let children = children(parts, policy, repository);
     for child in &children {
-        let config = candidate.add_manifest(child, parts.child(child.digest).map(<[u8]>::to_vec));
+        let config = candidate.add_manifest(child, parts.child_bytes(child.digest).map(<[u8]>::to_vec));
         if let Some(config) = config {
-            candidate.add_config(child, parts.child(config.digest));
+            candidate.add_config(child, parts.child_bytes(config.digest));
         }
     }
     let mut evidence = ImageEvidence { rejections: skipped, ..ImageEvidence::default() };
@@ -116,12 +116,12 @@ pub fn assess(
 
 /// The manifests to fetch. The decision refuses an index with more, whatever they contain. If the rule accepts an image
 /// without an index, that image is its own child.
-pub fn children(parts: &Parts, policy: &Policy, place: &Repository) -> Vec<Descriptor> {
-    let Part { media_type, bytes } = &parts.root;
+pub fn children(parts: &ImageParts, policy: &Policy, place: &Repository) -> Vec<Descriptor> {
+    let ImagePart { media_type, bytes } = &parts.root;
     if media_type::is_manifest(media_type)
         && policy.rules_for_repository(place).iter().any(|rule| rule.single)
     {
-        return vec![Descriptor::of(media_type, bytes)];
+        return vec![Descriptor::from_content(media_type, bytes)];
     }
     let index = media_type::is_index(media_type).then(|| ImageIndex::parse(bytes.clone()).ok()).flatten();
     index.into_iter().flat_map(|index| index.manifests).take(MAX_CHILDREN).collect()

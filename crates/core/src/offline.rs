@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::gather::{Gathered, assess};
 use crate::oci::Repository;
 use crate::oci::media_type::LOG_PROOF;
-use crate::oci::pack::Parts;
+use crate::oci::pack::ImageParts;
 use crate::policy::{Policy, ReleaseExpectations, Verdict, decide};
 use crate::tlog::InclusionProof;
 
@@ -27,7 +27,7 @@ pub struct LogCheck {
 pub struct OfflineRequest<'a> {
     pub repository: &'a Repository,
     /// The manifests, votes and release log proofs of the image.
-    pub parts: &'a Parts,
+    pub parts: &'a ImageParts,
     /// The files that could not be read as votes.
     pub skipped: Vec<BundleRejection>,
     pub policy: &'a Policy,
@@ -77,7 +77,7 @@ fn check_proofs(policy: &Policy, proofs: &[InclusionProof], verdict: Verdict) ->
 }
 
 /// The release log proofs in an offline bundle. They are not verified yet.
-pub fn log_proofs(parts: &Parts) -> Vec<InclusionProof> {
+pub fn log_proofs(parts: &ImageParts) -> Vec<InclusionProof> {
     let proofs = parts.children.values().filter(|part| part.media_type == LOG_PROOF);
     proofs.filter_map(|part| read_proof(&part.bytes)).collect()
 }

@@ -6,8 +6,8 @@ use quorate_core::diagnosis::{
     BuiltImage, CauseGroup, Diagnosis, DifferenceCause, LayerListing, PathSelection, find_drifting_inputs,
 };
 use quorate_core::oci::Digest;
-use quorate_core::oci::json::{Shape, parse};
-use quorate_core::oci::tar::{Attributes, Entry, Kind, Reader, Visit as _};
+use quorate_core::oci::json::{JsonShape, parse_strict};
+use quorate_core::oci::tar::{TarAttributes, TarEntry, TarEntryKind, TarReader, Visit as _};
 
 /// One path for each reader that a path selects.
 const PATHS: [&str; 7] = [
@@ -22,7 +22,7 @@ const PATHS: [&str; 7] = [
 
 /// Compares two images with one layer each.
 fn diagnose(configs: [&[u8]; 2], layers: [&LayerListing; 2]) -> Vec<CauseGroup> {
-    let configs = configs.map(|config| parse(config, &Shape::Any).unwrap_or_default());
+    let configs = configs.map(|config| parse_strict(config, &JsonShape::Any).unwrap_or_default());
     let diff_ids = [[Digest::of(b"ours")], [Digest::of(b"theirs")]];
     let images =
         [0, 1].map(|side| BuiltImage { config: &configs[side], diff_ids: &diff_ids[side], manifest: None });
@@ -42,9 +42,9 @@ fn diagnose(configs: [&[u8]; 2], layers: [&LayerListing; 2]) -> Vec<CauseGroup> 
 fn list_as_each_path(content: &[u8], piece: usize) -> LayerListing {
     let mut listing = LayerListing::new(0, PathSelection::default());
     for path in PATHS {
-        let (kind, size) = (Kind::File { executable: false }, content.len() as u64);
-        let attributes = Attributes { mtime: "0".to_owned(), ..Attributes::default() };
-        listing.entry(Entry { path: path.to_owned(), kind, size, offset: 0, attributes });
+        let (kind, size) = (TarEntryKind::File { executable: false }, content.len() as u64);
+        let attributes = TarAttributes { mtime: "0".to_owned(), ..TarAttributes::default() };
+        listing.entry(TarEntry { path: path.to_owned(), kind, size, offset: 0, attributes });
         content.chunks(piece).for_each(|piece| listing.content(piece));
         listing.end();
     }
@@ -71,8 +71,8 @@ pub fn image_causes(bytes: &[u8]) -> bool {
     let Some(at) = bytes.windows(4).position(|window| window == b"====") else { return false };
     let sides = [&bytes[..at], &bytes[at + 4..]];
     let [ours, theirs] = sides.map(|side| {
-        let mut reader = Reader::new(LayerListing::new(0, PathSelection::with_max_bytes(4_000)));
-        reader.take(side).and_then(|()| reader.finish()).unwrap_or_default()
+        let mut reader = TarReader::new(LayerListing::new(0, PathSelection::with_max_bytes(4_000)));
+        reader.feed(side).and_then(|()| reader.finish()).unwrap_or_default()
     });
     let groups = diagnose(sides, [&ours, &theirs]);
     assert!(groups.is_sorted_by_key(|group| group.cause.evidence()));

@@ -27,9 +27,9 @@ use quorate_core::cluster::review::AdmissionRequest;
 use quorate_core::git_address::GitAddress;
 use quorate_core::monitor::{MonitorState, SignatureRecord, entry, gossip};
 use quorate_core::nix::archive::ArchiveReader;
-use quorate_core::oci::handover::{self, DockerMetadata, Plan, Pushed};
-use quorate_core::oci::layer::Programs;
-use quorate_core::oci::{Config, Digest, ImageIndex, Manifest, Repository, Tag};
+use quorate_core::oci::handover::{self, AssemblyPlan, DockerMetadata, PushedImageId};
+use quorate_core::oci::layer::ElfMachineScanner;
+use quorate_core::oci::{Digest, ImageConfig, ImageIndex, Manifest, Repository, Tag};
 use quorate_core::policy::Policy;
 use quorate_core::project::{Home, OldJobs, ReleaseTags, find_flake_images};
 use quorate_core::tlog::{InclusionProof, LogPolicy, SignedCheckpoint, tiles};
@@ -76,7 +76,7 @@ pub fn provenance(bytes: &[u8]) -> bool {
     assert!(!said.builder.is_empty() && !said.builder.contains(char::is_control), "{:?}", said.builder);
     // Where nothing is escaped, what it says is there as it was written.
     assert!(
-        text.contains('\\') || text.contains(said.commit.as_str()) && text.contains(&said.manifest.hex())
+        text.contains('\\') || text.contains(said.commit.as_str()) && text.contains(&said.manifest.to_hex())
     );
     true
 }
@@ -111,28 +111,30 @@ pub fn certificate(bytes: &[u8]) -> bool {
 
 /// The image JSON of nix2container.
 pub fn image_json(bytes: &[u8]) -> bool {
-    quorate_core::nix::image::config(bytes).is_ok()
+    quorate_core::nix::image::derive_image_config(bytes).is_ok()
 }
 
 /// What build jobs leave about `r.example/app:1`. Whatever they say, no image of another repository is meant.
 pub fn handover(bytes: &[u8]) -> bool {
     let repository: Repository = "r.example/app".parse().unwrap();
     let tag: Tag = "1".parse().unwrap();
-    let file = handover::env(bytes).and_then(|file| file.source(&repository)).map(|source| vec![source]);
-    let plan = Plan::parse(bytes, &repository, Some(&tag)).map(|plan| plan.sources);
-    let taken = [file, plan, handover::descriptors(bytes, &repository)];
+    let file = handover::parse_env_file(bytes)
+        .and_then(|file| file.to_image_source(&repository))
+        .map(|source| vec![source]);
+    let plan = AssemblyPlan::parse(bytes, &repository, Some(&tag)).map(|plan| plan.sources);
+    let taken = [file, plan, handover::parse_image_sources(bytes, &repository)];
     for source in taken.iter().flatten().flatten() {
         assert_eq!(source.place.store(), (&repository).into());
     }
     let metadata = DockerMetadata::parse(bytes, &repository).is_ok_and(|read| !read.tags.is_empty());
-    metadata || Pushed::parse(bytes.to_vec()).is_ok() || taken.iter().any(Result::is_ok)
+    metadata || PushedImageId::parse(bytes.to_vec()).is_ok() || taken.iter().any(Result::is_ok)
 }
 
 /// A docker archive. It is the same in whatever pieces it comes.
 pub fn docker_archive(bytes: &[u8]) -> bool {
     in_pieces(bytes, |pieces| {
         let mut reader = ArchiveReader::default();
-        pieces.iter().try_for_each(|piece| reader.take(piece)).ok()?;
+        pieces.iter().try_for_each(|piece| reader.feed(piece)).ok()?;
         reader.finish().ok().map(|archived| archived.config.digest)
     })
 }
@@ -140,8 +142,8 @@ pub fn docker_archive(bytes: &[u8]) -> bool {
 /// A layer. It is the same in whatever pieces it comes.
 pub fn layer(bytes: &[u8]) -> bool {
     in_pieces(bytes, |pieces| {
-        let mut programs = Programs::default();
-        pieces.iter().try_for_each(|piece| programs.take(piece)).ok()?;
+        let mut programs = ElfMachineScanner::default();
+        pieces.iter().try_for_each(|piece| programs.feed(piece)).ok()?;
         programs.finish().ok()
     })
 }
@@ -176,7 +178,7 @@ pub fn manifest(bytes: &[u8]) -> bool {
 
 /// An image configuration.
 pub fn config(bytes: &[u8]) -> bool {
-    Config::parse(bytes).is_ok_and(|config| config.digest == Digest::of(bytes))
+    ImageConfig::parse(bytes).is_ok_and(|config| config.digest == Digest::of(bytes))
 }
 
 /// Manifests of Kubernetes, and questions about them. With a digest behind each image they read as before, but

@@ -51,7 +51,7 @@ struct EntrySpec {
 
 /// The name of the entry for the image with this hash of its reference.
 pub(super) fn name_image_entry(key: Digest) -> String {
-    format!("{IMAGE_PREFIX}{}", key.hex())
+    format!("{IMAGE_PREFIX}{}", key.to_hex())
 }
 
 /// The hash of the image's reference; `None` if this is not the name of an image's entry.

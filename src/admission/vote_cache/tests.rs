@@ -46,7 +46,8 @@ impl Shop {
         let image = Image::build("linux", "amd64", None, &[("file", b"content", 0o644)]);
         image.push(&registry.host(), "app", "amd64").unwrap();
         let platform = Some("linux/amd64".parse().unwrap());
-        let child = Descriptor { platform, ..Descriptor::of(media_type::MANIFEST, &image.manifest) };
+        let child =
+            Descriptor { platform, ..Descriptor::from_content(media_type::MANIFEST, &image.manifest) };
         let index = ImageIndex::assemble(vec![child.clone()], BTreeMap::new()).unwrap();
         client::put_manifest(&registry.host(), "app", "latest", media_type::INDEX, index.bytes()).unwrap();
         let repository: Repository = format!("{}/app", registry.host()).parse().unwrap();
@@ -201,9 +202,10 @@ async fn old_votes_decide_only_while_the_registry_is_down() {
     }
     // Anyone with push access can attach more than is read.
     let put = |number: usize| {
-        let layer = Descriptor { data: Some(EMPTY.to_vec()), ..Descriptor::of("text/plain", EMPTY) };
+        let layer =
+            Descriptor { data: Some(EMPTY.to_vec()), ..Descriptor::from_content("text/plain", EMPTY) };
         let number = BTreeMap::from([("number".to_owned(), number.to_string())]);
-        let junk = Manifest::artifact(media_type::BUNDLE, layer, &shop.child, number).unwrap();
+        let junk = Manifest::new_referrer(media_type::BUNDLE, layer, &shop.child, number).unwrap();
         let (host, digest) = (shop.registry.host(), junk.digest().to_string());
         client::put_manifest(&host, "app", &digest, media_type::MANIFEST, junk.bytes()).unwrap()
     };
@@ -265,7 +267,7 @@ async fn no_builder_crowds_out_the_vote_of_another() {
         Context::new(&registry, policy, trusts, &[]).fetch(repository.into(), raw).await.unwrap();
     let dissent = shop.signed(2, 2, 1);
     parts.add_bundle(dissent.clone());
-    let keep = |parts: &Parts| {
+    let keep = |parts: &ImageParts| {
         let file = parts.bundles.keys().copied().collect();
         let proven = assess(repository, parts, Vec::new(), policy, trusts).proven;
         to_keep(parts, &file, &proven, MAX_LENGTH)
@@ -274,10 +276,10 @@ async fn no_builder_crowds_out_the_vote_of_another() {
     assert_eq!((bundles.len(), needless.len()), (3, 0));
     // More statements of one builder than a file can have.
     (2..=1_000).for_each(|sequence| parts.add_bundle(shop.signed(0, 1, sequence)));
-    assert!(parts.pack().is_err());
+    assert!(parts.to_offline_bundle().is_err());
     let VoteSelection { bundles_to_keep: bundles, bundles_to_remove: needless } = keep(&parts);
     assert!(bundles.contains_key(&Digest::of(&dissent)) && !needless.is_empty());
-    assert!(Parts { bundles, ..parts }.pack().is_ok());
+    assert!(ImageParts { bundles, ..parts }.to_offline_bundle().is_ok());
 }
 
 impl Shop {

@@ -38,7 +38,7 @@ impl Arguments {
             );
         }
         // Each checkout has a folder and a lock of its own, so a running second builder does not block the check.
-        let name = Digest::of(checkout.as_os_str().as_encoded_bytes()).hex();
+        let name = Digest::of(checkout.as_os_str().as_encoded_bytes()).to_hex();
         let folder = StateFolder::open(&state.join("checks").join(format!("{name:.12}")))?;
         let options = self.machine.or_command(&format!("sh ./{BUILD_SCRIPT}"));
         let machine = options.isolated(self.secrets(session, state)).await?;

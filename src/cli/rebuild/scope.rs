@@ -10,7 +10,7 @@ use crate::attestation::source::to_source_uri;
 use crate::cli::typed::{List, NAMES, list_of, members, plain};
 use crate::error::Error;
 use crate::oci::reference::ReferenceError;
-use crate::oci::{Reference, Repository, System};
+use crate::oci::{NixSystem, Reference, Repository};
 use crate::ops::rebuild::{Project, Scope};
 use crate::policy::{Builder, Glob, Policy};
 use crate::reason::Reason;
@@ -30,8 +30,8 @@ pub(super) struct ScopeArguments {
     #[arg(long, value_name = "NAME", env = "QUORATE_TARGET")]
     target: Option<String>,
     /// Build for this system. May be repeated [default: of this machine]
-    #[arg(long, value_name = "SYSTEM", value_parser = list_of(NAMES, System::called), env = "QUORATE_SYSTEM")]
-    system: Vec<List<System>>,
+    #[arg(long, value_name = "SYSTEM", value_parser = list_of(NAMES, NixSystem::from_any_name), env = "QUORATE_SYSTEM")]
+    system: Vec<List<NixSystem>>,
     /// Build only these branches and tags, such as `refs/tags/v*`. May be repeated [default: `refs` of the policy]
     ///
     /// A pattern that begins with `refs/` only matches full names. Other patterns, such as `v*`, match branches and tags.
@@ -173,10 +173,10 @@ impl ScopeArguments {
         Ok(vec![(address(url), uri)])
     }
 
-    pub(super) fn systems(&self, builder: Option<&Builder>) -> Result<Vec<System>, Error> {
-        let mut systems: BTreeSet<System> = members(&self.system).into_iter().collect();
+    pub(super) fn systems(&self, builder: Option<&Builder>) -> Result<Vec<NixSystem>, Error> {
+        let mut systems: BTreeSet<NixSystem> = members(&self.system).into_iter().collect();
         if systems.is_empty() {
-            let own = System::called(std::env::consts::ARCH);
+            let own = NixSystem::from_any_name(std::env::consts::ARCH);
             systems.insert(own.map_err(|_| {
                 Error::request("the system of this machine is not known").hint("add `--system`")
             })?);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::attestation::CommitHash;
 use crate::error::Error;
 use crate::interrupt::Interrupt;
-use crate::oci::{Digest, Reference, Repository, Tag, Target};
+use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
 use crate::ops::anchor::Anchoring;
 use crate::ops::record::Recording;
 use crate::policy::moves::ExpectedTagTarget;
@@ -80,8 +80,8 @@ impl PromoteRequest<'_> {
 
     pub(super) fn commit_hints(&self) -> CommitHints {
         let candidate_tag = match &self.image.target {
-            Target::Tag(tag) => Some(tag.clone()),
-            Target::Digest(_) => None,
+            TagOrDigest::Tag(tag) => Some(tag.clone()),
+            TagOrDigest::Digest(_) => None,
         };
         CommitHints { candidate_tag, checked_out_commit: self.checkout.clone() }
     }

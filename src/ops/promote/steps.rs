@@ -175,7 +175,7 @@ impl Promotion<'_> {
         let commits = image.approval.other_commits_for(plan.writes.iter().map(TagWrite::tag));
         let others: Vec<_> =
             commits.into_iter().map(|(commit, tags)| self.judge_commit(release, commit, tags)).collect();
-        let subject = Descriptor::of(image.candidate.media_type(), image.candidate.bytes());
+        let subject = Descriptor::from_content(image.candidate.media_type(), image.candidate.bytes());
         let (context, verdict, anchoring) = (self.step_context(), &release.report.verdict, request.anchoring);
         release.report.anchored =
             ensure_logged(&context, verdict, &others, &subject, anchoring, request.dry_run).await?;

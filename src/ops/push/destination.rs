@@ -9,7 +9,7 @@ use tokio::sync::OnceCell;
 use crate::error::Error;
 use crate::image::images;
 use crate::image::outgoing::Outgoing;
-use crate::oci::{Manifest, Repository, Store, Tag};
+use crate::oci::{ImageStore, Manifest, Repository, Tag};
 use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{Error as RegistryError, RawManifest, Registry};
 
@@ -100,7 +100,7 @@ impl<'a> Destination<'a> {
             Form::Stored(from, _) if from == self.repository => Ok(()),
             Form::Stored(from, manifest) => {
                 let (from, to) =
-                    (Store::Repository(from.clone()), Store::Repository(self.repository.clone()));
+                    (ImageStore::Repository(from.clone()), ImageStore::Repository(self.repository.clone()));
                 images::bring(registry, &[(from, manifest)], &to).await
             }
             Form::Unreadable(_, error) => Err(error.repeated()),

@@ -12,7 +12,7 @@ use crate::image::compressor::Compressor;
 use crate::image::layer_cache::LayerCache;
 use crate::image::layers::{self, Depth, LayerCheck};
 use crate::image::outgoing::{Compression, Outgoing};
-use crate::oci::{Manifest, Store, Tag, media_type};
+use crate::oci::{ImageStore, Manifest, Tag, media_type};
 use crate::ops::gather::PREDICATE_TYPES;
 use crate::registry::Registry;
 
@@ -128,7 +128,8 @@ impl<'a> ImageSearch<'a> {
             if image.manifest == outgoing.manifest {
                 return Some(image);
             }
-            let (store, config) = (Store::Repository(image.destination.repository.clone()), &outgoing.config);
+            let (store, config) =
+                (ImageStore::Repository(image.destination.repository.clone()), &outgoing.config);
             match layers::bind_with_cache(
                 self.registry,
                 &store,

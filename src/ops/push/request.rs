@@ -2,7 +2,7 @@
 
 use crate::image::built::Built;
 use crate::image::outgoing::How;
-use crate::oci::{Repository, System, Tag};
+use crate::oci::{NixSystem, Repository, Tag};
 use crate::policy::Policy;
 
 /// An image to push, and its targets.
@@ -15,7 +15,7 @@ pub struct Request {
     /// The platform suffix to add to each tag.
     pub suffix: Option<Suffix>,
     /// The system of the build, if the user named it.
-    pub system: Option<System>,
+    pub system: Option<NixSystem>,
     /// How the result of the build is read.
     pub how: How,
     /// Whether the user chose no compression. Then layers get gzip, unless the build has its own manifest, or a tag

@@ -9,8 +9,8 @@ use futures_util::future::join_all;
 use crate::diagnosis::{CauseGroup, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers};
 use crate::error::Error;
 use crate::image::built::Built;
-use crate::oci::difference::{Cause, Difference};
-use crate::oci::{Digest, Reference, System};
+use crate::oci::difference::{BuildDifference, Cause};
+use crate::oci::{Digest, NixSystem, Reference};
 use crate::ops::compare::open_built_image;
 use crate::ops::difference::ComparedImage;
 use crate::ops::gather::resolve;
@@ -38,7 +38,7 @@ pub(crate) struct CheckoutCheck<'a> {
     /// The repository of the checkout, and its commit.
     pub(crate) mirror: &'a Mirror,
     pub(crate) head: &'a GitRef,
-    pub(crate) system: System,
+    pub(crate) system: NixSystem,
     /// The folder for both builds. It keeps images that differ.
     pub(crate) builds: &'a Path,
     pub(crate) registry: &'a Registry,
@@ -69,7 +69,10 @@ impl CheckoutCheck<'_> {
             }
             BuildResult::UnstableStep(at) => {
                 let [ours, theirs] = ["one output", "another output"].map(str::to_owned);
-                (false, CauseGroup::of_unexplained(&[Difference { cause: Cause::Files, at, ours, theirs }]))
+                (
+                    false,
+                    CauseGroup::of_unexplained(&[BuildDifference { cause: Cause::Files, at, ours, theirs }]),
+                )
             }
             BuildResult::NotRepeatable => {
                 return Err(Error::undecided("Nix cannot build this flake a second time")

@@ -10,7 +10,7 @@ use crate::files;
 use crate::image::built::Built;
 use crate::image::images;
 use crate::image::layout::Layout;
-use crate::oci::{Manifest, Store};
+use crate::oci::{ImageStore, Manifest};
 use crate::ops::compare::{Source, compare};
 use crate::ops::gather::resolve;
 use crate::rebuild::job::Job;
@@ -40,7 +40,7 @@ impl Rebuild<'_> {
         record: &mut BuildRecord,
         row: Row,
     ) -> Row {
-        let published = self.published.join(self.build_id(job)).join(job.manifest.hex());
+        let published = self.published.join(self.build_id(job)).join(job.manifest.to_hex());
         let cache = published.with_extension("causes.json");
         let cached = fs::read(&cache).ok().filter(|_| record.differences.contains_key(&job.manifest));
         let mut causes: Option<Vec<CauseGroup>> =
@@ -65,8 +65,8 @@ impl Rebuild<'_> {
         let registry = &self.registry();
         let raw = resolve(registry, &job.repository.at_digest(job.manifest)).await?;
         let manifest = Manifest::parse(raw.bytes).map_err(|error| Error::undecided(error.to_string()))?;
-        let from = Store::Repository(job.repository.clone());
-        images::bring(registry, &[(from, &manifest)], &Store::Layout(layout.to_owned())).await?;
+        let from = ImageStore::Repository(job.repository.clone());
+        images::bring(registry, &[(from, &manifest)], &ImageStore::Layout(layout.to_owned())).await?;
         Layout::open(layout)?.list(&manifest.descriptor(), None)
     }
 

@@ -10,7 +10,7 @@ use super::{Project, Rebuild, Task};
 use crate::attestation::CommitHash;
 use crate::clock;
 use crate::error::Error;
-use crate::oci::{Digest, Reference, System, Tag};
+use crate::oci::{Digest, NixSystem, Reference, Tag};
 use crate::ops::attest::child;
 use crate::ops::gather::{Gathered, resolve};
 use crate::policy::AgreementLevel;
@@ -195,7 +195,7 @@ impl Rebuild<'_> {
         Ok(tasks)
     }
 
-    fn task(&self, project: &Project, git_ref: &GitRef, system: System, work: RebuildAction) -> Task {
+    fn task(&self, project: &Project, git_ref: &GitRef, system: NixSystem, work: RebuildAction) -> Task {
         let row = row(project, git_ref, Some(system));
         Task::Report(match work {
             RebuildAction::Wait => row.waiting(&[]),
@@ -227,6 +227,6 @@ impl Rebuild<'_> {
     }
 }
 
-fn row(project: &Project, git_ref: &GitRef, system: Option<System>) -> Row {
+fn row(project: &Project, git_ref: &GitRef, system: Option<NixSystem>) -> Row {
     Row::new(&project.repository, Some((&git_ref.name, &git_ref.commit)), system)
 }

@@ -19,7 +19,7 @@ use jiff::SignedDuration;
 use super::context::Context;
 use crate::clock;
 use crate::error::Error;
-use crate::oci::{Reference, Repository, System};
+use crate::oci::{NixSystem, Reference, Repository};
 use crate::policy::{AgreementLevel, Glob};
 use crate::rebuild::job::Job;
 use crate::rebuild::machine::Machine;
@@ -47,7 +47,7 @@ pub(crate) struct Project {
 /// The part of the work that this machine does.
 pub(crate) struct Scope {
     pub(crate) projects: Vec<Project>,
-    pub(crate) systems: Vec<System>,
+    pub(crate) systems: Vec<NixSystem>,
     pub(crate) target: Option<String>,
     /// Patterns for branches and tags. Empty: all that the policy allows.
     pub(crate) refs: Vec<Glob>,
@@ -116,7 +116,7 @@ impl Rebuild<'_> {
             .flat_map(|rule| rule.required.values())
             .filter(|system| !self.scope.systems.contains(system))
             .filter(|system| builder.is_some_and(|builder| builder.can_vote_for(**system)))
-            .map(System::as_str)
+            .map(NixSystem::as_str)
             .collect();
         if !others.is_empty() {
             let others = Vec::from_iter(others).join(",");

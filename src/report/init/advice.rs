@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use crate::attestation::summary::SUMMARY_V1;
-use crate::oci::System;
+use crate::oci::NixSystem;
 use crate::project::{
     BUILDER_KEY_SECRET, BUILDKIT_VERSION, Derived, Forge, Latest, LinkedSources, OldBuild, OldJobs, POLICY,
     Project, PushingLine, SIGNING_RUNNER,
@@ -367,7 +367,7 @@ impl InitAdvice<'_> {
             let san = format!("{}/{path}@{}", project.home().url(), project.tags().refs());
             format!("Give the job `id-token: write`, and set `san = \"{san}\"` in {POLICY}")
         };
-        let arch = project.systems().iter().map(System::suffix).collect::<Vec<_>>().join(",");
+        let arch = project.systems().iter().map(NixSystem::tag_suffix).collect::<Vec<_>>().join(",");
         let text = format!(
             "to keep the build of {path}, add two steps after {name}, in one job for each platform. The build must push the tag \
              in `image`. {signer}. Move the job `release` there, with your job in `needs:`, and `arch: {arch}` instead of \

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::advice::{InitAdvice, Paragraph};
-use crate::oci::System;
+use crate::oci::NixSystem;
 use crate::project::{BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, Forge, POLICY, SIGNING_CONFIG, TRUSTED_ROOT};
 
 /// The placeholder for a repository that belongs to the second builder.
@@ -78,7 +78,7 @@ impl InitAdvice<'_> {
 
     /// The command of the second builder.
     fn compose_rebuild(&self) -> String {
-        let systems: Vec<&str> = self.project.systems().iter().map(System::suffix).collect();
+        let systems: Vec<&str> = self.project.systems().iter().map(NixSystem::tag_suffix).collect();
         let mut command = format!(
             "quorate rebuild --policy {POLICY} --key home.key --system {} --every 10m{}",
             systems.join(","),

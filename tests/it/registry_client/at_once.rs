@@ -19,7 +19,7 @@ pub(crate) async fn sixteen_at_once(host: &str, name: &str) -> (usize, usize) {
     let pushed = image.clone();
     let (at, path) = (host.to_owned(), name.to_owned());
     tokio::task::spawn_blocking(move || pushed.push_as(None, &at, &path, "v1")).await.unwrap().unwrap();
-    let subject = Descriptor::of(media_type::MANIFEST, &image.manifest);
+    let subject = Descriptor::from_content(media_type::MANIFEST, &image.manifest);
     let repository: Repository = format!("{host}/{name}").parse().unwrap();
     let slots: Vec<Slot> = (0..16).map(|n| format!("b{n:02}").parse().unwrap()).collect();
     let attached = try_join_all(slots.iter().map(async |slot| {

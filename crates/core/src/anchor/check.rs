@@ -374,7 +374,7 @@ mod tests {
     fn format_verifier_key(name: &str, key_type: u8) -> String {
         // The base point of Ed25519 is a valid public key.
         let key = [&[key_type, 0x58][..], &[0x66; 31]].concat();
-        let hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat()).hex();
+        let hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat()).to_hex();
         format!("{name}+{}+{}", &hash[..8], BASE64.encode(&key))
     }
 

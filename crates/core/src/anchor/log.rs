@@ -148,7 +148,7 @@ impl ReleaseLog {
         }
         let inline_descriptor = |media_type: &str, bytes: &[u8]| Descriptor {
             data: Some(bytes.to_vec()),
-            ..Descriptor::of(media_type, bytes)
+            ..Descriptor::from_content(media_type, bytes)
         };
         let checkpoints =
             self.checkpoints.iter().map(|note| inline_descriptor(LOG_CHECKPOINT, note.text().as_bytes()));
@@ -159,7 +159,7 @@ impl ReleaseLog {
             let bytes: Vec<u8> =
                 releases.iter().flat_map(|release| encode_tile_entry(&release.to_bytes())).collect();
             if releases.len() == RECORDS_PER_LAYER {
-                layers.push(Descriptor::of(LOG_ENTRIES, &bytes));
+                layers.push(Descriptor::from_content(LOG_ENTRIES, &bytes));
                 // Earlier full layers were uploaded with earlier versions of the log.
                 last_full_layer = Some(bytes);
             } else {
@@ -168,7 +168,7 @@ impl ReleaseLog {
             }
         }
         blobs.extend(last_full_layer);
-        Ok((Manifest::alone(LOG, layers)?, blobs))
+        Ok((Manifest::new_standalone_artifact(LOG, layers)?, blobs))
     }
 
     /// All releases, the oldest first.

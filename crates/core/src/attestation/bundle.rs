@@ -15,7 +15,7 @@ use super::statement::{PAYLOAD_TYPE, Statement};
 pub use crate::compat::renamed::attestation::bundle::*;
 use crate::limits::{MAX_ATTESTATION_BYTES, MAX_LOG_ENTRIES, MAX_TIMESTAMPS};
 use crate::oci::Digest;
-use crate::oci::json::{self, Shape};
+use crate::oci::json::{self, JsonShape};
 use crate::oci::media_type::BUNDLE;
 use crate::reason::Reason;
 
@@ -24,53 +24,53 @@ pub const MAX_BYTES: usize = MAX_ATTESTATION_BYTES;
 /// Each line after the tree head is a signature.
 const MAX_CHECKPOINT_LINES: usize = 100;
 
-const RAW_BYTES_SHAPE: Shape = Shape::Closed(&[("rawBytes", Shape::Any)]);
-const LOG_ENTRY_SHAPE: Shape = Shape::Closed(&[
-    ("logIndex", Shape::Any),
-    ("logId", Shape::Closed(&[("keyId", Shape::Any)])),
-    ("kindVersion", Shape::Closed(&[("kind", Shape::Any), ("version", Shape::Any)])),
-    ("integratedTime", Shape::Any),
-    ("inclusionPromise", Shape::Closed(&[("signedEntryTimestamp", Shape::Any)])),
+const RAW_BYTES_SHAPE: JsonShape = JsonShape::Closed(&[("rawBytes", JsonShape::Any)]);
+const LOG_ENTRY_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("logIndex", JsonShape::Any),
+    ("logId", JsonShape::Closed(&[("keyId", JsonShape::Any)])),
+    ("kindVersion", JsonShape::Closed(&[("kind", JsonShape::Any), ("version", JsonShape::Any)])),
+    ("integratedTime", JsonShape::Any),
+    ("inclusionPromise", JsonShape::Closed(&[("signedEntryTimestamp", JsonShape::Any)])),
     (
         "inclusionProof",
-        Shape::Closed(&[
-            ("logIndex", Shape::Any),
-            ("rootHash", Shape::Any),
-            ("treeSize", Shape::Any),
-            ("hashes", Shape::Any),
-            ("checkpoint", Shape::Closed(&[("envelope", Shape::Any)])),
+        JsonShape::Closed(&[
+            ("logIndex", JsonShape::Any),
+            ("rootHash", JsonShape::Any),
+            ("treeSize", JsonShape::Any),
+            ("hashes", JsonShape::Any),
+            ("checkpoint", JsonShape::Closed(&[("envelope", JsonShape::Any)])),
         ]),
     ),
-    ("canonicalizedBody", Shape::Any),
+    ("canonicalizedBody", JsonShape::Any),
 ]);
-const SIGNATURE_SHAPE: Shape = Shape::Closed(&[("sig", Shape::Any), ("keyid", Shape::Any)]);
-const BUNDLE_SHAPE: Shape = Shape::Closed(&[
-    ("mediaType", Shape::Any),
+const SIGNATURE_SHAPE: JsonShape = JsonShape::Closed(&[("sig", JsonShape::Any), ("keyid", JsonShape::Any)]);
+const BUNDLE_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("mediaType", JsonShape::Any),
     (
         "verificationMaterial",
-        Shape::Closed(&[
+        JsonShape::Closed(&[
             ("certificate", RAW_BYTES_SHAPE),
-            ("publicKey", Shape::Closed(&[("hint", Shape::Any)])),
-            ("x509CertificateChain", Shape::Any),
-            ("tlogEntries", Shape::List(&LOG_ENTRY_SHAPE)),
+            ("publicKey", JsonShape::Closed(&[("hint", JsonShape::Any)])),
+            ("x509CertificateChain", JsonShape::Any),
+            ("tlogEntries", JsonShape::List(&LOG_ENTRY_SHAPE)),
             (
                 "timestampVerificationData",
-                Shape::Closed(&[(
+                JsonShape::Closed(&[(
                     "rfc3161Timestamps",
-                    Shape::List(&Shape::Closed(&[("signedTimestamp", Shape::Any)])),
+                    JsonShape::List(&JsonShape::Closed(&[("signedTimestamp", JsonShape::Any)])),
                 )]),
             ),
         ]),
     ),
     (
         "dsseEnvelope",
-        Shape::Closed(&[
-            ("payload", Shape::Any),
-            ("payloadType", Shape::Any),
-            ("signatures", Shape::List(&SIGNATURE_SHAPE)),
+        JsonShape::Closed(&[
+            ("payload", JsonShape::Any),
+            ("payloadType", JsonShape::Any),
+            ("signatures", JsonShape::List(&SIGNATURE_SHAPE)),
         ]),
     ),
-    ("messageSignature", Shape::Any),
+    ("messageSignature", JsonShape::Any),
 ]);
 
 /// A well-formed but unverified bundle. Its in-toto payload is not parsed.
@@ -110,7 +110,7 @@ impl RawBundle {
         }
         let malformed = |why: String| (Reason::BundleMalformed, why);
         let content_error = |why: &str| (Reason::BundleContent, why.to_owned());
-        let value = json::parse(bytes, &BUNDLE_SHAPE).map_err(|e| malformed(e.to_string()))?;
+        let value = json::parse_strict(bytes, &BUNDLE_SHAPE).map_err(|e| malformed(e.to_string()))?;
         // Check the limits before the typed parser decodes the entries.
         let material = &value["verificationMaterial"];
         let count = |list: &serde_json::Value| list.as_array().map_or(0, Vec::len);
@@ -193,7 +193,7 @@ impl RawBundle {
     /// authenticated.
     pub(super) fn has_hint_for(&self, key: &PublicKey) -> bool {
         match &self.inner.verification_material.content {
-            VerificationMaterialContent::PublicKey(named) => named.hint == key.fingerprint().hex(),
+            VerificationMaterialContent::PublicKey(named) => named.hint == key.fingerprint().to_hex(),
             _ => false,
         }
     }
@@ -222,7 +222,7 @@ impl Bundle {
         entries: Vec<TransparencyLogEntry>,
         timestamps: Vec<Vec<u8>>,
     ) -> sigstore_types::Bundle {
-        let hint = PublicKeyIdentifier::new(key.fingerprint().hex());
+        let hint = PublicKeyIdentifier::new(key.fingerprint().to_hex());
         build_bundle(envelope, VerificationMaterialContent::PublicKey(hint), entries, timestamps)
     }
 

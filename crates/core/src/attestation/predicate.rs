@@ -7,8 +7,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 pub use crate::compat::renamed::attestation::predicate::*;
 use crate::nix::NarHash;
-use crate::oci::json::Shape;
-use crate::oci::{Digest, System};
+use crate::oci::json::JsonShape;
+use crate::oci::{Digest, NixSystem};
 use crate::text::is_hidden;
 
 /// The predicate type of a build statement.
@@ -16,25 +16,25 @@ pub const BUILD_V1: &str = "https://quorate.dev/predicates/build/v1";
 /// The predicate type of a dissent statement.
 pub const DISSENT_V1: &str = "https://quorate.dev/predicates/dissent/v1";
 
-const BUILDER_SHAPE: Shape = Shape::Closed(&[("id", Shape::Any)]);
+const BUILDER_SHAPE: JsonShape = JsonShape::Closed(&[("id", JsonShape::Any)]);
 
 /// The keys of a build predicate.
-pub(super) const BUILD_SHAPE: Shape = Shape::Closed(&[
-    ("commit", Shape::Any),
-    ("system", Shape::Any),
-    ("narHash", Shape::Any),
+pub(super) const BUILD_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("commit", JsonShape::Any),
+    ("system", JsonShape::Any),
+    ("narHash", JsonShape::Any),
     ("builder", BUILDER_SHAPE),
-    ("configDigest", Shape::Any),
-    ("sequence", Shape::Any),
-    ("sourceUri", Shape::Any),
-    ("ref", Shape::Any),
-    ("target", Shape::Any),
-    ("flakeLockHash", Shape::Any),
-    ("closureManifest", Shape::Any),
-    ("substituters", Shape::Any),
-    ("builtAt", Shape::Any),
-    ("invocation", Shape::Any),
-    ("extensions", Shape::Any),
+    ("configDigest", JsonShape::Any),
+    ("sequence", JsonShape::Any),
+    ("sourceUri", JsonShape::Any),
+    ("ref", JsonShape::Any),
+    ("target", JsonShape::Any),
+    ("flakeLockHash", JsonShape::Any),
+    ("closureManifest", JsonShape::Any),
+    ("substituters", JsonShape::Any),
+    ("builtAt", JsonShape::Any),
+    ("invocation", JsonShape::Any),
+    ("extensions", JsonShape::Any),
 ]);
 
 /// A git commit: 40 (SHA-1) or 64 (SHA-256) lower-case hex digits.
@@ -56,7 +56,7 @@ pub struct BuildPredicate {
     /// The commit that was built.
     pub commit: CommitHash,
     /// The Nix system it was built for.
-    pub system: System,
+    pub system: NixSystem,
     /// The hashes of the build result.
     pub content: BuildContent,
     /// The builder's name in the policy, according to the statement.

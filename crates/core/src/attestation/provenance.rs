@@ -11,8 +11,8 @@ use serde_json::Value;
 use super::predicate::CommitHash;
 use super::statement::{RawStatement, from_value_strict};
 use crate::nix::NarHash;
-use crate::oci::json::Shape;
-use crate::oci::{Digest, Repository, System};
+use crate::oci::json::JsonShape;
+use crate::oci::{Digest, NixSystem, Repository};
 use crate::reason::Reason;
 use crate::text::is_hidden;
 
@@ -24,28 +24,30 @@ pub const GITHUB_WORKFLOW: &str = "https://actions.github.io/buildtypes/workflow
 
 const MAX_TEXT_BYTES: usize = 1024;
 
-const WORKFLOW_SHAPE: Shape = Shape::Open(&[("ref", Shape::Any), ("repository", Shape::Any)]);
-const DEPENDENCY_SHAPE: Shape =
-    Shape::Open(&[("uri", Shape::Any), ("digest", Shape::Open(&[("gitCommit", Shape::Any)]))]);
-const SLSA_SHAPE: Shape = Shape::Open(&[
+const WORKFLOW_SHAPE: JsonShape = JsonShape::Open(&[("ref", JsonShape::Any), ("repository", JsonShape::Any)]);
+const DEPENDENCY_SHAPE: JsonShape = JsonShape::Open(&[
+    ("uri", JsonShape::Any),
+    ("digest", JsonShape::Open(&[("gitCommit", JsonShape::Any)])),
+]);
+const SLSA_SHAPE: JsonShape = JsonShape::Open(&[
     (
         "buildDefinition",
-        Shape::Open(&[
-            ("buildType", Shape::Any),
-            ("externalParameters", Shape::Open(&[("workflow", WORKFLOW_SHAPE)])),
-            ("resolvedDependencies", Shape::List(&DEPENDENCY_SHAPE)),
+        JsonShape::Open(&[
+            ("buildType", JsonShape::Any),
+            ("externalParameters", JsonShape::Open(&[("workflow", WORKFLOW_SHAPE)])),
+            ("resolvedDependencies", JsonShape::List(&DEPENDENCY_SHAPE)),
         ]),
     ),
-    ("runDetails", Shape::Open(&[("builder", Shape::Open(&[("id", Shape::Any)]))])),
+    ("runDetails", JsonShape::Open(&[("builder", JsonShape::Open(&[("id", JsonShape::Any)]))])),
 ]);
-const NIX_SEED_SHAPE: Shape = Shape::Open(&[
-    ("predicateType", Shape::Any),
-    ("commit", Shape::Any),
-    ("gitHash", Shape::Any),
-    ("system", Shape::Any),
-    ("narHash", Shape::Any),
-    ("imageHash", Shape::Any),
-    ("builder", Shape::Open(&[("identity", Shape::Any)])),
+const NIX_SEED_SHAPE: JsonShape = JsonShape::Open(&[
+    ("predicateType", JsonShape::Any),
+    ("commit", JsonShape::Any),
+    ("gitHash", JsonShape::Any),
+    ("system", JsonShape::Any),
+    ("narHash", JsonShape::Any),
+    ("imageHash", JsonShape::Any),
+    ("builder", JsonShape::Open(&[("identity", JsonShape::Any)])),
 ]);
 
 /// A provenance statement about one manifest.
@@ -64,7 +66,7 @@ pub struct Provenance {
     /// The git ref that was built.
     pub git_ref: Option<String>,
     /// The Nix system it was built for.
-    pub system: Option<System>,
+    pub system: Option<NixSystem>,
     /// The narHash of the store path that was built.
     pub nar_hash: Option<NarHash>,
     /// The builder's name according to the statement.
@@ -109,7 +111,7 @@ struct ProvenanceFields {
     commit: CommitHash,
     source_uri: Option<String>,
     git_ref: Option<String>,
-    system: Option<System>,
+    system: Option<NixSystem>,
     nar_hash: Option<NarHash>,
     builder: String,
 }
@@ -263,7 +265,7 @@ pub(crate) mod tests {
         json!({
             "_type": "https://in-toto.io/Statement/v1",
             "subject": [{
-                "name": "ghcr.io/acme/app", "digest": { "sha256": Digest::of(b"manifest").hex() },
+                "name": "ghcr.io/acme/app", "digest": { "sha256": Digest::of(b"manifest").to_hex() },
             }],
             "predicateType": predicate_type,
             "predicate": predicate,

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::predicate::{self, BUILD_V1, BuildPredicate, DISSENT_V1, RawBuildPredicate};
 pub use crate::compat::renamed::attestation::statement::*;
-use crate::oci::json::{self, Shape};
+use crate::oci::json::{self, JsonShape};
 use crate::oci::{Digest, Repository};
 use crate::reason::Reason;
 
@@ -15,18 +15,20 @@ const TYPE_V0_1: &str = "https://in-toto.io/Statement/v0.1";
 /// The DSSE payload type of a statement.
 pub const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";
 
-const RESOURCE_SHAPE: Shape =
-    Shape::Closed(&[("name", Shape::Any), ("digest", Shape::Closed(&[("sha256", Shape::Any)]))]);
-// Subject and predicate are checked later, with the shape of the predicate type.
-const STATEMENT_SHAPE: Shape = Shape::Closed(&[
-    ("_type", Shape::Any),
-    ("subject", Shape::Any),
-    ("predicateType", Shape::Any),
-    ("predicate", Shape::Any),
+const RESOURCE_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("name", JsonShape::Any),
+    ("digest", JsonShape::Closed(&[("sha256", JsonShape::Any)])),
 ]);
-const SUBJECTS_SHAPE: Shape = Shape::List(&RESOURCE_SHAPE);
-const DISSENT_SHAPE: Shape =
-    Shape::Closed(&[("build", predicate::BUILD_SHAPE), ("disputes", RESOURCE_SHAPE)]);
+// Subject and predicate are checked later, with the shape of the predicate type.
+const STATEMENT_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("_type", JsonShape::Any),
+    ("subject", JsonShape::Any),
+    ("predicateType", JsonShape::Any),
+    ("predicate", JsonShape::Any),
+]);
+const SUBJECTS_SHAPE: JsonShape = JsonShape::List(&RESOURCE_SHAPE);
+const DISSENT_SHAPE: JsonShape =
+    JsonShape::Closed(&[("build", predicate::BUILD_SHAPE), ("disputes", RESOURCE_SHAPE)]);
 
 /// What a builder claims about a manifest.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -107,7 +109,7 @@ impl Statement {
     pub fn to_payload(&self) -> Result<Vec<u8>, serde_json::Error> {
         let resource = |digest: Digest| RawResourceDescriptor {
             name: self.name.to_string(),
-            digest: RawDigestSet { sha256: digest.hex() },
+            digest: RawDigestSet { sha256: digest.to_hex() },
         };
         let build = RawBuildPredicate::from(&self.build);
         let predicate = match self.claim {
@@ -136,7 +138,7 @@ impl RawStatement {
     /// Parses a payload with one of the given predicate types.
     pub(super) fn parse(payload: &[u8], types: &[&'static str]) -> Result<Self, (Reason, String)> {
         let malformed = |why: String| (Reason::StatementMalformed, why);
-        let value = json::parse(payload, &STATEMENT_SHAPE).map_err(|e| malformed(e.to_string()))?;
+        let value = json::parse_strict(payload, &STATEMENT_SHAPE).map_err(|e| malformed(e.to_string()))?;
         let wire: StatementDocument = serde_json::from_value(value).map_err(|e| malformed(e.to_string()))?;
         if wire.kind != TYPE && wire.kind != TYPE_V0_1 {
             return Err((
@@ -203,9 +205,9 @@ impl RawResourceDescriptor {
 /// Checks a JSON value against a shape, then deserializes it.
 pub(super) fn from_value_strict<T: serde::de::DeserializeOwned>(
     value: &serde_json::Value,
-    shape: &Shape,
+    shape: &JsonShape,
 ) -> Result<T, String> {
-    json::check(value, shape).map_err(|e| e.to_string())?;
+    json::check_shape(value, shape).map_err(|e| e.to_string())?;
     T::deserialize(value).map_err(|e| e.to_string())
 }
 
@@ -266,7 +268,7 @@ mod tests {
     fn invalid_statements_are_refused_with_a_reason() {
         let good = sample_payload();
         assert!(Statement::parse(good.as_bytes()).is_ok());
-        let sha = Digest::of(b"manifest").hex();
+        let sha = Digest::of(b"manifest").to_hex();
         for (from, to, reason) in [
             ("Statement/v1", "Statement/v0.2", Reason::StatementType),
             ("build/v1", "build/v1/", Reason::PredicateType),

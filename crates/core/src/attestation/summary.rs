@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::statement::TYPE;
 pub use crate::compat::renamed::attestation::summary::*;
-use crate::oci::json::{self, Shape};
+use crate::oci::json::{self, JsonShape};
 use crate::oci::{Digest, Repository};
 use crate::reason::Reason;
 use crate::text::is_hidden;
@@ -26,23 +26,23 @@ const DEFAULT_VERIFIER: &str = "https://quorate.dev/promote";
 const LEVEL_PREFIX: &str = "QUORATE_QUORUM_";
 const MAX_URI_BYTES: usize = 1024;
 
-const DIGEST_SHAPE: Shape = Shape::Closed(&[("sha256", Shape::Any)]);
-const RESOURCE_SHAPE: Shape =
-    Shape::Closed(&[("name", Shape::Any), ("uri", Shape::Any), ("digest", DIGEST_SHAPE)]);
-const SUMMARY_SHAPE: Shape = Shape::Closed(&[
-    ("_type", Shape::Any),
-    ("subject", Shape::List(&RESOURCE_SHAPE)),
-    ("predicateType", Shape::Any),
+const DIGEST_SHAPE: JsonShape = JsonShape::Closed(&[("sha256", JsonShape::Any)]);
+const RESOURCE_SHAPE: JsonShape =
+    JsonShape::Closed(&[("name", JsonShape::Any), ("uri", JsonShape::Any), ("digest", DIGEST_SHAPE)]);
+const SUMMARY_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("_type", JsonShape::Any),
+    ("subject", JsonShape::List(&RESOURCE_SHAPE)),
+    ("predicateType", JsonShape::Any),
     (
         "predicate",
-        Shape::Closed(&[
-            ("verifier", Shape::Closed(&[("id", Shape::Any)])),
-            ("timeVerified", Shape::Any),
-            ("resourceUri", Shape::Any),
+        JsonShape::Closed(&[
+            ("verifier", JsonShape::Closed(&[("id", JsonShape::Any)])),
+            ("timeVerified", JsonShape::Any),
+            ("resourceUri", JsonShape::Any),
             ("policy", RESOURCE_SHAPE),
-            ("inputAttestations", Shape::List(&RESOURCE_SHAPE)),
-            ("verificationResult", Shape::Any),
-            ("verifiedLevels", Shape::Any),
+            ("inputAttestations", JsonShape::List(&RESOURCE_SHAPE)),
+            ("verificationResult", JsonShape::Any),
+            ("verifiedLevels", JsonShape::Any),
         ]),
     ),
 ]);
@@ -121,7 +121,7 @@ impl VerificationSummary {
     }
 
     fn to_value(&self) -> Value {
-        let digest_set = |digest: Digest| json!({ "sha256": digest.hex() });
+        let digest_set = |digest: Digest| json!({ "sha256": digest.to_hex() });
         let resource_uri = |digest: Digest| format!("{}@{digest}", self.name);
         let inputs: Vec<Value> = self
             .inputs
@@ -183,7 +183,7 @@ impl VerificationSummary {
     /// # Errors
     /// A reason code and the detail, unless the payload is exactly as [`VerificationSummary::to_payload`] writes it.
     pub fn parse(payload: &[u8]) -> Result<Self, (Reason, String)> {
-        let value = json::parse(payload, &SUMMARY_SHAPE)
+        let value = json::parse_strict(payload, &SUMMARY_SHAPE)
             .map_err(|error| (Reason::StatementMalformed, error.to_string()))?;
         Self::from_value(&value).filter(|summary| summary.to_value() == value).ok_or_else(|| {
             (

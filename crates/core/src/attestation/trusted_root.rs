@@ -18,7 +18,7 @@ use x509_cert::der::Decode as _;
 use super::operators::log_name_from_url;
 use super::{PublicKey, witness};
 use crate::oci::Digest;
-use crate::oci::json::{self, Shape};
+use crate::oci::json::{self, JsonShape};
 use crate::text::{in_line, shortened};
 
 /// The usable entries of a trusted root.
@@ -51,8 +51,8 @@ impl UsableTrustedRoot {
     /// Reads the JSON of a trusted root, version 0.1 or 0.2.
     pub(super) fn parse(json: &[u8]) -> Result<Self, TrustError> {
         let malformed = |error: serde_json::Error| TrustError::Malformed(error.to_string());
-        let value =
-            json::parse(json, &Shape::Any).map_err(|error| TrustError::Malformed(error.to_string()))?;
+        let value = json::parse_strict(json, &JsonShape::Any)
+            .map_err(|error| TrustError::Malformed(error.to_string()))?;
         let raw: RawTrustedRoot = serde_json::from_value(value).map_err(malformed)?;
         let empty = json!({ "mediaType": raw.media_type });
         let mut root: TrustedRoot = serde_json::from_value(empty).map_err(malformed)?;

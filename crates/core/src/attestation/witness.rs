@@ -364,7 +364,7 @@ mod tests {
     fn format_verifier_key(name: &str, key_type: u8, point: &[u8], id: Option<&str>) -> String {
         let key = [&[key_type], point].concat();
         let key_hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat());
-        format!("{name}+{}+{}", id.unwrap_or(&key_hash.hex()[..2 * KEY_ID_LEN]), STANDARD.encode(key))
+        format!("{name}+{}+{}", id.unwrap_or(&key_hash.to_hex()[..2 * KEY_ID_LEN]), STANDARD.encode(key))
     }
 
     /// The base point of the curve (RFC 8032, section 5.1), which is a valid key.

@@ -210,11 +210,11 @@ impl Cluster {
                 && (one.digest.is_none() || one.digest == digest)
         };
         let matching = || self.exemptions.iter().filter(applies);
-        let rule = policy.find_image_rule(repository).map(|rule| rule.pattern().weight());
-        let more_specific = matching().filter(|one| rule.is_none_or(|rule| rule < one.pattern.weight()));
+        let rule = policy.find_image_rule(repository).map(|rule| rule.pattern().specificity());
+        let more_specific = matching().filter(|one| rule.is_none_or(|rule| rule < one.pattern.specificity()));
         matching()
             .find(|one| one.is_break_glass())
-            .or_else(|| more_specific.max_by_key(|one| one.pattern.weight()))
+            .or_else(|| more_specific.max_by_key(|one| one.pattern.specificity()))
     }
 
     /// Warnings about the exemptions, in the order of the file.
@@ -226,13 +226,13 @@ impl Cluster {
             };
             if one.until.is_some_and(|until| until <= now) {
                 weak(WeakSpotCode::ExemptEnded, "the exemption has expired; remove it");
-            } else if one.pattern.is_host() && one.digest.is_none() {
+            } else if one.pattern.covers_whole_host() && one.digest.is_none() {
                 weak(
                     WeakSpotCode::ExemptHost,
                     "anyone with push access to this registry can run images here",
                 );
             }
-            let taken = |rule: &&ImageRule| rule.pattern().is_above(&one.pattern);
+            let taken = |rule: &&ImageRule| rule.pattern().is_broader_than(&one.pattern);
             if let Some(rule) = policy.image_rules().iter().find(taken).filter(|_| !one.is_break_glass()) {
                 let rule = rule.repository();
                 weak(
@@ -260,8 +260,8 @@ impl Exemption {
 impl FileExemption {
     fn read(self, policy: &Policy, before: &[Exemption]) -> Result<Exemption, PolicyError> {
         let place = format!("[[exempt]] {:?}", self.repository);
-        let pattern =
-            RepositoryPattern::parse_wide(&self.repository).map_err(|why| table_error(&place, why))?;
+        let pattern = RepositoryPattern::parse_allowing_host(&self.repository)
+            .map_err(|why| table_error(&place, why))?;
         check_text(&place, "reason", &self.reason, MAX_REASON)?;
         let until = self.until.map(|until| until.0);
         let one = Exemption { pattern, reason: self.reason, until, digest: self.digest };

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::oci::pack::{MAX_BYTES, PackError, Parts};
-use crate::oci::{Digest, Reference, Repository, Tag, Target};
+use crate::oci::pack::{ImageParts, MAX_BYTES, PackError};
+use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
 
 const MEDIA_TYPE: &str = "application/vnd.quorate.kept.v1+json";
 /// The maximum number of tags in an entry. The oldest tags are dropped first.
@@ -25,7 +25,7 @@ pub struct Kept {
     /// The header.
     pub about: About,
     /// The manifests and votes of the image.
-    pub parts: Parts,
+    pub parts: ImageParts,
 }
 
 /// The header of a cache entry, which identifies the image.
@@ -76,7 +76,7 @@ impl About {
             (line.len() <= MAX_HEAD).then(|| serde_json::from_slice(line).ok()).flatten();
         let head = head.filter(|head| head.media_type == MEDIA_TYPE).ok_or(KeptError::Head)?;
         let image: Reference = head.image.parse().map_err(|_| KeptError::Head)?;
-        let Target::Digest(digest) = image.target else { return Err(KeptError::Head) };
+        let TagOrDigest::Digest(digest) = image.target else { return Err(KeptError::Head) };
         let tags = head.tags.into_iter().map(|(tag, at)| Ok((tag.parse().map_err(|_| KeptError::Head)?, at)));
         let tags = tags.collect::<Result<_, KeptError>>()?;
         Ok(Self { repository: image.repository, digest, answered: head.answered, tags })
@@ -92,7 +92,7 @@ impl Kept {
         let mut lines = bytes.splitn(2, |byte| *byte == b'\n');
         let about = About::parse(lines.next().unwrap_or_default())?;
         let pack = lines.next().unwrap_or_default();
-        let parts = Parts::unpack(pack.strip_suffix(b"\n").unwrap_or(pack).to_vec())?;
+        let parts = ImageParts::from_offline_bundle(pack.strip_suffix(b"\n").unwrap_or(pack).to_vec())?;
         match parts.digest() {
             digest if digest == about.digest => Ok(Self { about, parts }),
             other => Err(PackError::OtherImage(other).into()),
@@ -120,7 +120,7 @@ impl Kept {
         // Serializing strings and times cannot fail.
         let mut bytes = serde_json::to_vec(&head).unwrap_or_default();
         bytes.push(b'\n');
-        bytes.extend_from_slice(self.parts.pack()?.bytes());
+        bytes.extend_from_slice(self.parts.to_offline_bundle()?.bytes());
         bytes.push(b'\n');
         if bytes.len() > MAX_LENGTH { Err(PackError::TooLarge(bytes.len())) } else { Ok(bytes) }
     }
@@ -151,7 +151,7 @@ mod tests {
     use crate::oci::media_type::INDEX;
 
     fn kept(tag: &str, at: &str, bundle: &str) -> Kept {
-        let mut parts = Parts::of(INDEX, b"index".to_vec());
+        let mut parts = ImageParts::from_root(INDEX, b"index".to_vec());
         parts.add_bundle(bundle.as_bytes().to_vec());
         let about = About {
             repository: "ghcr.io/acme/app".parse().unwrap(),

@@ -1,7 +1,7 @@
 //! Expands image names in manifests to full references, as the kubelet does.
 
 use crate::oci::reference::ReferenceError;
-use crate::oci::{Digest, Reference, Tag, Target};
+use crate::oci::{Digest, Reference, Tag, TagOrDigest};
 
 /// Why an image name in a manifest is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -75,7 +75,7 @@ impl Pulled {
         let name = name.split('@').next().unwrap_or_default();
         let Reference { repository, target } = written_out(name)?;
         let tag = match target {
-            Target::Tag(tag) if has_tag(name) => Some(tag),
+            TagOrDigest::Tag(tag) if has_tag(name) => Some(tag),
             _ => None,
         };
         Ok(Self { image: repository.at_digest(digest), tag })

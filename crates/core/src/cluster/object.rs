@@ -8,7 +8,7 @@ use super::document::{DocumentError, Node};
 use super::json_with_comments::{JsonAndComments, without_comments};
 use super::name::{NameError, written_out};
 use super::yaml_reader;
-use crate::oci::{Digest, Reference, Target};
+use crate::oci::{Digest, Reference, TagOrDigest};
 
 /// The maximum number of objects and image references in one text, including repetitions.
 const MAX_USES: usize = 300_000;
@@ -431,7 +431,7 @@ impl Use {
 
     /// Whether the image is named only by a tag, which can move.
     pub fn names_tag(&self) -> bool {
-        self.image.as_ref().is_ok_and(|image| matches!(image.target, Target::Tag(_)))
+        self.image.as_ref().is_ok_and(|image| matches!(image.target, TagOrDigest::Tag(_)))
     }
 
     /// A container image for which only the name is known.

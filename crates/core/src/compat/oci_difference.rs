@@ -4,26 +4,26 @@ use serde_json::Value;
 
 use crate::diagnosis::{BuiltImage, Diagnosis, LayerListing};
 use crate::oci::Digest;
-use crate::oci::difference::{Cause, Difference};
-use crate::oci::tar::{Entry, HeaderPart, Reader, TarError, Visit};
+use crate::oci::difference::{BuildDifference, Cause};
+use crate::oci::tar::{HeaderPart, TarEntry, TarError, TarReader, Visit};
 
 /// Reads an archive in pieces, and keeps the headers and content hash of each file.
 #[derive(Debug, Default)]
-pub struct Contents(Reader<Files>);
+pub struct Contents(TarReader<Files>);
 
 impl Contents {
     /// Reads the next piece.
     ///
     /// # Errors
-    /// The errors of [`Reader::take`].
+    /// The errors of [`TarReader::feed`].
     pub fn take(&mut self, bytes: &[u8]) -> Result<(), TarError> {
-        self.0.take(bytes)
+        self.0.feed(bytes)
     }
 
     /// The files of the archive. All pieces must have been read.
     ///
     /// # Errors
-    /// The errors of [`Reader::finish`].
+    /// The errors of [`TarReader::finish`].
     pub fn finish(self) -> Result<Files, TarError> {
         self.0.finish()
     }
@@ -45,7 +45,7 @@ impl Visit for Files {
         self.0.header(part);
     }
 
-    fn entry(&mut self, entry: Entry) {
+    fn entry(&mut self, entry: TarEntry) {
         self.0.entry(entry);
     }
 
@@ -59,7 +59,7 @@ impl Visit for Files {
 }
 
 /// The most severe difference between two archives that are not equal, at the first file that has it.
-pub fn archives(ours: &Files, theirs: &Files) -> Difference {
+pub fn archives(ours: &Files, theirs: &Files) -> BuildDifference {
     let diff_ids = [[Digest::of(b"ours")], [Digest::of(b"theirs")]];
     let images =
         diff_ids.each_ref().map(|diff_ids| BuiltImage { config: &Value::Null, diff_ids, manifest: None });
@@ -69,7 +69,7 @@ pub fn archives(ours: &Files, theirs: &Files) -> Difference {
         layers.add_window([&ours.0, &theirs.0]);
         layers.finish()
     });
-    found.unwrap_or(Difference {
+    found.unwrap_or(BuildDifference {
         cause: Cause::Headers,
         at: String::new(),
         ours: String::new(),
@@ -80,16 +80,16 @@ pub fn archives(ours: &Files, theirs: &Files) -> Difference {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::oci::tar::{Attributes, Kind};
+    use crate::oci::tar::{TarAttributes, TarEntryKind};
 
-    fn file(path: &str, content: &str, mtime: u64, mode: u64) -> (Entry, Vec<u8>) {
-        let attributes = Attributes { mode, owner: (0, 0), mtime: mtime.to_string() };
-        let kind = Kind::File { executable: false };
+    fn file(path: &str, content: &str, mtime: u64, mode: u64) -> (TarEntry, Vec<u8>) {
+        let attributes = TarAttributes { mode, owner: (0, 0), mtime: mtime.to_string() };
+        let kind = TarEntryKind::File { executable: false };
         let size = content.len() as u64;
-        (Entry { path: path.to_owned(), kind, size, offset: 0, attributes }, content.as_bytes().to_vec())
+        (TarEntry { path: path.to_owned(), kind, size, offset: 0, attributes }, content.as_bytes().to_vec())
     }
 
-    fn files(entries: &[(Entry, Vec<u8>)]) -> Files {
+    fn files(entries: &[(TarEntry, Vec<u8>)]) -> Files {
         let mut files = Files::default();
         for (entry, content) in entries {
             files.0.entry(entry.clone());
@@ -103,7 +103,7 @@ mod tests {
     fn the_most_severe_difference_is_reported_at_its_first_file() {
         let base = [file("a", "1", 0, 0o644), file("b", "2", 0, 0o644), file("c", "3", 0, 0o644)];
         let [a, b, c] = base.clone();
-        let with = |entries: &[&(Entry, Vec<u8>)]| {
+        let with = |entries: &[&(TarEntry, Vec<u8>)]| {
             let entries: Vec<_> = entries.iter().map(|entry| (*entry).clone()).collect();
             let found = archives(&files(&base), &files(&entries));
             (found.cause, found.at)

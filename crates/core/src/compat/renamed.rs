@@ -5,5 +5,7 @@
 pub(crate) mod anchor;
 pub(crate) mod attestation;
 pub(crate) mod monitor;
+pub(crate) mod nix;
+pub(crate) mod oci;
 pub(crate) mod policy;
 pub(crate) mod tlog;

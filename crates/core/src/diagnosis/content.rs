@@ -124,7 +124,7 @@ impl ContentReader {
             }
         }
         FileContent {
-            digest: Digest::finish(hash),
+            digest: Digest::from_hasher(hash),
             timeless,
             is_program,
             is_script: start.starts_with(b"#!"),

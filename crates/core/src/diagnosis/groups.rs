@@ -9,7 +9,7 @@ use super::fix::{Fix, FixAction};
 use super::history::{BuildTool, copies_files};
 use super::table::{CauseEvidence, DifferenceCause, FixLine};
 use crate::limits::MAX_LISTED_DIFFERENCES;
-use crate::oci::difference::{Difference, cut_long_value};
+use crate::oci::difference::{BuildDifference, cut_long_value};
 
 /// A group lists this many entries even if the report is full.
 const ALWAYS_LISTED: usize = 3;
@@ -37,7 +37,7 @@ pub struct CauseGroup {
 
 impl CauseGroup {
     /// One unexplained group, for images whose layers were not compared. It is empty without differences.
-    pub fn of_unexplained(differences: &[Difference]) -> Vec<Self> {
+    pub fn of_unexplained(differences: &[BuildDifference]) -> Vec<Self> {
         let mut groups = GroupCollector::new(1, None);
         for difference in differences {
             groups.add(&Origin::default(), Finding::of(DifferenceCause::Unexplained), difference.into());
@@ -82,8 +82,8 @@ impl DifferingEntry {
     }
 }
 
-impl From<&Difference> for DifferingEntry {
-    fn from(Difference { at, ours, theirs, .. }: &Difference) -> Self {
+impl From<&BuildDifference> for DifferingEntry {
+    fn from(BuildDifference { at, ours, theirs, .. }: &BuildDifference) -> Self {
         Self { path: at.clone(), is_program: false, ours: ours.clone(), theirs: theirs.clone() }
     }
 }

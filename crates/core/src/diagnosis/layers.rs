@@ -8,7 +8,7 @@ use super::history::{ImagePair, LayerPair};
 use super::listing::{LayerListing, ListedEntry, PathSelection};
 use super::lower_layers::{MAX_LOOKUPS, can_look_up, has_equal_entry, select_lookup};
 use super::table::DifferenceCause;
-use crate::oci::difference::{Cause, Difference, cut_long_value};
+use crate::oci::difference::{BuildDifference, Cause, cut_long_value};
 
 /// How often a pair of layers is read at most. It is enough for two million entries with usual paths.
 const MAX_WINDOWS: usize = 32;
@@ -111,14 +111,14 @@ impl<'a> LayerComparison<'a> {
     }
 
     /// The most severe difference, at the entry that needs attention first. `None` if only the compression differs.
-    pub fn finish(mut self) -> Option<Difference> {
+    pub fn finish(mut self) -> Option<BuildDifference> {
         for side in [0, 1] {
             self.add_lookup(side, &LayerListing::default());
         }
         let origin = self.find_origin(EntryPair { path: "", sides: [None, None] });
         let mut add_for_layer = |cause: DifferenceCause, kind: Cause, text: &str| {
             self.groups.add(&origin, Finding::of(cause), DifferingEntry::of_field("the archive", text, text));
-            Difference { cause: kind, at: String::new(), ours: text.to_owned(), theirs: text.to_owned() }
+            BuildDifference { cause: kind, at: String::new(), ours: text.to_owned(), theirs: text.to_owned() }
         };
         if self.next_window.is_some() {
             let unknown =
@@ -191,7 +191,7 @@ fn describe_entry(pair: EntryPair<'_>, values: [String; 2]) -> DifferingEntry {
 /// The most severe kind of difference in a layer, and how many entries have it.
 #[derive(Debug, Default)]
 struct MostSevere {
-    first: Option<Difference>,
+    first: Option<BuildDifference>,
     /// 0 for an unexplained program, 1 for another unexplained entry, 2 for an entry with a cause.
     rank: u8,
     count: usize,
@@ -208,7 +208,7 @@ impl MostSevere {
         if self.count == 1 || rank < self.rank {
             let [ours, theirs] = pair.describe(cause).map(|value| cut_long_value(&value));
             (self.first, self.rank) =
-                (Some(Difference { cause, at: cut_long_value(pair.path), ours, theirs }), rank);
+                (Some(BuildDifference { cause, at: cut_long_value(pair.path), ours, theirs }), rank);
         }
     }
 
@@ -216,15 +216,15 @@ impl MostSevere {
         if self.first.as_ref().is_none_or(|first| first.cause > Cause::Order) {
             let (ours, theirs) = (entry.ours.clone(), entry.theirs.clone());
             (self.first, self.count) =
-                (Some(Difference { cause: Cause::Order, at: String::new(), ours, theirs }), 1);
+                (Some(BuildDifference { cause: Cause::Order, at: String::new(), ours, theirs }), 1);
         }
     }
 
-    fn finish(self) -> Option<Difference> {
+    fn finish(self) -> Option<BuildDifference> {
         let first = self.first?;
         Some(match self.count - 1 {
             0 => first,
-            more => Difference { at: format!("{} and {more} more", first.at), ..first },
+            more => BuildDifference { at: format!("{} and {more} more", first.at), ..first },
         })
     }
 }

@@ -13,7 +13,7 @@ use super::content::{ContentReader, FileFacts, SHADOW_PATH};
 use super::timeless::TimedFormat;
 use crate::oci::Digest;
 use crate::oci::difference::cut_long_value;
-use crate::oci::tar::{Entry, HeaderPart, Kind, Visit};
+use crate::oci::tar::{HeaderPart, TarEntry, TarEntryKind, Visit};
 
 /// The memory of one listing. It is enough for about 70,000 entries.
 const MAX_LISTING_BYTES: usize = 20 << 20;
@@ -157,7 +157,7 @@ fn add_to_hash(hash: &mut Option<Context>, bytes: &[u8]) {
 }
 
 fn finish_hash(hash: Option<Context>) -> Fingerprint {
-    hash.map(|hash| to_fingerprint(Digest::finish(hash))).unwrap_or_default()
+    hash.map(|hash| to_fingerprint(Digest::from_hasher(hash))).unwrap_or_default()
 }
 
 /// The selected entries of a layer, or of several merged layers. A tar reader fills it.
@@ -239,15 +239,15 @@ impl LayerListing {
         }
     }
 
-    fn describe_entry(&self, path: &str, entry: &Entry, headers: PendingHeaders) -> ListedEntry {
+    fn describe_entry(&self, path: &str, entry: &TarEntry, headers: PendingHeaders) -> ListedEntry {
         let PendingHeaders { block, mut attributes, mut format } = headers;
         let field = |from: usize, to: usize| block.get(from..to).unwrap_or_default();
         let (kind, target) = match &entry.kind {
-            Kind::File { .. } => (EntryType::File, None),
-            Kind::Symlink(target) => (EntryType::Symlink, Some(target.clone())),
-            Kind::Link(target) => (EntryType::HardLink, Some(normalize_path(target))),
-            Kind::Other if field(156, 157) == b"5" => (EntryType::Folder, None),
-            Kind::Other => (EntryType::Special, None),
+            TarEntryKind::File { .. } => (EntryType::File, None),
+            TarEntryKind::Symlink(target) => (EntryType::Symlink, Some(target.clone())),
+            TarEntryKind::Link(target) => (EntryType::HardLink, Some(normalize_path(target))),
+            TarEntryKind::Other if field(156, 157) == b"5" => (EntryType::Folder, None),
+            TarEntryKind::Other => (EntryType::Special, None),
         };
         if kind == EntryType::Special {
             add_to_hash(&mut attributes, &[field(156, 157), field(329, 345)].concat());
@@ -279,7 +279,7 @@ impl LayerListing {
             content: Digest::of(target.as_deref().unwrap_or_default().as_bytes()),
             size: entry.size,
             timeless: None,
-            is_program: entry.kind == Kind::File { executable: true },
+            is_program: entry.kind == TarEntryKind::File { executable: true },
             is_script: false,
             mode: entry.attributes.mode & PERMISSION_BITS,
             owner: entry.attributes.owner,
@@ -316,12 +316,12 @@ impl Visit for LayerListing {
         }
     }
 
-    fn entry(&mut self, entry: Entry) {
+    fn entry(&mut self, entry: TarEntry) {
         let (path, headers) = (cut_long_path(normalize_path(&entry.path)), std::mem::take(&mut self.headers));
         if self.selection.contains(&path) {
             let mut listed = self.describe_entry(&path, &entry, headers);
             self.resolve_hard_link(&mut listed);
-            let has_content = matches!(entry.kind, Kind::File { .. }) || entry.size > 0;
+            let has_content = matches!(entry.kind, TarEntryKind::File { .. }) || entry.size > 0;
             let reader = has_content.then(|| ContentReader::new(&path, entry.size));
             self.reading = Some((path.into(), listed, reader));
         }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::oci::Digest;
-use crate::oci::tar::{BLOCK, Reader};
+use crate::oci::tar::{TAR_BLOCK_BYTES, TarReader};
 
 fn seeded() -> ProptestConfig {
     ProptestConfig {
@@ -21,7 +21,7 @@ fn seeded() -> ProptestConfig {
 fn write_entry(path: &str, kind: u8, mode: u32, mtime: u32, content: &[u8]) -> Vec<u8> {
     let (target, content) =
         if matches!(kind, b'1' | b'2') { (content, &b""[..]) } else { (&b""[..], content) };
-    let mut header = vec![0; BLOCK];
+    let mut header = vec![0; TAR_BLOCK_BYTES];
     let mut put = |at: usize, text: &[u8]| header[at..at + text.len()].copy_from_slice(text);
     put(0, path.as_bytes());
     put(100, format!("{mode:07o}").as_bytes());
@@ -31,7 +31,7 @@ fn write_entry(path: &str, kind: u8, mode: u32, mtime: u32, content: &[u8]) -> V
     let sum: u32 = header.iter().map(|byte| u32::from(*byte)).sum();
     header[148..155].copy_from_slice(format!("{sum:06o}\0").as_bytes());
     header.extend(content);
-    header.resize(header.len().next_multiple_of(BLOCK), 0);
+    header.resize(header.len().next_multiple_of(TAR_BLOCK_BYTES), 0);
     header
 }
 
@@ -47,8 +47,8 @@ fn list_layers(
 ) -> LayerListing {
     let mut merged = LayerListing::new(0, selection);
     for at in range {
-        let mut reader = Reader::new(LayerListing::new(at, merged.selection()));
-        layers[at].chunks(piece).for_each(|piece| reader.take(piece).unwrap());
+        let mut reader = TarReader::new(LayerListing::new(at, merged.selection()));
+        layers[at].chunks(piece).for_each(|piece| reader.feed(piece).unwrap());
         merged.merge_upper(reader.finish().unwrap());
     }
     merged

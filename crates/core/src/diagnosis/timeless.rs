@@ -101,7 +101,7 @@ impl TimelessHasher {
 
     pub(super) fn finish(mut self) -> (TimedFormat, Digest) {
         self.hash.update(&self.header);
-        (self.format, Digest::finish(self.hash))
+        (self.format, Digest::from_hasher(self.hash))
     }
 
     /// Reads bytes up to the next change of the state, and returns how many.
@@ -244,7 +244,7 @@ pub(super) fn hash_shadow_without_days(content: &[u8]) -> (Digest, u32) {
             }
         }
     }
-    (Digest::finish(hash), latest)
+    (Digest::from_hasher(hash), latest)
 }
 
 /// The digest of a text without its dates that have a time of day. `None` if it has none, or is not text.
@@ -270,7 +270,7 @@ pub(super) fn hash_text_without_dates(content: &[u8]) -> Option<Digest> {
     }
     (hashed > 0).then(|| {
         hash.update(&content[hashed..]);
-        Digest::finish(hash)
+        Digest::from_hasher(hash)
     })
 }
 

@@ -108,7 +108,7 @@ mod tests {
     fn sample_entries() -> Vec<(Value, SignedDigest, LogEntrySigner)> {
         let (digest, key) = (Digest::of(b"signed"), b"key".to_vec());
         let [raw, hash] = [STANDARD.encode(&key), STANDARD.encode(digest.as_bytes())];
-        let value = json!({ "algorithm": "sha256", "value": digest.hex() });
+        let value = json!({ "algorithm": "sha256", "value": digest.to_hex() });
         let pem = STANDARD.encode(DerPublicKey::new(key.clone()).to_pem());
         let verifier = json!({ "content": "", "verifier": { "publicKey": { "rawBytes": raw } } });
         let certified = json!({ "content": "", "verifier": { "x509Certificate": { "rawBytes": raw } } });

@@ -64,7 +64,9 @@ mod tests {
     fn a_record_is_documents_or_lines() {
         let [one, two, three] = [b"1", b"2", b"3"].map(|name| Digest::of(name));
         let mut record = SignatureRecord::default();
-        record.add_file_text(&format!("# ours\n\n{one}\n{}  second\r\n", two.hex().to_uppercase())).unwrap();
+        record
+            .add_file_text(&format!("# ours\n\n{one}\n{}  second\r\n", two.to_hex().to_uppercase()))
+            .unwrap();
         assert!(record.contains(SignedDigest::Message(one)) && record.contains(SignedDigest::Statement(two)));
         assert!(!record.contains(SignedDigest::Message(three)));
         let documents = format!(

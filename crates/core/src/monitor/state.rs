@@ -12,7 +12,7 @@ use sigstore_types::Checkpoint;
 use super::SignedDigest;
 use crate::attestation::observed::stable_tree_name;
 pub use crate::compat::renamed::monitor::state::*;
-use crate::oci::json::{Shape, parse};
+use crate::oci::json::{JsonShape, parse_strict};
 use crate::oci::{Digest, Reference};
 use crate::reason::FindingCode;
 use crate::tlog::merkle::MerkleFrontier;
@@ -159,7 +159,7 @@ impl MonitorState {
     /// # Errors
     /// When the bytes are not a valid state file.
     pub fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let value = parse(bytes, &Shape::Any).map_err(|error| error.to_string())?;
+        let value = parse_strict(bytes, &JsonShape::Any).map_err(|error| error.to_string())?;
         let is_v2 = value["mediaType"] == MEDIA_TYPE_V2;
         if !is_v2 && value["mediaType"] != MEDIA_TYPE {
             return Err(format!("its `mediaType` is neither `{MEDIA_TYPE}` nor `{MEDIA_TYPE_V2}`"));

@@ -7,15 +7,16 @@ use std::io::{self, Write};
 use flate2::Crc;
 use serde::Deserialize;
 
-use crate::oci::choice::{self, ChoiceError};
-use crate::oci::hashing::Hashing;
+pub use crate::compat::renamed::nix::archive::*;
+use crate::oci::choice::{self, ImageSelectionError};
+use crate::oci::decompress::{CompressionFormat, Decompressor};
+use crate::oci::hashing::HashingWriter;
 use crate::oci::index::IndexError;
-use crate::oci::json::{self, JsonError, Shape};
-use crate::oci::place::{self, Archive};
-use crate::oci::tar::{Entry, Kind, Reader, TarError, Visit};
-use crate::oci::unpack::{Packing, Unpacker};
+use crate::oci::json::{self, JsonError, JsonShape};
+use crate::oci::place::{self, ArchiveFormat};
+use crate::oci::tar::{TarEntry, TarEntryKind, TarError, TarReader, Visit};
 use crate::oci::{
-    Config, Descriptor, Digest, ImageIndex, Manifest, System, manifest::ManifestError, media_type,
+    Descriptor, Digest, ImageConfig, ImageIndex, Manifest, NixSystem, manifest::ManifestError, media_type,
 };
 
 /// The maximum size of all JSON documents in an archive.
@@ -25,11 +26,14 @@ const MAX_ENTRIES: usize = 10_000;
 /// The maximum length of a path or link target.
 const MAX_PATH_BYTES: usize = 4096;
 /// The file that identifies a docker-archive.
-const DOCKER_MANIFEST: &str = "manifest.json";
+const DOCKER_MANIFEST_FILE: &str = "manifest.json";
 /// The file that identifies an OCI layout.
-const LAYOUT_MARKER: &str = "oci-layout";
-const MANIFEST_SHAPE: Shape =
-    Shape::List(&Shape::Open(&[("Config", Shape::Any), ("RepoTags", Shape::Any), ("Layers", Shape::Any)]));
+const LAYOUT_MARKER_FILE: &str = "oci-layout";
+const DOCKER_MANIFEST_SHAPE: JsonShape = JsonShape::List(&JsonShape::Open(&[
+    ("Config", JsonShape::Any),
+    ("RepoTags", JsonShape::Any),
+    ("Layers", JsonShape::Any),
+]));
 
 /// Why the image of an archive cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -96,29 +100,29 @@ pub enum ArchiveError {
     Index(#[from] IndexError),
     /// The image of the layout cannot be selected.
     #[error("the layout in the archive: {0}")]
-    Choice(#[from] ChoiceError),
+    Choice(#[from] ImageSelectionError),
 }
 
 /// Reads an archive in pieces. Layers are hashed, but not stored.
 #[derive(Default)]
-pub struct ArchiveReader(Reader<Content>);
+pub struct ArchiveReader(TarReader<ArchiveContent>);
 
 /// Selects an image of an archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Wanted {
+pub struct ArchiveSelection {
     /// The format of the archive. By default, it is read as a docker-archive if it can be one.
-    pub kind: Option<Archive>,
+    pub kind: Option<ArchiveFormat>,
     /// The image, if the archive has several.
-    pub entry: place::Entry,
+    pub entry: place::ImageSelector,
     /// The system to select from an index with several images.
-    pub system: Option<System>,
+    pub system: Option<NixSystem>,
 }
 
 /// An image in an archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Archived {
+pub struct ArchivedImage {
     /// The image configuration.
-    pub config: Config,
+    pub config: ImageConfig,
     /// The configuration, byte for byte.
     pub config_bytes: Vec<u8>,
     /// The layers as stored in the archive, base first.
@@ -145,23 +149,25 @@ pub struct ArchivedLayer {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct ManifestItem {
+struct DockerManifestItem {
     config: String,
     repo_tags: Option<Vec<String>>,
     /// Docker writes `null` if there are no layers.
     layers: Option<Vec<String>>,
 }
 
-impl ManifestItem {
-    fn is_selected(&self, entry: &place::Entry) -> bool {
+impl DockerManifestItem {
+    fn is_selected(&self, entry: &place::ImageSelector) -> bool {
         let tags = self.repo_tags.iter().flatten();
         match entry {
-            place::Entry::Only => true,
-            place::Entry::Called(name) => tags.clone().any(|tag| choice::same_name(tag, name)),
-            place::Entry::Named(name) => {
+            place::ImageSelector::Only => true,
+            place::ImageSelector::Called(name) => {
+                tags.clone().any(|tag| choice::is_same_image_name(tag, name))
+            }
+            place::ImageSelector::Named(name) => {
                 tags.clone().any(|tag| tag.rsplit_once(':').is_some_and(|(_, tag)| tag == name.as_str()))
             }
-            place::Entry::Digest(digest) => self.config.contains(&digest.hex()),
+            place::ImageSelector::Digest(digest) => self.config.contains(&digest.to_hex()),
         }
     }
 }
@@ -171,24 +177,25 @@ impl ArchiveReader {
     ///
     /// # Errors
     /// If the archive is invalid, or larger than an image needs.
-    pub fn take(&mut self, bytes: &[u8]) -> Result<(), ArchiveError> {
-        self.0.take(bytes)?;
-        self.0.visitor().failed.clone().map_or(Ok(()), Err)
+    pub fn feed(&mut self, bytes: &[u8]) -> Result<(), ArchiveError> {
+        self.0.feed(bytes)?;
+        self.0.visitor().first_error.clone().map_or(Ok(()), Err)
     }
 
-    /// Skips the rest of an uncompressed layer, but at most `most` bytes. Returns the number of skipped
+    /// Skips the rest of an uncompressed layer, but at most `max_bytes` bytes. Returns the number of skipped
     /// bytes; the next piece begins after them. The caller must check the layer's digest when it reads the
     /// layer later.
-    pub fn pass(&mut self, most: u64) -> u64 {
-        let plain = |reading: &OpenFile| matches!(reading.content, Some(FileFormat::Plain));
-        if !self.0.visitor().reading.as_ref().is_some_and(plain) {
+    pub fn skip_layer_bytes(&mut self, max_bytes: u64) -> u64 {
+        let is_uncompressed =
+            |reading: &PartlyReadFile| matches!(reading.format, Some(ArchivedFileFormat::Uncompressed));
+        if !self.0.visitor().current_file.as_ref().is_some_and(is_uncompressed) {
             return 0;
         }
-        let passed = self.0.pass(most);
-        if let Some(reading) = &mut self.0.visitor_mut().reading {
-            reading.passed |= passed > 0;
+        let skipped = self.0.skip_content(max_bytes);
+        if let Some(reading) = &mut self.0.visitor_mut().current_file {
+            reading.has_skipped_bytes |= skipped > 0;
         }
-        passed
+        skipped
     }
 
     /// The only image of the archive. All pieces must have been read.
@@ -196,149 +203,168 @@ impl ArchiveReader {
     /// # Errors
     /// If the archive is truncated, does not contain exactly one image, or a layer differs from the
     /// configuration.
-    pub fn finish(self) -> Result<Archived, ArchiveError> {
-        self.find(&Wanted { kind: None, entry: place::Entry::Only, system: None })
+    pub fn finish(self) -> Result<ArchivedImage, ArchiveError> {
+        self.finish_with_selection(&ArchiveSelection {
+            kind: None,
+            entry: place::ImageSelector::Only,
+            system: None,
+        })
     }
 
     /// The selected image of the archive. All pieces must have been read.
     ///
     /// # Errors
     /// The errors of [`ArchiveReader::finish`].
-    pub fn find(self, wanted: &Wanted) -> Result<Archived, ArchiveError> {
+    pub fn finish_with_selection(self, selection: &ArchiveSelection) -> Result<ArchivedImage, ArchiveError> {
         let content = self.0.finish()?;
-        let layout = !content.names.contains(DOCKER_MANIFEST) && content.names.contains(LAYOUT_MARKER);
-        match wanted.kind {
-            Some(Archive::Layout) => content.of_layout(wanted),
-            None if layout => content.of_layout(wanted),
-            Some(Archive::Docker) | None => content.of_docker(wanted),
+        let is_only_layout =
+            !content.paths.contains(DOCKER_MANIFEST_FILE) && content.paths.contains(LAYOUT_MARKER_FILE);
+        match selection.kind {
+            Some(ArchiveFormat::Layout) => content.select_layout_image(selection),
+            None if is_only_layout => content.select_layout_image(selection),
+            Some(ArchiveFormat::Docker) | None => content.select_docker_image(selection),
         }
     }
 }
 
 /// The content of an archive, by normalised path.
 #[derive(Default)]
-struct Content {
-    names: BTreeSet<String>,
+struct ArchiveContent {
+    paths: BTreeSet<String>,
     documents: BTreeMap<String, Vec<u8>>,
     files: BTreeMap<String, ArchivedFile>,
     /// Link targets. Docker stores identical layers once, and links to them.
     links: BTreeMap<String, String>,
     json_bytes: usize,
-    reading: Option<OpenFile>,
-    failed: Option<ArchiveError>,
+    current_file: Option<PartlyReadFile>,
+    first_error: Option<ArchiveError>,
 }
 
 /// A file that was read or skipped.
 struct ArchivedFile {
     offset: u64,
     size: u64,
-    packing: Packing,
-    read: Option<Hashes>,
+    compression: CompressionFormat,
+    hashes: Option<ArchivedFileHashes>,
 }
 
-struct Hashes {
+struct ArchivedFileHashes {
     digest: Digest,
     crc: u32,
     /// The digest of the unpacked content, or why it cannot be unpacked.
-    unpacked: Result<Digest, String>,
+    uncompressed_digest: Result<Digest, String>,
 }
 
 /// The file that is being read.
-struct OpenFile {
+struct PartlyReadFile {
     path: String,
     size: u64,
     offset: u64,
-    digest: Hashing,
+    hasher: HashingWriter,
     crc: Crc,
     /// The first bytes, until the format is known.
     head: Vec<u8>,
-    content: Option<FileFormat>,
+    format: Option<ArchivedFileFormat>,
     /// Whether some bytes were skipped.
-    passed: bool,
+    has_skipped_bytes: bool,
 }
 
 /// The format of a file, detected from its first bytes.
-enum FileFormat {
+enum ArchivedFileFormat {
     /// An uncompressed layer, or another uncompressed file.
-    Plain,
-    Document(Vec<u8>),
-    Compressed(Packing, io::Result<Unpacker<Hashing>>),
+    Uncompressed,
+    JsonDocument(Vec<u8>),
+    Compressed(CompressionFormat, io::Result<Decompressor<HashingWriter>>),
 }
 
-impl Content {
-    fn fail(&mut self, error: ArchiveError) {
-        self.failed.get_or_insert(error);
+impl ArchiveContent {
+    fn record_error(&mut self, error: ArchiveError) {
+        self.first_error.get_or_insert(error);
     }
 
-    fn too_much(&mut self, what: &'static str, limit: usize) {
-        self.fail(ArchiveError::TooMuch { what, limit });
+    fn record_exceeded_limit(&mut self, what: &'static str, limit: usize) {
+        self.record_error(ArchiveError::TooMuch { what, limit });
     }
 
-    fn of_docker(&self, wanted: &Wanted) -> Result<Archived, ArchiveError> {
-        let manifest = self.document(DOCKER_MANIFEST)?;
-        let mut items: Vec<ManifestItem> = serde_json::from_value(json::parse(manifest, &MANIFEST_SHAPE)?)
-            .map_err(|error| ArchiveError::Malformed(error.to_string()))?;
-        items.retain(|item| item.is_selected(&wanted.entry));
-        if let Some(platform) = wanted.system.map(|system| system.platform()).filter(|_| items.len() > 1) {
-            let config = |item: &ManifestItem| Config::parse(self.document(&item.config).ok()?).ok();
-            items.retain(|item| config(item).is_some_and(|config| config.fits(&platform)));
+    fn select_docker_image(&self, selection: &ArchiveSelection) -> Result<ArchivedImage, ArchiveError> {
+        let manifest = self.require_document(DOCKER_MANIFEST_FILE)?;
+        let mut items: Vec<DockerManifestItem> =
+            serde_json::from_value(json::parse_strict(manifest, &DOCKER_MANIFEST_SHAPE)?)
+                .map_err(|error| ArchiveError::Malformed(error.to_string()))?;
+        items.retain(|item| item.is_selected(&selection.entry));
+        if let Some(platform) = selection.system.map(|system| system.platform()).filter(|_| items.len() > 1) {
+            let parse_config = |item: &DockerManifestItem| {
+                ImageConfig::parse(self.require_document(&item.config).ok()?).ok()
+            };
+            items.retain(|item| parse_config(item).is_some_and(|config| config.matches_platform(&platform)));
         }
-        let [item] = <[ManifestItem; 1]>::try_from(items).map_err(|all| ArchiveError::Images(all.len()))?;
-        let config_bytes = self.document(&item.config)?.to_vec();
-        let config = Config::parse(&config_bytes)?;
-        let layers = self.layers(item.layers.as_deref().unwrap_or_default(), &config)?;
-        Ok(Archived { config, config_bytes, layers, manifest: None })
+        let [item] =
+            <[DockerManifestItem; 1]>::try_from(items).map_err(|all| ArchiveError::Images(all.len()))?;
+        let config_bytes = self.require_document(&item.config)?.to_vec();
+        let config = ImageConfig::parse(&config_bytes)?;
+        let layers = self.verify_layers(item.layers.as_deref().unwrap_or_default(), &config)?;
+        Ok(ArchivedImage { config, config_bytes, layers, manifest: None })
     }
 
-    fn of_layout(&self, wanted: &Wanted) -> Result<Archived, ArchiveError> {
-        self.document(LAYOUT_MARKER)?;
-        let index = ImageIndex::parse(self.document("index.json")?.to_vec())?;
+    fn select_layout_image(&self, selection: &ArchiveSelection) -> Result<ArchivedImage, ArchiveError> {
+        self.require_document(LAYOUT_MARKER_FILE)?;
+        let index = ImageIndex::parse(self.require_document("index.json")?.to_vec())?;
         let mut listed = index.manifests;
-        listed.retain(|listed| wanted.entry.means(listed));
-        if let (place::Entry::Digest(digest), []) = (&wanted.entry, listed.as_slice())
-            && let Ok(bytes) = self.document(&blob_path(*digest))
-            && let Ok(kind) = media_type::of_document(bytes)
+        listed.retain(|listed| selection.entry.selects(listed));
+        if let (place::ImageSelector::Digest(digest), []) = (&selection.entry, listed.as_slice())
+            && let Ok(bytes) = self.require_document(&blob_path(*digest))
+            && let Ok(kind) = media_type::detect_media_type(bytes)
         {
-            listed.push(Descriptor::of(&kind, bytes));
+            listed.push(Descriptor::from_content(&kind, bytes));
         }
-        let read = |named: &Descriptor| Ok(self.document(&blob_path(named.digest)).ok().map(<[u8]>::to_vec));
-        let manifest = choice::image(&listed, wanted.system, &read)?;
-        let config_bytes = self.document(&blob_path(manifest.config.digest))?.to_vec();
-        if !manifest.config.names(&config_bytes) {
-            return Err(ChoiceError::Differs(manifest.config.digest).into());
+        let read_document = |descriptor: &Descriptor| {
+            Ok(self.require_document(&blob_path(descriptor.digest)).ok().map(<[u8]>::to_vec))
+        };
+        let manifest = choice::select_image(&listed, selection.system, &read_document)?;
+        let config_bytes = self.require_document(&blob_path(manifest.config.digest))?.to_vec();
+        if !manifest.config.matches_content(&config_bytes) {
+            return Err(ImageSelectionError::Differs(manifest.config.digest).into());
         }
-        let config = Config::parse(&config_bytes)?;
+        let config = ImageConfig::parse(&config_bytes)?;
         let paths: Vec<String> = manifest.layers.iter().map(|layer| blob_path(layer.digest)).collect();
-        let layers = self.layers(&paths, &config)?;
-        let named = manifest.layers.iter().zip(&layers);
-        if let Some((named, _)) = named.into_iter().find(|(n, l)| (n.digest, n.size) != (l.digest, l.size)) {
-            return Err(ChoiceError::Differs(named.digest).into());
+        let layers = self.verify_layers(&paths, &config)?;
+        let pairs = manifest.layers.iter().zip(&layers);
+        if let Some((named, _)) = pairs.into_iter().find(|(n, l)| (n.digest, n.size) != (l.digest, l.size)) {
+            return Err(ImageSelectionError::Differs(named.digest).into());
         }
-        Ok(Archived { config, config_bytes, layers, manifest: Some(manifest) })
+        Ok(ArchivedImage { config, config_bytes, layers, manifest: Some(manifest) })
     }
 
     /// The layers at these paths. Each one must match the configuration.
-    fn layers(&self, paths: &[String], config: &Config) -> Result<Vec<ArchivedLayer>, ArchiveError> {
+    fn verify_layers(
+        &self,
+        paths: &[String],
+        config: &ImageConfig,
+    ) -> Result<Vec<ArchivedLayer>, ArchiveError> {
         if paths.len() != config.diff_ids.len() {
             let (layers, diff_ids) = (paths.len(), config.diff_ids.len());
             return Err(ArchiveError::Layers { layers, diff_ids });
         }
-        let layers = paths.iter().zip(&config.diff_ids).map(|(path, wanted)| {
-            let file = self.file(path)?;
+        let layers = paths.iter().zip(&config.diff_ids).map(|(path, diff_id)| {
+            let file = self.require_file(path)?;
             let (offset, size) = (file.offset, file.size);
             let layer = |digest, media_type, crc| Ok(ArchivedLayer { digest, offset, size, media_type, crc });
-            let Some(Hashes { digest, crc, unpacked }) = &file.read else {
-                return layer(*wanted, media_type::LAYER, None);
+            let Some(ArchivedFileHashes { digest, crc, uncompressed_digest }) = &file.hashes else {
+                return layer(*diff_id, media_type::LAYER, None);
             };
             // An uncompressed layer needs no unpacking.
-            if digest == wanted {
-                return layer(*wanted, media_type::LAYER, Some(*crc));
+            if digest == diff_id {
+                return layer(*diff_id, media_type::LAYER, Some(*crc));
             }
-            match unpacked {
-                Ok(found) if found == wanted => layer(*digest, file.packing.layer(), Some(*crc)),
-                Ok(found) => Err(ArchiveError::Layer { path: shown(path), found: *found, wanted: *wanted }),
+            match uncompressed_digest {
+                Ok(found) if found == diff_id => {
+                    layer(*digest, file.compression.layer_media_type(), Some(*crc))
+                }
+                Ok(found) => {
+                    Err(ArchiveError::Layer { path: truncate_path(path), found: *found, wanted: *diff_id })
+                }
                 Err(why) => {
-                    let (path, one) = (shown(path), file.packing.name());
+                    let (path, one) = (truncate_path(path), file.compression.name());
                     Err(ArchiveError::Packed { path, one, why: why.clone() })
                 }
             }
@@ -346,141 +372,155 @@ impl Content {
         layers.collect()
     }
 
-    fn document(&self, path: &str) -> Result<&[u8], ArchiveError> {
-        let found = self.documents.get(&normalized(path)).map(Vec::as_slice);
-        found.ok_or_else(|| ArchiveError::Absent(shown(path)))
+    fn require_document(&self, path: &str) -> Result<&[u8], ArchiveError> {
+        let found = self.documents.get(&normalize_path(path)).map(Vec::as_slice);
+        found.ok_or_else(|| ArchiveError::Absent(truncate_path(path)))
     }
 
     /// A file, or the target of a link.
-    fn file(&self, path: &str) -> Result<&ArchivedFile, ArchiveError> {
-        let normalized = normalized(path);
+    fn require_file(&self, path: &str) -> Result<&ArchivedFile, ArchiveError> {
+        let normalized = normalize_path(path);
         let target = self.links.get(&normalized).unwrap_or(&normalized);
-        self.files.get(target).ok_or_else(|| ArchiveError::Absent(shown(path)))
+        self.files.get(target).ok_or_else(|| ArchiveError::Absent(truncate_path(path)))
     }
 }
 
 /// The path of a blob in an OCI layout.
 fn blob_path(digest: Digest) -> String {
-    format!("blobs/sha256/{}", digest.hex())
+    format!("blobs/sha256/{}", digest.to_hex())
 }
 
-impl OpenFile {
-    fn take(&mut self, bytes: &[u8]) {
-        self.digest.update(bytes);
+impl PartlyReadFile {
+    fn feed(&mut self, bytes: &[u8]) {
+        self.hasher.update(bytes);
         self.crc.update(bytes);
-        if self.content.is_some() {
-            return self.keep(bytes);
+        if self.format.is_some() {
+            return self.buffer_or_decompress(bytes);
         }
         self.head.extend_from_slice(bytes);
-        if self.head.len() >= Packing::HEAD {
-            self.begin();
+        if self.head.len() >= CompressionFormat::MAGIC_BYTES {
+            self.detect_format();
         }
     }
 
     /// Detects the format from the first bytes.
-    fn begin(&mut self) {
+    fn detect_format(&mut self) {
         let head = std::mem::take(&mut self.head);
         // A tar archive begins with a file name, a JSON document with a bracket.
-        self.content = Some(match Packing::of(&head) {
-            Packing::Plain if matches!(*head, [b'{' | b'[', ..]) && self.size <= Config::MAX_BYTES => {
-                FileFormat::Document(Vec::new())
+        self.format = Some(match CompressionFormat::detect(&head) {
+            CompressionFormat::Uncompressed
+                if matches!(*head, [b'{' | b'[', ..]) && self.size <= ImageConfig::MAX_BYTES =>
+            {
+                ArchivedFileFormat::JsonDocument(Vec::new())
             }
-            Packing::Plain => FileFormat::Plain,
-            packing => FileFormat::Compressed(packing, Ok(Unpacker::new(packing, Hashing::default()))),
+            CompressionFormat::Uncompressed => ArchivedFileFormat::Uncompressed,
+            packing => ArchivedFileFormat::Compressed(
+                packing,
+                Ok(Decompressor::new(packing, HashingWriter::default())),
+            ),
         });
-        self.keep(&head);
+        self.buffer_or_decompress(&head);
     }
 
-    fn keep(&mut self, bytes: &[u8]) {
-        match &mut self.content {
-            Some(FileFormat::Document(document)) => document.extend_from_slice(bytes),
-            Some(FileFormat::Compressed(_, content)) => {
+    fn buffer_or_decompress(&mut self, bytes: &[u8]) {
+        match &mut self.format {
+            Some(ArchivedFileFormat::JsonDocument(document)) => document.extend_from_slice(bytes),
+            Some(ArchivedFileFormat::Compressed(_, content)) => {
                 if let Ok(unpacker) = content
                     && let Err(error) = unpacker.write_all(bytes)
                 {
                     *content = Err(error);
                 }
             }
-            Some(FileFormat::Plain) | None => {}
+            Some(ArchivedFileFormat::Uncompressed) | None => {}
         }
     }
 
     /// The size of the file, if it is a JSON document.
     fn document_size(&self) -> usize {
-        match &self.content {
-            Some(FileFormat::Document(_)) => usize::try_from(self.size).unwrap_or(usize::MAX),
+        match &self.format {
+            Some(ArchivedFileFormat::JsonDocument(_)) => usize::try_from(self.size).unwrap_or(usize::MAX),
             _ => 0,
         }
     }
 }
 
-impl Visit for Content {
-    fn entry(&mut self, entry: Entry) {
-        let path = normalized(&entry.path);
+impl Visit for ArchiveContent {
+    fn entry(&mut self, entry: TarEntry) {
+        let path = normalize_path(&entry.path);
         let target = match entry.kind {
-            Kind::Other => return,
-            Kind::File { .. } => None,
-            Kind::Symlink(target) => {
+            TarEntryKind::Other => return,
+            TarEntryKind::File { .. } => None,
+            TarEntryKind::Symlink(target) => {
                 let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
-                Some(normalized(&format!("{folder}/{target}")))
+                Some(normalize_path(&format!("{folder}/{target}")))
             }
-            Kind::Link(target) => Some(normalized(&target)),
+            TarEntryKind::Link(target) => Some(normalize_path(&target)),
         };
         if path.len().max(target.as_ref().map_or(0, String::len)) > MAX_PATH_BYTES {
-            return self.too_much("bytes in a path", MAX_PATH_BYTES);
+            return self.record_exceeded_limit("bytes in a path", MAX_PATH_BYTES);
         }
-        if self.names.len() == MAX_ENTRIES {
-            return self.too_much("entries", MAX_ENTRIES);
+        if self.paths.len() == MAX_ENTRIES {
+            return self.record_exceeded_limit("entries", MAX_ENTRIES);
         }
-        if !self.names.insert(path.clone()) {
-            return self.fail(ArchiveError::Twice(shown(&path)));
+        if !self.paths.insert(path.clone()) {
+            return self.record_error(ArchiveError::Twice(truncate_path(&path)));
         }
         if let Some(target) = target {
             self.links.insert(path, target);
         } else {
             let (size, offset) = (entry.size, entry.offset);
-            let (digest, crc, head) = (Hashing::default(), Crc::new(), Vec::new());
-            self.reading =
-                Some(OpenFile { path, size, offset, digest, crc, head, content: None, passed: false });
+            let (hasher, crc, head) = (HashingWriter::default(), Crc::new(), Vec::new());
+            self.current_file = Some(PartlyReadFile {
+                path,
+                size,
+                offset,
+                hasher,
+                crc,
+                head,
+                format: None,
+                has_skipped_bytes: false,
+            });
         }
     }
 
     fn content(&mut self, bytes: &[u8]) {
         // After an error, nothing more is stored.
-        let Some(reading) = self.reading.as_mut().filter(|_| self.failed.is_none()) else { return };
-        let before = reading.document_size();
-        reading.take(bytes);
-        self.json_bytes = self.json_bytes.saturating_add(reading.document_size() - before);
+        let Some(file) = self.current_file.as_mut().filter(|_| self.first_error.is_none()) else { return };
+        let size_before = file.document_size();
+        file.feed(bytes);
+        self.json_bytes = self.json_bytes.saturating_add(file.document_size() - size_before);
         if self.json_bytes > MAX_JSON_BYTES {
-            self.too_much("bytes of JSON", MAX_JSON_BYTES);
+            self.record_exceeded_limit("bytes of JSON", MAX_JSON_BYTES);
         }
     }
 
     fn end(&mut self) {
-        let Some(mut reading) = self.reading.take() else { return };
-        if reading.content.is_none() {
-            reading.begin();
+        let Some(mut file) = self.current_file.take() else { return };
+        if file.format.is_none() {
+            file.detect_format();
         }
-        let OpenFile { path, size, offset, digest, crc, content, passed, .. } = reading;
-        let digest = digest.digest();
-        let (packing, unpacked) = match content {
-            Some(FileFormat::Compressed(packing, content)) => {
-                let unpacked = content.and_then(Unpacker::finish).map(|content| content.digest());
+        let PartlyReadFile { path, size, offset, hasher, crc, format, has_skipped_bytes, .. } = file;
+        let digest = hasher.digest();
+        let (compression, uncompressed_digest) = match format {
+            Some(ArchivedFileFormat::Compressed(packing, content)) => {
+                let unpacked = content.and_then(Decompressor::finish).map(|content| content.digest());
                 (packing, unpacked.map_err(|error| error.to_string()))
             }
-            Some(FileFormat::Document(document)) => {
+            Some(ArchivedFileFormat::JsonDocument(document)) => {
                 self.documents.insert(path.clone(), document);
-                (Packing::Plain, Ok(digest))
+                (CompressionFormat::Uncompressed, Ok(digest))
             }
-            Some(FileFormat::Plain) | None => (Packing::Plain, Ok(digest)),
+            Some(ArchivedFileFormat::Uncompressed) | None => (CompressionFormat::Uncompressed, Ok(digest)),
         };
-        let read = (!passed).then(|| Hashes { digest, crc: crc.sum(), unpacked });
-        self.files.insert(path, ArchivedFile { offset, size, packing, read });
+        let hashes =
+            (!has_skipped_bytes).then(|| ArchivedFileHashes { digest, crc: crc.sum(), uncompressed_digest });
+        self.files.insert(path, ArchivedFile { offset, size, compression, hashes });
     }
 }
 
 /// A path without `.`, `..` and empty parts.
-fn normalized(path: &str) -> String {
+fn normalize_path(path: &str) -> String {
     let mut parts = Vec::new();
     for part in path.split('/') {
         match part {
@@ -494,27 +534,27 @@ fn normalized(path: &str) -> String {
     parts.join("/")
 }
 
-fn shown(path: &str) -> String {
+fn truncate_path(path: &str) -> String {
     path.chars().take(200).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::oci::tar::Attributes;
+    use crate::oci::tar::TarAttributes;
     use quorate_bed::image::{Image, archive};
 
-    fn image() -> Image {
+    fn sample_image() -> Image {
         Image::build("linux", "arm64", None, &[("bin/app", b"app", 0o755)])
     }
 
-    fn read(tar: &[u8], piece: usize) -> Result<Digest, ArchiveError> {
+    fn read_config_digest(tar: &[u8], chunk_size: usize) -> Result<Digest, ArchiveError> {
         let mut reader = ArchiveReader::default();
-        tar.chunks(piece).try_for_each(|piece| reader.take(piece))?;
+        tar.chunks(chunk_size).try_for_each(|piece| reader.feed(piece))?;
         reader.finish().map(|image| image.config.digest)
     }
 
-    fn packed(files: &[(&str, &[u8])]) -> Vec<u8> {
+    fn tar_archive(files: &[(&str, &[u8])]) -> Vec<u8> {
         let files: Vec<_> = files.iter().map(|(path, content)| (*path, *content, 0o644)).collect();
         archive(&files)
     }
@@ -523,13 +563,16 @@ mod tests {
 
     #[test]
     fn an_archive_can_be_read_in_pieces_of_any_size() {
-        let image = image();
+        let image = sample_image();
         for piece in [1, 511, 512, 1 << 20] {
-            assert_eq!(read(&image.docker_archive(), piece).unwrap().to_string(), image.config_digest);
+            assert_eq!(
+                read_config_digest(&image.docker_archive(), piece).unwrap().to_string(),
+                image.config_digest
+            );
         }
         let tar = image.docker_archive();
         let mut reader = ArchiveReader::default();
-        tar.chunks(1000).try_for_each(|piece| reader.take(piece)).unwrap();
+        tar.chunks(1000).try_for_each(|piece| reader.feed(piece)).unwrap();
         let [layer] = reader.finish().unwrap().layers.try_into().unwrap();
         let (from, size) = (usize::try_from(layer.offset).unwrap(), usize::try_from(layer.size).unwrap());
         assert_eq!(tar[from..from + size], image.layer);
@@ -537,52 +580,63 @@ mod tests {
 
     #[test]
     fn archives_without_exactly_one_valid_image_are_refused() {
-        let image = image();
+        let image = sample_image();
         let (config, layer) = (image.config.as_slice(), image.layer.as_slice());
-        let with = |manifest: &str| {
-            packed(&[("./c.json", config), ("a/layer.tar", layer), ("manifest.json", manifest.as_bytes())])
+        let with_manifest = |manifest: &str| {
+            tar_archive(&[
+                ("./c.json", config),
+                ("a/layer.tar", layer),
+                ("manifest.json", manifest.as_bytes()),
+            ])
         };
-        assert_eq!(read(&with(MANIFEST), 1000).unwrap().to_string(), image.config_digest);
+        assert_eq!(
+            read_config_digest(&with_manifest(MANIFEST), 1000).unwrap().to_string(),
+            image.config_digest
+        );
         let two = format!("[{0},{0}]", &MANIFEST[1..MANIFEST.len() - 1]);
         let twice = [("c.json", config), ("./c.json", config), ("manifest.json", MANIFEST.as_bytes())];
         let other = [("c.json", config), ("a/layer.tar", b"other"), ("manifest.json", MANIFEST.as_bytes())];
         let large = vec![b'{'; 3 << 20];
         let large = ["a.json", "b.json", "c.json"].map(|name| (name, large.as_slice()));
-        for (what, tar, says) in [
-            ("two images", with(&two), "contains 2 images"),
-            ("no image", with("[]"), "contains 0 images"),
-            ("an object", with("{}"), "malformed"),
-            ("a look-alike", with(&MANIFEST.replace("\"Config", "\"config")), "differs from `Config`"),
-            ("another configuration", with(&MANIFEST.replace("c.json", "d.json")), "no `d.json`"),
-            ("an absent layer", with(&MANIFEST.replace("a/layer", "b/layer")), "no `b/layer.tar`"),
-            ("a layer too few", with(&MANIFEST.replace("\"a/layer.tar\"", "")), "0 layers"),
-            ("a configuration twice", packed(&twice), "`c.json` twice"),
-            ("another layer", packed(&other), "the configuration states"),
-            ("much JSON", packed(&large), "bytes of JSON"),
-            ("no manifest", packed(&[("c.json", config)]), "no `manifest.json`"),
-            ("an empty archive", packed(&[]), "no `manifest.json`"),
-            ("half an archive", with(MANIFEST)[..700].to_vec(), "cut short"),
+        for (what, tar, expected_error) in [
+            ("two images", with_manifest(&two), "contains 2 images"),
+            ("no image", with_manifest("[]"), "contains 0 images"),
+            ("an object", with_manifest("{}"), "malformed"),
+            (
+                "a look-alike",
+                with_manifest(&MANIFEST.replace("\"Config", "\"config")),
+                "differs from `Config`",
+            ),
+            ("another configuration", with_manifest(&MANIFEST.replace("c.json", "d.json")), "no `d.json`"),
+            ("an absent layer", with_manifest(&MANIFEST.replace("a/layer", "b/layer")), "no `b/layer.tar`"),
+            ("a layer too few", with_manifest(&MANIFEST.replace("\"a/layer.tar\"", "")), "0 layers"),
+            ("a configuration twice", tar_archive(&twice), "`c.json` twice"),
+            ("another layer", tar_archive(&other), "the configuration states"),
+            ("much JSON", tar_archive(&large), "bytes of JSON"),
+            ("no manifest", tar_archive(&[("c.json", config)]), "no `manifest.json`"),
+            ("an empty archive", tar_archive(&[]), "no `manifest.json`"),
+            ("half an archive", with_manifest(MANIFEST)[..700].to_vec(), "cut short"),
         ] {
-            let error = read(&tar, 4096).expect_err(what).to_string();
-            assert!(error.contains(says), "{what}: {error}");
+            let error = read_config_digest(&tar, 4096).expect_err(what).to_string();
+            assert!(error.contains(expected_error), "{what}: {error}");
         }
     }
 
     /// A skipped layer has the digest of the configuration.
     #[test]
     fn layers_can_be_skipped() {
-        let (image, piece) = (image(), 1024);
+        let (image, piece) = (sample_image(), 1024);
         let tar = image.docker_archive();
         let read = |tar: &[u8]| {
-            let (mut reader, mut at, mut passed) = (ArchiveReader::default(), 0, 0);
-            while at < tar.len() {
-                let end = tar.len().min(at + piece);
-                reader.take(&tar[at..end])?;
-                let left_out = usize::try_from(reader.pass((tar.len() - end) as u64)).unwrap();
-                passed += left_out;
-                at = end + left_out;
+            let (mut reader, mut offset, mut skipped) = (ArchiveReader::default(), 0, 0);
+            while offset < tar.len() {
+                let end = tar.len().min(offset + piece);
+                reader.feed(&tar[offset..end])?;
+                let left_out = usize::try_from(reader.skip_layer_bytes((tar.len() - end) as u64)).unwrap();
+                skipped += left_out;
+                offset = end + left_out;
             }
-            reader.finish().map(|found| (found, passed))
+            reader.finish().map(|found| (found, skipped))
         };
         let (found, passed) = read(&tar).unwrap();
         assert!(passed > 0);
@@ -602,51 +656,57 @@ mod tests {
             format!(r#"{{"Config":"{name}.json","RepoTags":["acme/{name}:1.0"],"Layers":["layer.tar"]}}"#)
         };
         let manifest = format!("[{},{}]", item("arm64"), item("amd64"));
-        let tar = packed(&[
+        let tar = tar_archive(&[
             ("arm64.json", &arm64.config),
             ("amd64.json", &amd64.config),
             ("layer.tar", &arm64.layer),
             ("manifest.json", manifest.as_bytes()),
         ]);
-        let read = |entry: place::Entry, system: Option<&str>| {
+        let read = |entry: place::ImageSelector, system: Option<&str>| {
             let mut reader = ArchiveReader::default();
-            reader.take(&tar).unwrap();
+            reader.feed(&tar).unwrap();
             let system = system.map(|system| system.parse().unwrap());
-            let found = reader.find(&Wanted { kind: None, entry, system });
+            let found = reader.finish_with_selection(&ArchiveSelection { kind: None, entry, system });
             found.map(|found| found.config.digest.to_string())
         };
-        let called = |name: &str| place::Entry::Called(name.to_owned());
-        assert_eq!(read(place::Entry::Only, None), Err(ArchiveError::Images(2)));
-        assert_eq!(read(place::Entry::Only, Some("x86_64-linux")).as_ref(), Ok(&amd64.config_digest));
+        let called = |name: &str| place::ImageSelector::Called(name.to_owned());
+        assert_eq!(read(place::ImageSelector::Only, None), Err(ArchiveError::Images(2)));
+        assert_eq!(read(place::ImageSelector::Only, Some("x86_64-linux")).as_ref(), Ok(&amd64.config_digest));
         assert_eq!(read(called("docker.io/acme/arm64:1.0"), None).as_ref(), Ok(&arm64.config_digest));
         assert_eq!(read(called("acme/arm64:2.0"), None), Err(ArchiveError::Images(0)));
     }
 
     #[test]
     fn a_layer_can_be_a_link_to_another_layer() {
-        for (path, target, leads) in [
-            ("b/layer.tar", "../a/layer.tar", Kind::Symlink as fn(String) -> Kind),
-            ("b/layer.tar", "./a/layer.tar", Kind::Link),
+        for (path, target, link_kind) in [
+            ("b/layer.tar", "../a/layer.tar", TarEntryKind::Symlink as fn(String) -> TarEntryKind),
+            ("b/layer.tar", "./a/layer.tar", TarEntryKind::Link),
         ] {
-            let mut content = Content::default();
+            let mut content = ArchiveContent::default();
             let path = path.to_owned();
-            let attributes = Attributes::default();
-            content.entry(Entry {
+            let attributes = TarAttributes::default();
+            content.entry(TarEntry {
                 path: path.clone(),
-                kind: leads(target.to_owned()),
+                kind: link_kind(target.to_owned()),
                 size: 0,
                 offset: 0,
                 attributes,
             });
             content.end();
-            assert!(content.file(&path).is_err(), "the target does not exist yet");
-            let kind = Kind::File { executable: false };
-            let attributes = Attributes::default();
-            content.entry(Entry { path: "a/layer.tar".to_owned(), kind, size: 1, offset: 512, attributes });
+            assert!(content.require_file(&path).is_err(), "the target does not exist yet");
+            let kind = TarEntryKind::File { executable: false };
+            let attributes = TarAttributes::default();
+            content.entry(TarEntry {
+                path: "a/layer.tar".to_owned(),
+                kind,
+                size: 1,
+                offset: 512,
+                attributes,
+            });
             content.content(b"x");
             content.end();
-            let layer = content.file(&path).unwrap();
-            let digest = layer.read.as_ref().map(|read| read.digest);
+            let layer = content.require_file(&path).unwrap();
+            let digest = layer.hashes.as_ref().map(|read| read.digest);
             assert_eq!((digest, layer.offset, layer.size), (Some(Digest::of(b"x")), 512, 1));
         }
     }

@@ -5,9 +5,11 @@ use std::sync::LazyLock;
 
 use data_encoding::{BitOrder, Encoding, Specification};
 
+pub use crate::compat::renamed::nix::base32::*;
+
 /// Nix's digits, for the encoding of the reversed text.
 #[allow(clippy::expect_used, reason = "the specification is constant, and a test uses it")]
-static DIGITS: LazyLock<Encoding> = LazyLock::new(|| {
+static NIX_BASE32: LazyLock<Encoding> = LazyLock::new(|| {
     let mut digits = Specification::new();
     digits.symbols.push_str("0123456789abcdfghijklmnpqrsvwxyz");
     digits.bit_order = BitOrder::LeastSignificantFirst;
@@ -15,14 +17,14 @@ static DIGITS: LazyLock<Encoding> = LazyLock::new(|| {
 });
 
 /// Decodes Nix base32. `None` if `text` has other characters, or no whole number of bytes.
-pub fn decode(text: &str) -> Option<Vec<u8>> {
+pub fn decode_nix_base32(text: &str) -> Option<Vec<u8>> {
     let digits: Vec<u8> = text.bytes().rev().collect();
-    DIGITS.decode(&digits).ok()
+    NIX_BASE32.decode(&digits).ok()
 }
 
 /// Encodes bytes as Nix base32.
-pub fn encode(bytes: &[u8]) -> String {
-    DIGITS.encode(bytes).chars().rev().collect()
+pub fn encode_nix_base32(bytes: &[u8]) -> String {
+    NIX_BASE32.encode(bytes).chars().rev().collect()
 }
 
 #[cfg(test)]
@@ -32,17 +34,17 @@ mod tests {
     #[test]
     fn a_hash_of_nix_is_decoded_and_encoded() {
         let text = "0sjjj9z1dhilhpc8pq4154czrb79z9cm044jvn75kxcjv6v5l2m5";
-        let bytes = decode(text).unwrap();
+        let bytes = decode_nix_base32(text).unwrap();
         assert_eq!(bytes.len(), 32);
-        assert_eq!(encode(&bytes), text);
+        assert_eq!(encode_nix_base32(&bytes), text);
     }
 
     #[test]
     fn invalid_base32_is_refused() {
-        assert_eq!(decode("e"), None);
-        assert_eq!(decode("0"), None);
-        assert_eq!(decode(""), Some(vec![]));
+        assert_eq!(decode_nix_base32("e"), None);
+        assert_eq!(decode_nix_base32("0"), None);
+        assert_eq!(decode_nix_base32(""), Some(vec![]));
         // The text has more bits than whole bytes.
-        assert_eq!(decode(&"z".repeat(52)), None);
+        assert_eq!(decode_nix_base32(&"z".repeat(52)), None);
     }
 }

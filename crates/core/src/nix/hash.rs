@@ -34,7 +34,7 @@ impl NarHash {
 
     /// The hash in Nix base32, as in the names of store paths.
     pub fn to_base32(&self) -> String {
-        base32::encode(&self.0)
+        base32::encode_nix_base32(&self.0)
     }
 }
 
@@ -42,21 +42,21 @@ impl FromStr for NarHash {
     type Err = NarHashError;
 
     /// Reads SRI, and hex or Nix base32 with or without `sha256:`.
-    fn from_str(s: &str) -> Result<Self, NarHashError> {
-        let bytes = if let Some(base64) = s.strip_prefix("sha256-") {
+    fn from_str(text: &str) -> Result<Self, NarHashError> {
+        let bytes = if let Some(base64) = text.strip_prefix("sha256-") {
             STANDARD.decode(base64).ok()
         } else {
-            let hash = s.strip_prefix("sha256:").unwrap_or(s);
+            let hash = text.strip_prefix("sha256:").unwrap_or(text);
             match hash.len() {
                 64 => HEXLOWER_PERMISSIVE.decode(hash.as_bytes()).ok(),
-                52 => base32::decode(hash),
+                52 => base32::decode_nix_base32(hash),
                 _ => None,
             }
         };
         bytes
             .and_then(|bytes| bytes.try_into().ok())
             .map(Self)
-            .ok_or_else(|| NarHashError(s.chars().take(100).collect()))
+            .ok_or_else(|| NarHashError(text.chars().take(100).collect()))
     }
 }
 

@@ -3,38 +3,39 @@
 //!
 //! `nix build` produces one file that describes the layers. nix2container creates the configuration only when
 //! it pushes the image. A builder that never pushes needs the same bytes, so this code follows Go's
-//! `json.Marshal` of the image-spec's `Image`.
+//! `json.Marshal` of the image-spec's `NixImage`.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::layer::{LayerError, StorePath, WirePath};
-use crate::oci::json::{self, JsonError, Shape};
-use crate::oci::{Config, Digest, manifest::ManifestError, media_type};
+use super::layer::{NixLayerError, RawStorePath, StorePath};
+pub use crate::compat::renamed::nix::image::*;
+use crate::oci::json::{self, JsonError, JsonShape};
+use crate::oci::{Digest, ImageConfig, manifest::ManifestError, media_type};
 
 /// All keys must be known, because an unknown one could belong to the configuration.
-const IMAGE_SHAPE: Shape = Shape::Closed(&[
-    ("version", Shape::Any),
-    ("image-config", Shape::Any),
-    ("layers", Shape::List(&LAYER_SHAPE)),
-    ("arch", Shape::Any),
-    ("created", Shape::Any),
+const IMAGE_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("version", JsonShape::Any),
+    ("image-config", JsonShape::Any),
+    ("layers", JsonShape::List(&LAYER_SHAPE)),
+    ("arch", JsonShape::Any),
+    ("created", JsonShape::Any),
 ]);
-const LAYER_SHAPE: Shape = Shape::Open(&[
-    ("digest", Shape::Any),
-    ("size", Shape::Any),
-    ("diff_ids", Shape::Any),
-    ("paths", Shape::Any),
-    ("mediatype", Shape::Any),
-    ("layer-path", Shape::Any),
-    ("History", Shape::Any),
+const LAYER_SHAPE: JsonShape = JsonShape::Open(&[
+    ("digest", JsonShape::Any),
+    ("size", JsonShape::Any),
+    ("diff_ids", JsonShape::Any),
+    ("paths", JsonShape::Any),
+    ("mediatype", JsonShape::Any),
+    ("layer-path", JsonShape::Any),
+    ("History", JsonShape::Any),
 ]);
 
 /// Why an image JSON of nix2container cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ImageError {
+pub enum NixImageError {
     /// The file is not strict JSON, or has an unknown key.
     #[error(transparent)]
     Json(#[from] JsonError),
@@ -55,7 +56,7 @@ pub enum ImageError {
     DiffId(Digest, Digest),
     /// The store paths of a layer cannot be used.
     #[error(transparent)]
-    Paths(#[from] LayerError),
+    Paths(#[from] NixLayerError),
     /// The resulting image configuration is invalid.
     #[error(transparent)]
     Config(#[from] ManifestError),
@@ -63,18 +64,18 @@ pub enum ImageError {
 
 /// An image that an image JSON describes.
 #[derive(Debug, Clone)]
-pub struct Image {
+pub struct NixImage {
     /// The image configuration that nix2container creates.
-    pub config: Config,
+    pub config: ImageConfig,
     /// The configuration, byte for byte.
     pub config_bytes: Vec<u8>,
     /// The layers, base first.
-    pub layers: Vec<Layer>,
+    pub layers: Vec<NixLayer>,
 }
 
 /// A layer of an image JSON.
 #[derive(Debug, Clone)]
-pub struct Layer {
+pub struct NixLayer {
     /// The digest that the layer must have.
     pub digest: Digest,
     /// The size that the layer must have, if the image JSON states it.
@@ -82,12 +83,12 @@ pub struct Layer {
     /// The media type (image-spec, `layer.md`).
     pub media_type: String,
     /// The source of the layer's content.
-    pub content: LayerContent,
+    pub content: NixLayerSource,
 }
 
 /// The source of a layer's content.
 #[derive(Debug, Clone)]
-pub enum LayerContent {
+pub enum NixLayerSource {
     /// The path of a file with the layer.
     File(String),
     /// The store paths to archive.
@@ -96,18 +97,18 @@ pub enum LayerContent {
 
 /// The fields of the image JSON.
 #[derive(Deserialize)]
-struct Wire {
+struct RawNixImage {
     version: u64,
     #[serde(rename = "image-config")]
-    config: WireConfig,
-    layers: Vec<WireLayer>,
+    config: GoImageConfig,
+    layers: Vec<RawNixLayer>,
     arch: String,
     #[serde(default)]
     created: Option<String>,
 }
 
 #[derive(Deserialize)]
-struct WireLayer {
+struct RawNixLayer {
     digest: Option<Digest>,
     #[serde(default)]
     size: u64,
@@ -118,7 +119,7 @@ struct WireLayer {
     #[serde(rename = "layer-path", default)]
     layer_path: String,
     #[serde(rename = "History")]
-    history: History,
+    history: GoHistory,
 }
 
 /// Go omits fields with zero values.
@@ -130,7 +131,7 @@ fn is_zero<T: Default + PartialEq>(value: &T) -> bool {
 #[allow(clippy::zero_sized_map_values, reason = "Go writes these sets as maps to `{}`")]
 #[derive(Serialize, Deserialize, Default, PartialEq)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields, default)]
-struct WireConfig {
+struct GoImageConfig {
     #[serde(skip_serializing_if = "is_zero")]
     user: String,
     #[serde(skip_serializing_if = "is_zero")]
@@ -158,10 +159,10 @@ struct WireConfig {
 #[serde(deny_unknown_fields)]
 struct EmptyObject {}
 
-/// `History` in `config.go` of the image-spec, with the same order of fields.
+/// `GoHistory` in `config.go` of the image-spec, with the same order of fields.
 #[derive(Serialize, Deserialize, Default, PartialEq)]
 #[serde(deny_unknown_fields, default)]
-struct History {
+struct GoHistory {
     #[serde(skip_serializing_if = "Option::is_none")]
     created: Option<String>,
     #[serde(skip_serializing_if = "is_zero")]
@@ -174,20 +175,20 @@ struct History {
     empty_layer: bool,
 }
 
-/// `Image` in `config.go` of the image-spec, with the same order of fields.
+/// `NixImage` in `config.go` of the image-spec, with the same order of fields.
 #[derive(Serialize)]
-struct WireImage {
+struct GoImage {
     #[serde(skip_serializing_if = "Option::is_none")]
     created: Option<String>,
     architecture: String,
     os: &'static str,
-    config: WireConfig,
-    rootfs: RootFs,
-    history: Vec<History>,
+    config: GoImageConfig,
+    rootfs: GoRootFs,
+    history: Vec<GoHistory>,
 }
 
 #[derive(Serialize)]
-struct RootFs {
+struct GoRootFs {
     #[serde(rename = "type")]
     kind: &'static str,
     diff_ids: Vec<Digest>,
@@ -196,80 +197,83 @@ struct RootFs {
 /// The image configuration that nix2container creates from an image JSON.
 ///
 /// # Errors
-/// See [`ImageError`]. Parts that do not belong to the configuration, such as the paths of layers, are not
+/// See [`NixImageError`]. Parts that do not belong to the configuration, such as the paths of layers, are not
 /// checked.
-pub fn config(bytes: &[u8]) -> Result<Config, ImageError> {
-    Ok(Config::parse(config_json(parse(bytes)?)?.as_bytes())?)
+pub fn derive_image_config(bytes: &[u8]) -> Result<ImageConfig, NixImageError> {
+    Ok(ImageConfig::parse(serialize_config(parse_raw_image(bytes)?)?.as_bytes())?)
 }
 
 /// The complete image, ready to be pushed.
 ///
 /// # Errors
-/// See [`ImageError`].
-pub fn image(bytes: &[u8]) -> Result<Image, ImageError> {
-    let mut wire = parse(bytes)?;
-    let layers = wire.layers.iter_mut().map(layer).collect::<Result<_, _>>()?;
-    let config_bytes = config_json(wire)?.into_bytes();
-    Ok(Image { config: Config::parse(&config_bytes)?, config_bytes, layers })
+/// See [`NixImageError`].
+pub fn parse_nix_image(bytes: &[u8]) -> Result<NixImage, NixImageError> {
+    let mut raw = parse_raw_image(bytes)?;
+    let layers = raw.layers.iter_mut().map(take_layer).collect::<Result<_, _>>()?;
+    let config_bytes = serialize_config(raw)?.into_bytes();
+    Ok(NixImage { config: ImageConfig::parse(&config_bytes)?, config_bytes, layers })
 }
 
-fn parse(bytes: &[u8]) -> Result<Wire, ImageError> {
-    let wire: Wire = serde_json::from_value(json::parse(bytes, &IMAGE_SHAPE)?).map_err(malformed)?;
-    if wire.version != 1 {
-        return Err(ImageError::Version(wire.version));
+fn parse_raw_image(bytes: &[u8]) -> Result<RawNixImage, NixImageError> {
+    let raw: RawNixImage =
+        serde_json::from_value(json::parse_strict(bytes, &IMAGE_SHAPE)?).map_err(malformed_image_error)?;
+    if raw.version != 1 {
+        return Err(NixImageError::Version(raw.version));
     }
-    if wire.layers.is_empty() {
-        return Err(ImageError::Empty);
+    if raw.layers.is_empty() {
+        return Err(NixImageError::Empty);
     }
-    Ok(wire)
+    Ok(raw)
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "as `map_err` passes it")]
-fn malformed(error: serde_json::Error) -> ImageError {
-    ImageError::Malformed(error.to_string())
+fn malformed_image_error(error: serde_json::Error) -> NixImageError {
+    NixImageError::Malformed(error.to_string())
 }
 
-fn layer(wire: &mut WireLayer) -> Result<Layer, ImageError> {
-    let digest = wire.digest.unwrap_or(wire.diff_ids);
-    let media_type = std::mem::take(&mut wire.mediatype);
+fn take_layer(raw: &mut RawNixLayer) -> Result<NixLayer, NixImageError> {
+    let digest = raw.digest.unwrap_or(raw.diff_ids);
+    let media_type = std::mem::take(&mut raw.mediatype);
     if !media_type.starts_with(media_type::LAYER) {
-        return Err(ImageError::Malformed(format!("the layer {digest} has the media type `{media_type}`")));
+        return Err(NixImageError::Malformed(format!(
+            "the layer {digest} has the media type `{media_type}`"
+        )));
     }
-    if media_type == media_type::LAYER && digest != wire.diff_ids {
-        return Err(ImageError::DiffId(digest, wire.diff_ids));
+    if media_type == media_type::LAYER && digest != raw.diff_ids {
+        return Err(NixImageError::DiffId(digest, raw.diff_ids));
     }
-    let content = match (wire.layer_path.as_str(), wire.paths.take()) {
+    let content = match (raw.layer_path.as_str(), raw.paths.take()) {
         ("", Some(paths)) if media_type == media_type::LAYER => {
             let paths = paths.into_iter().map(|path| {
-                let path: WirePath = serde_json::from_value(path).map_err(malformed)?;
+                let path: RawStorePath = serde_json::from_value(path).map_err(malformed_image_error)?;
                 Ok(StorePath::try_from(path)?)
             });
-            LayerContent::Paths(paths.collect::<Result<_, ImageError>>()?)
+            NixLayerSource::Paths(paths.collect::<Result<_, NixImageError>>()?)
         }
-        ("", _) => return Err(ImageError::Layer(digest)),
-        (file, _) => LayerContent::File(file.to_owned()),
+        ("", _) => return Err(NixImageError::Layer(digest)),
+        (file, _) => NixLayerSource::File(file.to_owned()),
     };
     // Go writes a missing size as zero. No layer is empty.
-    let size = (wire.size > 0).then_some(wire.size);
-    Ok(Layer { digest, size, media_type, content })
+    let size = (raw.size > 0).then_some(raw.size);
+    Ok(NixLayer { digest, size, media_type, content })
 }
 
 /// The bytes of the image configuration.
-fn config_json(wire: Wire) -> Result<String, ImageError> {
-    let (diff_ids, history) = wire.layers.into_iter().map(|layer| (layer.diff_ids, layer.history)).unzip();
-    let image = WireImage {
-        created: wire.created,
-        architecture: wire.arch,
+fn serialize_config(raw: RawNixImage) -> Result<String, NixImageError> {
+    let (diff_ids, history) = raw.layers.into_iter().map(|layer| (layer.diff_ids, layer.history)).unzip();
+    let image = GoImage {
+        created: raw.created,
+        architecture: raw.arch,
         os: "linux",
-        config: wire.config,
-        rootfs: RootFs { kind: "layers", diff_ids },
+        config: raw.config,
+        rootfs: GoRootFs { kind: "layers", diff_ids },
         history,
     };
-    Ok(escape(&serde_json::to_string(&image).map_err(malformed)?))
+    Ok(escape_like_go(&serde_json::to_string(&image).map_err(malformed_image_error)?))
 }
 
 /// Escapes characters that Go escapes, but `serde_json` does not. They only occur in strings.
-fn escape(json: &str) -> String {
+fn escape_like_go(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     for c in json.chars() {
         match c {
@@ -290,7 +294,7 @@ mod tests {
 
     const DIFF_ID: &str = "sha256:ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb";
 
-    fn json(config: &str) -> String {
+    fn image_json(config: &str) -> String {
         format!(
             r#"{{"version":1,"image-config":{config},"layers":[{{"digest":"{DIFF_ID}","size":1,"diff_ids":"{DIFF_ID}","paths":[{{"path":"/nix/store/x"}}],"mediatype":"application/vnd.oci.image.layer.v1.tar","History":{{"created_by":"nix2container"}}}}],"arch":"arm64","created":"0001-01-01T00:00:00Z"}}"#
         )
@@ -302,20 +306,20 @@ mod tests {
         let given =
             r#"{"Labels":{"b":"2","a":"<1>"},"Env":["A=x&y\u2028"],"User":"","ExposedPorts":{"80/tcp":{}}}"#;
         assert_eq!(
-            config_json(parse(json(given).as_bytes()).unwrap()).unwrap(),
+            serialize_config(parse_raw_image(image_json(given).as_bytes()).unwrap()).unwrap(),
             format!(
                 r#"{{"created":"0001-01-01T00:00:00Z","architecture":"arm64","os":"linux","config":{{"ExposedPorts":{{"80/tcp":{{}}}},"Env":["A=x\u0026y\u2028"],"Labels":{{"a":"\u003c1\u003e","b":"2"}}}},"rootfs":{{"type":"layers","diff_ids":["{DIFF_ID}"]}},"history":[{{"created_by":"nix2container"}}]}}"#
             )
         );
-        let read = config(json("{}").as_bytes()).unwrap();
+        let read = derive_image_config(image_json("{}").as_bytes()).unwrap();
         assert_eq!(read.platform.to_string(), "linux/arm64");
         assert_eq!(read.diff_ids.len(), 1);
     }
 
     #[test]
     fn unknown_parts_of_the_configuration_are_refused() {
-        let good = json(r#"{"User":"me"}"#);
-        assert!(config(good.as_bytes()).is_ok());
+        let good = image_json(r#"{"User":"me"}"#);
+        assert!(derive_image_config(good.as_bytes()).is_ok());
         for (from, to) in [
             ("\"version\":1", "\"version\":2"),
             ("\"version\":1,", ""),
@@ -332,9 +336,9 @@ mod tests {
         ] {
             let bad = good.replacen(from, to, 1);
             assert_ne!(bad, good, "{from}");
-            assert!(config(bad.as_bytes()).is_err(), "{from} -> {to}");
+            assert!(derive_image_config(bad.as_bytes()).is_err(), "{from} -> {to}");
         }
         let empty = r#"{"version":1,"image-config":{},"layers":[],"arch":"arm64","created":null}"#;
-        assert_eq!(config(empty.as_bytes()), Err(ImageError::Empty));
+        assert_eq!(derive_image_config(empty.as_bytes()), Err(NixImageError::Empty));
     }
 }

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use regex::bytes::{Regex, RegexBuilder};
 use serde::Deserialize;
 
-use super::header::{Kind, Rights, header};
+use super::header::{FilePermissions, LayerEntryKind, encode_tar_header};
+pub use crate::compat::renamed::nix::layer::*;
 
 /// The maximum number of entries in a layer.
 const MAX_ENTRIES: usize = 1_000_000;
@@ -20,7 +21,7 @@ const CASE_HACK_SUFFIX: &[u8] = b"~nix~case~hack~";
 
 /// Why store paths cannot become a layer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum LayerError {
+pub enum NixLayerError {
     /// The options of a store path are invalid or unknown.
     #[error("invalid options for `{path}`: {why}")]
     Options {
@@ -52,35 +53,35 @@ pub struct StorePath {
 #[derive(Debug, Clone)]
 struct PermissionRule {
     regex: Regex,
-    wire: WirePerm,
+    raw: RawPermissionRule,
     mode: Option<u32>,
 }
 
 /// A store path in the image JSON. Unknown options are refused, because they would result in another layer.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct WirePath {
+pub(super) struct RawStorePath {
     path: String,
-    options: Option<WireOptions>,
+    options: Option<RawPathOptions>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-struct WireOptions {
-    rewrite: WireRewrite,
-    perms: Vec<WirePerm>,
+struct RawPathOptions {
+    rewrite: RawPathRewrite,
+    perms: Vec<RawPermissionRule>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-struct WireRewrite {
+struct RawPathRewrite {
     regex: String,
     repl: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct WirePerm {
+struct RawPermissionRule {
     regex: String,
     #[serde(default)]
     mode: String,
@@ -94,44 +95,48 @@ struct WirePerm {
     gname: String,
 }
 
-impl TryFrom<WirePath> for StorePath {
-    type Error = LayerError;
+impl TryFrom<RawStorePath> for StorePath {
+    type Error = NixLayerError;
 
-    fn try_from(wire: WirePath) -> Result<Self, LayerError> {
-        let WireOptions { rewrite, perms } = wire.options.unwrap_or_default();
-        let wrong = |why: String| LayerError::Options { path: wire.path.clone(), why };
+    fn try_from(raw: RawStorePath) -> Result<Self, NixLayerError> {
+        let RawPathOptions { rewrite, perms } = raw.options.unwrap_or_default();
+        let options_error = |why: String| NixLayerError::Options { path: raw.path.clone(), why };
         let compile = |regex: &str| {
             let mut builder = RegexBuilder::new(regex);
             let compiled = builder.unicode(false).size_limit(MAX_REGEX_BYTES).build();
-            compiled.map_err(|error| wrong(format!("`{regex}` is not a valid regular expression: {error}")))
+            compiled.map_err(|error| {
+                options_error(format!("`{regex}` is not a valid regular expression: {error}"))
+            })
         };
-        if !wire.path.starts_with('/') {
-            return Err(wrong("it is not absolute".to_owned()));
+        if !raw.path.starts_with('/') {
+            return Err(options_error("it is not absolute".to_owned()));
         }
         let rewrite = match rewrite.regex.as_str() {
             "" => None,
             regex => Some((compile(regex)?, rewrite.repl)),
         };
         let permissions = perms.into_iter().map(|perm| {
-            let small = |number: u32| number <= 0o777_7777;
-            let short = |name: &str| name.is_ascii() && name.len() <= 32;
+            let fits_header = |number: u32| number <= 0o777_7777;
+            let is_valid_name = |name: &str| name.is_ascii() && name.len() <= 32;
             let mode = match perm.mode.as_str() {
                 "" => None,
                 digits => Some(
                     u32::from_str_radix(digits, 8)
-                        .map_err(|_| wrong(format!("`{digits}` is not an octal mode")))?,
+                        .map_err(|_| options_error(format!("`{digits}` is not an octal mode")))?,
                 ),
             };
-            if !small(perm.uid) || !small(perm.gid) || !mode.is_none_or(small) {
-                return Err(wrong("a mode, user or group is too large".to_owned()));
+            if !fits_header(perm.uid) || !fits_header(perm.gid) || !mode.is_none_or(fits_header) {
+                return Err(options_error("a mode, user or group is too large".to_owned()));
             }
-            if !short(&perm.uname) || !short(&perm.gname) {
-                return Err(wrong("the name of a user or group is too long, or not ASCII".to_owned()));
+            if !is_valid_name(&perm.uname) || !is_valid_name(&perm.gname) {
+                return Err(options_error(
+                    "the name of a user or group is too long, or not ASCII".to_owned(),
+                ));
             }
-            Ok(PermissionRule { regex: compile(&perm.regex)?, mode, wire: perm })
+            Ok(PermissionRule { regex: compile(&perm.regex)?, mode, raw: perm })
         });
         let permissions = permissions.collect::<Result<_, _>>()?;
-        Ok(Self { rewrite, permissions, path: wire.path })
+        Ok(Self { rewrite, permissions, path: raw.path })
     }
 }
 
@@ -144,20 +149,20 @@ impl StorePath {
         }
     }
 
-    fn permissions(&self, source: &[u8], kind: &Kind, mode: u32) -> Rights {
+    fn permissions_for(&self, source: &[u8], kind: &LayerEntryKind, mode: u32) -> FilePermissions {
         let root = || "root".to_owned();
-        let mode = if matches!(kind, Kind::Symlink(_)) { 0o777 } else { mode };
-        let mut permissions = Rights { mode, uid: 0, gid: 0, uname: root(), gname: root() };
-        for right in self.permissions.iter().filter(|right| right.regex.is_match(source)) {
-            (permissions.uid, permissions.gid) = (right.wire.uid, right.wire.gid);
+        let mode = if matches!(kind, LayerEntryKind::Symlink(_)) { 0o777 } else { mode };
+        let mut permissions = FilePermissions { mode, uid: 0, gid: 0, uname: root(), gname: root() };
+        for rule in self.permissions.iter().filter(|rule| rule.regex.is_match(source)) {
+            (permissions.uid, permissions.gid) = (rule.raw.uid, rule.raw.gid);
             for (name, given) in
-                [(&mut permissions.uname, &right.wire.uname), (&mut permissions.gname, &right.wire.gname)]
+                [(&mut permissions.uname, &rule.raw.uname), (&mut permissions.gname, &rule.raw.gname)]
             {
                 if !given.is_empty() {
                     name.clone_from(given);
                 }
             }
-            permissions.mode = right.mode.unwrap_or(permissions.mode);
+            permissions.mode = rule.mode.unwrap_or(permissions.mode);
         }
         permissions
     }
@@ -165,72 +170,79 @@ impl StorePath {
 
 /// The entries of a layer. They can be added in any order, and are written sorted.
 #[derive(Debug, Default)]
-pub struct Entries {
-    root: Node,
+pub struct LayerEntries {
+    root: LayerTreeNode,
     count: usize,
 }
 
 #[derive(Debug, Default)]
-struct Node {
+struct LayerTreeNode {
     /// The file at this path. `None` for a directory that was not added itself.
-    found: Option<SourceFile>,
-    children: BTreeMap<Vec<u8>, Node>,
+    file: Option<SourceFile>,
+    children: BTreeMap<Vec<u8>, LayerTreeNode>,
 }
 
 /// A file that was added.
 #[derive(Debug)]
 struct SourceFile {
     /// The path that the caller reads the content from.
-    source: Vec<u8>,
-    kind: Kind,
+    source_path: Vec<u8>,
+    kind: LayerEntryKind,
     mode: u32,
-    permissions: Rights,
-    perms: Vec<WirePerm>,
+    permissions: FilePermissions,
+    permission_rules: Vec<RawPermissionRule>,
 }
 
-impl Entries {
+impl LayerEntries {
     /// Adds the file at `source`, with its permission bits.
     ///
     /// # Errors
     /// If another file has the same path in the layer, or the path is invalid.
-    pub fn add(&mut self, from: &StorePath, source: &[u8], kind: Kind, mode: u32) -> Result<(), LayerError> {
-        let target = from.target_path(source);
+    pub fn add(
+        &mut self,
+        store_path: &StorePath,
+        source: &[u8],
+        kind: LayerEntryKind,
+        mode: u32,
+    ) -> Result<(), NixLayerError> {
+        let target = store_path.target_path(source);
         if target.is_empty() {
             return Ok(());
         }
         if target.len() > MAX_PATH_BYTES {
-            return Err(LayerError::Path(format!("a path of {} bytes", target.len())));
+            return Err(NixLayerError::Path(format!("a path of {} bytes", target.len())));
         }
-        let shown = || String::from_utf8_lossy(&target).into_owned();
+        let target_text = || String::from_utf8_lossy(&target).into_owned();
         let mut node = &mut self.root;
         for (number, part) in target.split(|byte| *byte == b'/').enumerate() {
             if (part.is_empty() && number > 0) || part == b"." || part == b".." {
-                return Err(LayerError::Path(shown()));
+                return Err(NixLayerError::Path(target_text()));
             }
             let suffix_at =
                 part.windows(CASE_HACK_SUFFIX.len()).rposition(|window| window == CASE_HACK_SUFFIX);
             let part = part.get(..suffix_at.unwrap_or(part.len())).unwrap_or(part);
             node = node.children.entry(part.to_vec()).or_insert_with(|| {
                 self.count += 1;
-                Node::default()
+                LayerTreeNode::default()
             });
         }
         if self.count > MAX_ENTRIES {
-            return Err(LayerError::TooMany);
+            return Err(NixLayerError::TooMany);
         }
-        let perms: Vec<_> = from.permissions.iter().map(|right| right.wire.clone()).collect();
-        let twice = node.found.as_ref().is_some_and(|other| {
-            let same = match (&other.kind, &kind) {
-                (Kind::Symlink(_), Kind::Symlink(_)) => true,
+        let permission_rules: Vec<_> = store_path.permissions.iter().map(|right| right.raw.clone()).collect();
+        let conflicts = node.file.as_ref().is_some_and(|other| {
+            let is_same_kind = match (&other.kind, &kind) {
+                (LayerEntryKind::Symlink(_), LayerEntryKind::Symlink(_)) => true,
                 (one, another) => one == another,
             };
-            !same || other.mode != mode || other.perms != perms
+            !is_same_kind || other.mode != mode || other.permission_rules != permission_rules
         });
-        if twice {
-            return Err(LayerError::Twice(shown()));
+        if conflicts {
+            return Err(NixLayerError::Twice(target_text()));
         }
-        let permissions = from.permissions(source, &kind, mode);
-        node.found = Some(SourceFile { source: source.to_vec(), kind, mode, permissions, perms });
+        let permissions = store_path.permissions_for(source, &kind, mode);
+        node.file =
+            Some(SourceFile { source_path: source.to_vec(), kind, mode, permissions, permission_rules });
         Ok(())
     }
 
@@ -239,7 +251,7 @@ impl Entries {
     ///
     /// # Errors
     /// The errors of `write`.
-    pub fn write<E>(
+    pub fn write_each<E>(
         &self,
         write: &mut impl FnMut(&[u8], Option<(&[u8], u64)>) -> Result<(), E>,
     ) -> Result<(), E> {
@@ -248,7 +260,7 @@ impl Entries {
 }
 
 fn write_children<E>(
-    node: &Node,
+    node: &LayerTreeNode,
     base: &[u8],
     write: &mut impl FnMut(&[u8], Option<(&[u8], u64)>) -> Result<(), E>,
 ) -> Result<(), E> {
@@ -258,16 +270,17 @@ fn write_children<E>(
             (b"" | b"/", name) => [base, name].concat(),
             (base, name) => [base, b"/", name].concat(),
         };
-        if let Some(SourceFile { source, kind, permissions, .. }) = &child.found {
+        if let Some(SourceFile { source_path, kind, permissions, .. }) = &child.file {
             let content = match kind {
-                Kind::File(size) => Some((source.as_slice(), *size)),
+                LayerEntryKind::File(size) => Some((source_path.as_slice(), *size)),
                 _ => None,
             };
-            write(&header(&path, kind, permissions), content)?;
+            write(&encode_tar_header(&path, kind, permissions), content)?;
         } else {
             let root = "root".to_owned();
-            let permissions = Rights { mode: 0o755, uid: 0, gid: 0, uname: root.clone(), gname: root };
-            write(&header(&path, &Kind::Directory, &permissions), None)?;
+            let permissions =
+                FilePermissions { mode: 0o755, uid: 0, gid: 0, uname: root.clone(), gname: root };
+            write(&encode_tar_header(&path, &LayerEntryKind::Directory, &permissions), None)?;
         }
         write_children(child, &path, write)?;
     }

@@ -9,63 +9,63 @@ use super::NarHash;
 
 /// Computes the narHash of a file tree. The caller reports the tree in order.
 ///
-/// The entries of a directory come between [`NarHasher::directory`] and [`NarHasher::end`]. Each one begins
-/// with [`NarHasher::entry`] and ends with [`NarHasher::end_entry`].
+/// The entries of a directory come between [`NarHasher::begin_directory`] and [`NarHasher::end_directory`]. Each one begins
+/// with [`NarHasher::begin_entry`] and ends with [`NarHasher::end_entry`].
 pub struct NarHasher(Context);
 
 impl Default for NarHasher {
     fn default() -> Self {
         let mut hasher = Self(Context::new(&SHA256));
-        hasher.string(b"nix-archive-1");
+        hasher.write_string(b"nix-archive-1");
         hasher
     }
 }
 
 impl NarHasher {
-    /// Begins a regular file of `length` bytes. [`NarHasher::content`] and [`NarHasher::end_file`] follow.
-    pub fn file(&mut self, executable: bool, length: u64) {
-        self.strings(&[b"(", b"type", b"regular"]);
+    /// Begins a regular file of `length` bytes. [`NarHasher::add_content`] and [`NarHasher::end_file`] follow.
+    pub fn begin_file(&mut self, executable: bool, length: u64) {
+        self.write_strings(&[b"(", b"type", b"regular"]);
         if executable {
-            self.strings(&[b"executable", b""]);
+            self.write_strings(&[b"executable", b""]);
         }
-        self.string(b"contents");
+        self.write_string(b"contents");
         self.0.update(&length.to_le_bytes());
     }
 
     /// Adds the next bytes of the file.
-    pub fn content(&mut self, bytes: &[u8]) {
+    pub fn add_content(&mut self, bytes: &[u8]) {
         self.0.update(bytes);
     }
 
     /// Ends the file of `length` bytes.
     pub fn end_file(&mut self, length: u64) {
-        self.pad(length);
-        self.string(b")");
+        self.write_padding(length);
+        self.write_string(b")");
     }
 
     /// Adds a symbolic link to `target`.
-    pub fn symlink(&mut self, target: &[u8]) {
-        self.strings(&[b"(", b"type", b"symlink", b"target", target, b")"]);
+    pub fn add_symlink(&mut self, target: &[u8]) {
+        self.write_strings(&[b"(", b"type", b"symlink", b"target", target, b")"]);
     }
 
     /// Begins a directory.
-    pub fn directory(&mut self) {
-        self.strings(&[b"(", b"type", b"directory"]);
+    pub fn begin_directory(&mut self) {
+        self.write_strings(&[b"(", b"type", b"directory"]);
     }
 
     /// Begins an entry of the directory. Entries must come in the byte order of their names.
-    pub fn entry(&mut self, name: &[u8]) {
-        self.strings(&[b"entry", b"(", b"name", name, b"node"]);
+    pub fn begin_entry(&mut self, name: &[u8]) {
+        self.write_strings(&[b"entry", b"(", b"name", name, b"node"]);
     }
 
     /// Ends an entry of the directory.
     pub fn end_entry(&mut self) {
-        self.string(b")");
+        self.write_string(b")");
     }
 
     /// Ends the directory.
-    pub fn end(&mut self) {
-        self.string(b")");
+    pub fn end_directory(&mut self) {
+        self.write_string(b")");
     }
 
     /// The narHash of the tree.
@@ -75,20 +75,20 @@ impl NarHasher {
         NarHash::from_bytes(hash)
     }
 
-    fn strings(&mut self, strings: &[&[u8]]) {
+    fn write_strings(&mut self, strings: &[&[u8]]) {
         for string in strings {
-            self.string(string);
+            self.write_string(string);
         }
     }
 
-    fn string(&mut self, bytes: &[u8]) {
+    fn write_string(&mut self, bytes: &[u8]) {
         let length = bytes.len() as u64;
         self.0.update(&length.to_le_bytes());
         self.0.update(bytes);
-        self.pad(length);
+        self.write_padding(length);
     }
 
-    fn pad(&mut self, length: u64) {
+    fn write_padding(&mut self, length: u64) {
         let pad = (8 - length % 8) % 8;
         // `pad` is less than eight.
         self.0.update(&[0; 8][..usize::try_from(pad).unwrap_or(0)]);
@@ -102,8 +102,8 @@ mod tests {
     #[test]
     fn an_empty_directory_has_the_hash_that_nix_prints() {
         let mut nar = NarHasher::default();
-        nar.directory();
-        nar.end();
+        nar.begin_directory();
+        nar.end_directory();
         assert_eq!(nar.finish().to_string(), "sha256-pQpattmS9VmO3ZIQUFn66az8GSmB4IvYhTTCFn6SUmo=");
     }
 }

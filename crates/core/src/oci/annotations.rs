@@ -82,7 +82,7 @@ impl Annotations {
     }
 
     /// Adds the annotations of `other` that are missing here.
-    pub fn fill(&mut self, other: Self) {
+    pub fn add_missing(&mut self, other: Self) {
         for (key, value) in other.index {
             self.index.entry(key).or_insert(value);
         }
@@ -98,15 +98,15 @@ impl Annotations {
 
     /// The annotations for the descriptor of `platform`. An annotation for this platform takes precedence
     /// over one for all platforms.
-    pub fn descriptor(&self, platform: &Platform) -> BTreeMap<String, String> {
-        let of = |wanted: Option<&Platform>| {
+    pub fn for_descriptor(&self, platform: &Platform) -> BTreeMap<String, String> {
+        let annotations_for = |wanted: Option<&Platform>| {
             self.descriptors
                 .iter()
                 .filter(move |((platform, _), _)| platform.as_ref() == wanted)
                 .map(|((_, key), value)| (key.clone(), value.clone()))
                 .collect::<Vec<_>>()
         };
-        of(None).into_iter().chain(of(Some(platform))).collect()
+        annotations_for(None).into_iter().chain(annotations_for(Some(platform))).collect()
     }
 
     /// The platforms that annotations name.
@@ -119,19 +119,19 @@ impl Annotations {
 mod tests {
     use super::*;
 
-    fn read(texts: &[&str]) -> Result<Annotations, AnnotationError> {
+    fn parse_annotations(texts: &[&str]) -> Result<Annotations, AnnotationError> {
         let mut annotations = Annotations::default();
         texts.iter().try_for_each(|text| annotations.add(text))?;
         Ok(annotations)
     }
 
-    fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+    fn to_map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
         pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
     }
 
     #[test]
     fn annotation_levels_have_the_syntax_of_buildx() {
-        let all = read(&[
+        let annotations = parse_annotations(&[
             "a=1=1",
             "index:b:c=",
             "manifest-descriptor:d=all",
@@ -139,16 +139,16 @@ mod tests {
             "index,manifest-descriptor:e=both",
         ])
         .unwrap();
-        assert_eq!(*all.index(), map(&[("a", "1=1"), ("b:c", ""), ("e", "both")]));
-        let of = |platform: &str| all.descriptor(&platform.parse().unwrap());
-        assert_eq!(of("linux/amd64"), map(&[("d", "all"), ("e", "both")]));
-        assert_eq!(of("linux/arm64"), map(&[("d", "arm"), ("e", "both")]));
-        assert_eq!(all.platforms().count(), 1);
+        assert_eq!(*annotations.index(), to_map(&[("a", "1=1"), ("b:c", ""), ("e", "both")]));
+        let for_platform = |platform: &str| annotations.for_descriptor(&platform.parse().unwrap());
+        assert_eq!(for_platform("linux/amd64"), to_map(&[("d", "all"), ("e", "both")]));
+        assert_eq!(for_platform("linux/arm64"), to_map(&[("d", "arm"), ("e", "both")]));
+        assert_eq!(annotations.platforms().count(), 1);
     }
 
     #[test]
     fn invalid_annotations_are_refused() {
-        let error = |texts: &[&str]| read(texts).unwrap_err();
+        let error = |texts: &[&str]| parse_annotations(texts).unwrap_err();
         for text in ["", "a", "=a", "index:=a"] {
             assert_eq!(error(&[text]), AnnotationError::Form, "{text}");
         }
@@ -163,9 +163,11 @@ mod tests {
 
     #[test]
     fn existing_annotations_are_kept() {
-        let mut mine = read(&["a=mine"]).unwrap();
-        mine.fill(read(&["a=theirs", "b=theirs", "manifest-descriptor:c=theirs"]).unwrap());
-        assert_eq!(*mine.index(), map(&[("a", "mine"), ("b", "theirs")]));
-        assert_eq!(mine.descriptor(&"linux/amd64".parse().unwrap()), map(&[("c", "theirs")]));
+        let mut mine = parse_annotations(&["a=mine"]).unwrap();
+        mine.add_missing(
+            parse_annotations(&["a=theirs", "b=theirs", "manifest-descriptor:c=theirs"]).unwrap(),
+        );
+        assert_eq!(*mine.index(), to_map(&[("a", "mine"), ("b", "theirs")]));
+        assert_eq!(mine.for_descriptor(&"linux/amd64".parse().unwrap()), to_map(&[("c", "theirs")]));
     }
 }

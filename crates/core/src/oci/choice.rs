@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::index::IndexError;
 use super::manifest::ManifestError;
-use super::place::Entry;
-use super::{Descriptor, Digest, ImageIndex, Manifest, Platform, System, media_type};
+use super::place::ImageSelector;
+use super::{Descriptor, Digest, ImageIndex, Manifest, NixSystem, Platform, media_type};
+pub use crate::compat::renamed::oci::choice::*;
 
 /// The annotation with the name of an `index.json` entry (image-spec, `annotations.md`).
 pub const REF_NAME: &str = "org.opencontainers.image.ref.name";
 /// The annotation with the full name. containerd and docker only write the tag into [`REF_NAME`].
-const FULL_NAME: &str = "io.containerd.image.name";
+const FULL_NAME_ANNOTATION: &str = "io.containerd.image.name";
 /// The maximum number of images that are read.
 const MAX_IMAGES: usize = 256;
 /// An index in `index.json` may contain one more level of indexes.
@@ -19,7 +20,7 @@ const MAX_INDEX_DEPTH: usize = 2;
 
 /// Why no image could be selected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ChoiceError {
+pub enum ImageSelectionError {
     /// A document cannot be read.
     #[error("{0}")]
     Unreadable(String),
@@ -44,31 +45,32 @@ pub enum ChoiceError {
 }
 
 /// Reads the manifest or index of a descriptor. `None` if it is missing.
-pub type Read<'a> = &'a dyn Fn(&Descriptor) -> Result<Option<Vec<u8>>, String>;
+pub type ReadDocument<'a> = &'a dyn Fn(&Descriptor) -> Result<Option<Vec<u8>>, String>;
 
-impl Entry {
+impl ImageSelector {
     /// Whether the reference selects this entry of `index.json`.
-    pub fn means(&self, listed: &Descriptor) -> bool {
-        let named = |name: &str| {
-            let is = |key| listed.annotations.get(key).is_some_and(|found| same_name(found, name));
-            is(REF_NAME) || is(FULL_NAME)
+    pub fn selects(&self, listed: &Descriptor) -> bool {
+        let has_name = |name: &str| {
+            let has_name_in =
+                |key| listed.annotations.get(key).is_some_and(|found| is_same_image_name(found, name));
+            has_name_in(REF_NAME) || has_name_in(FULL_NAME_ANNOTATION)
         };
         match self {
             Self::Only => true,
-            Self::Named(tag) => named(tag.as_str()),
-            Self::Called(name) => named(name),
+            Self::Named(tag) => has_name(tag.as_str()),
+            Self::Called(name) => has_name(name),
             Self::Digest(digest) => listed.digest == *digest,
         }
     }
 }
 
 /// Compares image names. `docker.io/` and `library/` are optional in names of Docker Hub.
-pub(crate) fn same_name(one: &str, other: &str) -> bool {
-    let short = |name: &'_ str| {
+pub(crate) fn is_same_image_name(left: &str, right: &str) -> bool {
+    let without_docker_hub = |name: &'_ str| {
         let name = name.strip_prefix("docker.io/").unwrap_or(name);
         name.strip_prefix("library/").unwrap_or(name).to_owned()
     };
-    short(one) == short(other)
+    without_docker_hub(left) == without_docker_hub(right)
 }
 
 /// Selects the image in `listed`, or in the indexes that it contains. If there are several images, the one
@@ -79,63 +81,78 @@ pub(crate) fn same_name(one: &str, other: &str) -> bool {
 ///
 /// # Errors
 /// If there is no image, more than one, or an invalid one.
-pub fn image(listed: &[Descriptor], system: Option<System>, read: Read<'_>) -> Result<Manifest, ChoiceError> {
-    let mut search = Search::default();
-    search.add(listed, read, MAX_INDEX_DEPTH)?;
-    let several = search.images.len() > 1;
-    if let Some(platform) = system.map(|system| system.platform()).filter(|_| several) {
+pub fn select_image(
+    listed: &[Descriptor],
+    system: Option<NixSystem>,
+    read_document: ReadDocument<'_>,
+) -> Result<Manifest, ImageSelectionError> {
+    let mut search = LayoutImageSearch::default();
+    search.collect_images(listed, read_document, MAX_INDEX_DEPTH)?;
+    let has_several = search.images.len() > 1;
+    if let Some(platform) = system.map(|system| system.platform()).filter(|_| has_several) {
         search.images.retain(|_, (stated, _)| stated.as_ref() == Some(&platform));
         if search.images.is_empty() {
             return Err(IndexError::Absent(platform).into());
         }
     }
-    match (search.images.len(), search.absent) {
-        (0, Some(digest)) => Err(ChoiceError::Absent(digest)),
-        (0, None) => Err(ChoiceError::None),
-        (1, _) => search.images.pop_first().map(|(_, (_, image))| image).ok_or(ChoiceError::None),
-        (count, _) => Err(ChoiceError::Several(count)),
+    match (search.images.len(), search.first_missing) {
+        (0, Some(digest)) => Err(ImageSelectionError::Absent(digest)),
+        (0, None) => Err(ImageSelectionError::None),
+        (1, _) => search.images.pop_first().map(|(_, (_, image))| image).ok_or(ImageSelectionError::None),
+        (count, _) => Err(ImageSelectionError::Several(count)),
     }
 }
 
 #[derive(Default)]
-struct Search {
+struct LayoutImageSearch {
     images: BTreeMap<Digest, (Option<Platform>, Manifest)>,
     /// The documents that were read, each with the remaining index depth.
     visited: BTreeSet<(Digest, usize)>,
-    absent: Option<Digest>,
+    first_missing: Option<Digest>,
 }
 
-impl Search {
-    fn add(&mut self, listed: &[Descriptor], read: Read<'_>, depth: usize) -> Result<(), ChoiceError> {
-        for named in listed {
-            let is_index = media_type::is_index(&named.media_type) && depth > 0;
-            if !is_index && !media_type::is_manifest(&named.media_type) {
+impl LayoutImageSearch {
+    fn collect_images(
+        &mut self,
+        listed: &[Descriptor],
+        read_document: ReadDocument<'_>,
+        remaining_depth: usize,
+    ) -> Result<(), ImageSelectionError> {
+        for descriptor in listed {
+            let is_index = media_type::is_index(&descriptor.media_type) && remaining_depth > 0;
+            if !is_index && !media_type::is_manifest(&descriptor.media_type) {
                 continue;
             }
             // The same document can be listed several times.
-            if !self.visited.insert((named.digest, depth)) {
-                if let Some((platform, _)) = self.images.get_mut(&named.digest) {
-                    *platform = platform.take().or_else(|| named.platform.clone());
+            if !self.visited.insert((descriptor.digest, remaining_depth)) {
+                if let Some((platform, _)) = self.images.get_mut(&descriptor.digest) {
+                    *platform = platform.take().or_else(|| descriptor.platform.clone());
                 }
                 continue;
             }
-            let Some(bytes) = read(named).map_err(ChoiceError::Unreadable)? else {
-                self.absent.get_or_insert(named.digest);
+            let Some(bytes) = read_document(descriptor).map_err(ImageSelectionError::Unreadable)? else {
+                self.first_missing.get_or_insert(descriptor.digest);
                 continue;
             };
-            if !named.names(&bytes) || media_type::of_document(&bytes).as_ref() != Ok(&named.media_type) {
-                return Err(ChoiceError::Differs(named.digest));
+            if !descriptor.matches_content(&bytes)
+                || media_type::detect_media_type(&bytes).as_ref() != Ok(&descriptor.media_type)
+            {
+                return Err(ImageSelectionError::Differs(descriptor.digest));
             }
             if is_index {
-                self.add(&ImageIndex::parse(bytes)?.manifests, read, depth - 1)?;
+                self.collect_images(
+                    &ImageIndex::parse(bytes)?.manifests,
+                    read_document,
+                    remaining_depth - 1,
+                )?;
                 continue;
             }
             let manifest = Manifest::parse(bytes)?;
             if manifest.is_image() {
-                self.images.insert(named.digest, (named.platform.clone(), manifest));
+                self.images.insert(descriptor.digest, (descriptor.platform.clone(), manifest));
             }
             if self.images.len() > MAX_IMAGES {
-                return Err(ChoiceError::Several(self.images.len()));
+                return Err(ImageSelectionError::Several(self.images.len()));
             }
         }
         Ok(())
@@ -148,109 +165,116 @@ mod tests {
 
     /// The documents of a layout, by digest.
     #[derive(Default)]
-    struct Documents(BTreeMap<Digest, Vec<u8>>);
+    struct LayoutDocuments(BTreeMap<Digest, Vec<u8>>);
 
-    impl Documents {
+    impl LayoutDocuments {
         fn add(&mut self, bytes: &[u8]) -> Descriptor {
             self.0.insert(Digest::of(bytes), bytes.to_vec());
-            Descriptor::of(&media_type::of_document(bytes).unwrap(), bytes)
+            Descriptor::from_content(&media_type::detect_media_type(bytes).unwrap(), bytes)
         }
 
-        fn manifest(&mut self, name: &str, layer: &str) -> Descriptor {
-            let config = Descriptor::of(media_type::CONFIG, name.as_bytes());
-            let layer = Descriptor::of(layer, name.as_bytes());
-            self.add(Manifest::image(config, vec![layer]).unwrap().bytes())
+        fn add_manifest(&mut self, name: &str, layer_type: &str) -> Descriptor {
+            let config = Descriptor::from_content(media_type::CONFIG, name.as_bytes());
+            let layer = Descriptor::from_content(layer_type, name.as_bytes());
+            self.add(Manifest::new_image(config, vec![layer]).unwrap().bytes())
         }
 
-        fn image(&mut self, platform: &str) -> Descriptor {
+        fn add_image(&mut self, platform: &str) -> Descriptor {
             let platform_of = Some(platform.parse().unwrap());
-            Descriptor { platform: platform_of, ..self.manifest(platform, media_type::LAYER_GZIP) }
+            Descriptor { platform: platform_of, ..self.add_manifest(platform, media_type::LAYER_GZIP) }
         }
 
-        fn index(&mut self, children: Vec<Descriptor>) -> Descriptor {
+        fn add_index(&mut self, children: Vec<Descriptor>) -> Descriptor {
             let index = ImageIndex::assemble(children, BTreeMap::new()).unwrap();
             self.add(index.bytes())
         }
 
-        fn chosen(&self, listed: &[Descriptor], system: Option<&str>) -> Result<Digest, ChoiceError> {
+        fn select_digest(
+            &self,
+            listed: &[Descriptor],
+            system: Option<&str>,
+        ) -> Result<Digest, ImageSelectionError> {
             let system = system.map(|system| system.parse().unwrap());
             let read = |named: &Descriptor| Ok(self.0.get(&named.digest).cloned());
-            image(listed, system, &read).map(|manifest| manifest.digest())
+            select_image(listed, system, &read).map(|manifest| manifest.digest())
         }
     }
 
     #[test]
     fn artifacts_of_tools_are_ignored() {
-        let mut all = Documents::default();
-        let one = all.image("linux/amd64");
-        let mut provenance = all.manifest("provenance", "application/vnd.in-toto+json");
+        let mut layout = LayoutDocuments::default();
+        let amd64 = layout.add_image("linux/amd64");
+        let mut provenance = layout.add_manifest("provenance", "application/vnd.in-toto+json");
         provenance.platform = Some("unknown/unknown".parse().unwrap());
-        let signature = all.manifest("signature", "application/vnd.dev.cosign.simplesigning.v1+json");
-        let built = all.index(vec![one.clone(), provenance]);
-        let second_name = one.clone();
-        for listed in [vec![one.clone(), second_name, signature.clone()], vec![built.clone()]] {
+        let signature = layout.add_manifest("signature", "application/vnd.dev.cosign.simplesigning.v1+json");
+        let built = layout.add_index(vec![amd64.clone(), provenance]);
+        let second_name = amd64.clone();
+        for listed in [vec![amd64.clone(), second_name, signature.clone()], vec![built.clone()]] {
             for system in [None, Some("x86_64-linux")] {
-                assert_eq!(all.chosen(&listed, system), Ok(one.digest));
+                assert_eq!(layout.select_digest(&listed, system), Ok(amd64.digest));
             }
         }
-        assert_eq!(all.chosen(&[signature], None), Err(ChoiceError::None));
-        assert_eq!(all.chosen(&[], None), Err(ChoiceError::None));
+        assert_eq!(layout.select_digest(&[signature], None), Err(ImageSelectionError::None));
+        assert_eq!(layout.select_digest(&[], None), Err(ImageSelectionError::None));
     }
 
     #[test]
     fn a_document_is_read_once() {
-        let mut all = Documents::default();
-        let one = all.image("linux/amd64");
-        let read = std::cell::Cell::new(0);
-        let count = |named: &Descriptor| {
-            read.set(read.get() + 1);
-            Ok(all.0.get(&named.digest).cloned())
+        let mut layout = LayoutDocuments::default();
+        let amd64 = layout.add_image("linux/amd64");
+        let read_count = std::cell::Cell::new(0);
+        let read_and_count = |named: &Descriptor| {
+            read_count.set(read_count.get() + 1);
+            Ok(layout.0.get(&named.digest).cloned())
         };
-        let unnamed = Descriptor { platform: None, ..one.clone() };
-        let listed = [vec![unnamed; 1000], vec![one.clone(); 1000]].concat();
-        let chosen = image(&listed, Some("x86_64-linux".parse().unwrap()), &count).unwrap();
-        assert_eq!((chosen.digest(), read.get()), (one.digest, 1));
+        let unnamed = Descriptor { platform: None, ..amd64.clone() };
+        let listed = [vec![unnamed; 1000], vec![amd64.clone(); 1000]].concat();
+        let chosen = select_image(&listed, Some("x86_64-linux".parse().unwrap()), &read_and_count).unwrap();
+        assert_eq!((chosen.digest(), read_count.get()), (amd64.digest, 1));
     }
 
     #[test]
     fn the_system_selects_one_of_several_images() {
-        let mut all = Documents::default();
-        let (amd64, arm64) = (all.image("linux/amd64"), all.image("linux/arm64"));
-        let both = [all.index(vec![amd64.clone(), arm64.clone()])];
-        assert_eq!(all.chosen(&both, None), Err(ChoiceError::Several(2)));
-        assert_eq!(all.chosen(&both, Some("aarch64-linux")), Ok(arm64.digest));
-        assert!(matches!(all.chosen(&both, Some("riscv64-linux")), Err(ChoiceError::Index(_))));
+        let mut layout = LayoutDocuments::default();
+        let (amd64, arm64) = (layout.add_image("linux/amd64"), layout.add_image("linux/arm64"));
+        let both = [layout.add_index(vec![amd64.clone(), arm64.clone()])];
+        assert_eq!(layout.select_digest(&both, None), Err(ImageSelectionError::Several(2)));
+        assert_eq!(layout.select_digest(&both, Some("aarch64-linux")), Ok(arm64.digest));
+        assert!(matches!(
+            layout.select_digest(&both, Some("riscv64-linux")),
+            Err(ImageSelectionError::Index(_))
+        ));
         // Docker saves only the platforms that were pulled.
-        all.0.remove(&arm64.digest);
-        assert_eq!(all.chosen(&both, None), Ok(amd64.digest));
-        all.0.remove(&amd64.digest);
-        assert!(matches!(all.chosen(&both, None), Err(ChoiceError::Absent(_))));
+        layout.0.remove(&arm64.digest);
+        assert_eq!(layout.select_digest(&both, None), Ok(amd64.digest));
+        layout.0.remove(&amd64.digest);
+        assert!(matches!(layout.select_digest(&both, None), Err(ImageSelectionError::Absent(_))));
     }
 
     #[test]
     fn a_document_must_match_its_descriptor() {
-        let mut all = Documents::default();
-        let one = all.image("linux/amd64");
-        let other_type = Descriptor { media_type: media_type::DOCKER_MANIFEST.to_owned(), ..one.clone() };
-        let other_size = Descriptor { size: 1, ..one.clone() };
+        let mut layout = LayoutDocuments::default();
+        let amd64 = layout.add_image("linux/amd64");
+        let other_type = Descriptor { media_type: media_type::DOCKER_MANIFEST.to_owned(), ..amd64.clone() };
+        let other_size = Descriptor { size: 1, ..amd64.clone() };
         for bad in [other_type, other_size] {
-            assert_eq!(all.chosen(&[bad], None), Err(ChoiceError::Differs(one.digest)));
+            assert_eq!(layout.select_digest(&[bad], None), Err(ImageSelectionError::Differs(amd64.digest)));
         }
     }
 
     #[test]
     fn names_match_in_the_notation_of_docker() {
-        let mut listed = Descriptor::of(media_type::MANIFEST, b"");
+        let mut listed = Descriptor::from_content(media_type::MANIFEST, b"");
         listed.annotations.insert(REF_NAME.to_owned(), "1.0".to_owned());
-        listed.annotations.insert(FULL_NAME.to_owned(), "docker.io/library/app:1.0".to_owned());
-        let means = |text: &str| {
+        listed.annotations.insert(FULL_NAME_ANNOTATION.to_owned(), "docker.io/library/app:1.0".to_owned());
+        let selects = |text: &str| {
             format!("oci:a:{text}")
                 .parse::<crate::oci::place::LayoutReference>()
                 .unwrap()
                 .entry
-                .means(&listed)
+                .selects(&listed)
         };
-        assert!(["1.0", "app:1.0", "docker.io/library/app:1.0"].into_iter().all(means));
-        assert!(!["2.0", "other:1.0", "ghcr.io/library/app:1.0"].into_iter().any(means));
+        assert!(["1.0", "app:1.0", "docker.io/library/app:1.0"].into_iter().all(selects));
+        assert!(!["2.0", "other:1.0", "ghcr.io/library/app:1.0"].into_iter().any(selects));
     }
 }

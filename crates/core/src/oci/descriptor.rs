@@ -6,29 +6,29 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 
-use super::json::Shape;
+use super::json::JsonShape;
 use super::platform::PlatformError;
 use super::{Digest, Platform};
 
 /// The known keys of a descriptor's `platform`.
-pub(super) const PLATFORM_SHAPE: Shape = Shape::Closed(&[
-    ("architecture", Shape::Any),
-    ("os", Shape::Any),
-    ("os.version", Shape::Any),
-    ("os.features", Shape::Any),
-    ("variant", Shape::Any),
-    ("features", Shape::Any),
+pub(super) const PLATFORM_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("architecture", JsonShape::Any),
+    ("os", JsonShape::Any),
+    ("os.version", JsonShape::Any),
+    ("os.features", JsonShape::Any),
+    ("variant", JsonShape::Any),
+    ("features", JsonShape::Any),
 ]);
 
 /// The known keys of a descriptor.
-pub(super) const SHAPE: Shape = Shape::Closed(&[
-    ("mediaType", Shape::Any),
-    ("digest", Shape::Any),
-    ("size", Shape::Any),
-    ("urls", Shape::Any),
-    ("annotations", Shape::Any),
-    ("data", Shape::Any),
-    ("artifactType", Shape::Any),
+pub(super) const DESCRIPTOR_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("mediaType", JsonShape::Any),
+    ("digest", JsonShape::Any),
+    ("size", JsonShape::Any),
+    ("urls", JsonShape::Any),
+    ("annotations", JsonShape::Any),
+    ("data", JsonShape::Any),
+    ("artifactType", JsonShape::Any),
     ("platform", PLATFORM_SHAPE),
 ]);
 
@@ -70,7 +70,7 @@ pub enum DescriptorError {
 /// The JSON of a descriptor. The keys have the order of the specification.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Wire {
+pub(super) struct RawDescriptor {
     pub media_type: String,
     pub digest: Digest,
     pub size: u64,
@@ -79,7 +79,7 @@ pub(super) struct Wire {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub artifact_type: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub platform: Option<WirePlatform>,
+    pub platform: Option<RawPlatform>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -88,7 +88,7 @@ pub(super) struct Wire {
 
 /// The JSON of a descriptor's platform.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct WirePlatform {
+pub(super) struct RawPlatform {
     #[serde(default)]
     pub architecture: String,
     #[serde(default)]
@@ -103,7 +103,7 @@ pub(super) struct WirePlatform {
     pub features: Vec<String>,
 }
 
-impl From<&Platform> for WirePlatform {
+impl From<&Platform> for RawPlatform {
     fn from(platform: &Platform) -> Self {
         Self {
             architecture: platform.architecture().to_owned(),
@@ -116,9 +116,9 @@ impl From<&Platform> for WirePlatform {
     }
 }
 
-impl WirePlatform {
+impl RawPlatform {
     /// The platform; `None` if a part is empty, as tools write it for an artifact that is listed in an index.
-    fn read(&self) -> Result<Option<Platform>, PlatformError> {
+    fn to_platform(&self) -> Result<Option<Platform>, PlatformError> {
         if self.os.is_empty() || self.architecture.is_empty() {
             return Ok(None);
         }
@@ -126,36 +126,36 @@ impl WirePlatform {
     }
 }
 
-impl TryFrom<Wire> for Descriptor {
+impl TryFrom<RawDescriptor> for Descriptor {
     type Error = DescriptorError;
 
-    fn try_from(wire: Wire) -> Result<Self, DescriptorError> {
-        let data = wire
+    fn try_from(raw: RawDescriptor) -> Result<Self, DescriptorError> {
+        let data = raw
             .data
             .map(|text| {
-                let data = STANDARD.decode(text).map_err(|_| DescriptorError::Data(wire.digest))?;
-                if data.len() as u64 == wire.size && Digest::of(&data) == wire.digest {
+                let data = STANDARD.decode(text).map_err(|_| DescriptorError::Data(raw.digest))?;
+                if data.len() as u64 == raw.size && Digest::of(&data) == raw.digest {
                     Ok(data)
                 } else {
-                    Err(DescriptorError::Data(wire.digest))
+                    Err(DescriptorError::Data(raw.digest))
                 }
             })
             .transpose()?;
-        let platform = wire.platform.map(|platform| platform.read()).transpose()?.flatten();
+        let platform = raw.platform.map(|platform| platform.to_platform()).transpose()?.flatten();
         Ok(Self {
-            media_type: wire.media_type,
-            digest: wire.digest,
-            size: wire.size,
+            media_type: raw.media_type,
+            digest: raw.digest,
+            size: raw.size,
             platform,
-            artifact_type: wire.artifact_type,
-            annotations: wire.annotations,
+            artifact_type: raw.artifact_type,
+            annotations: raw.annotations,
             data,
-            has_urls: wire.urls.is_some_and(|urls| !urls.is_empty()),
+            has_urls: raw.urls.is_some_and(|urls| !urls.is_empty()),
         })
     }
 }
 
-impl From<&Descriptor> for Wire {
+impl From<&Descriptor> for RawDescriptor {
     fn from(descriptor: &Descriptor) -> Self {
         Self {
             media_type: descriptor.media_type.clone(),
@@ -163,7 +163,7 @@ impl From<&Descriptor> for Wire {
             size: descriptor.size,
             urls: None,
             artifact_type: descriptor.artifact_type.clone(),
-            platform: descriptor.platform.as_ref().map(WirePlatform::from),
+            platform: descriptor.platform.as_ref().map(RawPlatform::from),
             annotations: descriptor.annotations.clone(),
             data: descriptor.data.as_ref().map(|data| STANDARD.encode(data)),
         }
@@ -172,7 +172,7 @@ impl From<&Descriptor> for Wire {
 
 impl Descriptor {
     /// Describes `bytes`, without a platform, annotations or inlined data.
-    pub fn of(media_type: &str, bytes: &[u8]) -> Self {
+    pub fn from_content(media_type: &str, bytes: &[u8]) -> Self {
         Self {
             media_type: media_type.to_owned(),
             digest: Digest::of(bytes),
@@ -186,12 +186,12 @@ impl Descriptor {
     }
 
     /// Whether `bytes` match the size and digest.
-    pub fn names(&self, bytes: &[u8]) -> bool {
+    pub fn matches_content(&self, bytes: &[u8]) -> bool {
         bytes.len() as u64 == self.size && Digest::of(bytes) == self.digest
     }
 
     /// Only the media type, size and digest, as in a `subject`.
-    pub fn bare(&self) -> Self {
+    pub fn to_subject(&self) -> Self {
         Self {
             platform: None,
             artifact_type: None,

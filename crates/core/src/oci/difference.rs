@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 pub use crate::compat::oci_difference::{Contents, Files, archives};
+pub use crate::compat::renamed::oci::difference::*;
 pub use crate::reason::Cause;
 
 /// The maximum number of different fields that are reported.
@@ -14,7 +15,7 @@ const MAX_SHOWN_CHARS: usize = 200;
 
 /// A difference between this image and another build.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Difference {
+pub struct BuildDifference {
     /// The kind of difference.
     pub cause: Cause,
     /// The field, layer or file that differs.
@@ -35,13 +36,13 @@ pub(crate) fn cut_long_value(text: &str) -> String {
 }
 
 /// The fields in which two documents differ, as JSON pointers (RFC 6901). At most 20 are returned.
-pub fn fields(what: &str, ours: &Value, theirs: &Value) -> Vec<Difference> {
+pub fn diff_json_fields(document_name: &str, ours: &Value, theirs: &Value) -> Vec<BuildDifference> {
     let mut found = Vec::new();
-    visit_differing_fields(what, ours, theirs, &mut |at, ours, theirs| {
+    visit_differing_fields(document_name, ours, theirs, &mut |at, ours, theirs| {
         // `created` of the configuration and of its history (image-spec, `config.md`).
         let is_time = at.ends_with("/created") || at.ends_with("/org.opencontainers.image.created");
         if found.len() < MAX_FIELDS {
-            found.push(Difference {
+            found.push(BuildDifference {
                 cause: if is_time { Cause::Timestamps } else { Cause::Fields },
                 at: cut_long_value(at),
                 ours: cut_long_value(&ours.to_string()),
@@ -88,7 +89,7 @@ mod tests {
     fn fields_are_reported_as_json_pointers() {
         let ours = json!({ "created": "1", "config": { "Env": ["A=1", "B=2"], "a/b": 1 }, "os": "linux" });
         let theirs = json!({ "created": "2", "config": { "Env": ["A=1", "B=3"] }, "os": "linux" });
-        let found: Vec<_> = fields("config", &ours, &theirs)
+        let found: Vec<_> = diff_json_fields("config", &ours, &theirs)
             .into_iter()
             .map(|found| (found.cause, found.at, found.ours, found.theirs))
             .collect();
@@ -105,6 +106,6 @@ mod tests {
             ]
         );
         let long = json!((0..100).collect::<Vec<_>>());
-        assert_eq!(fields("", &long, &json!([])).len(), MAX_FIELDS);
+        assert_eq!(diff_json_fields("", &long, &json!([])).len(), MAX_FIELDS);
     }
 }

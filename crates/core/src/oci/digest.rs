@@ -24,12 +24,12 @@ impl Digest {
     pub fn of(bytes: &[u8]) -> Self {
         let mut context = Context::new(&SHA256);
         context.update(bytes);
-        Self::finish(context)
+        Self::from_hasher(context)
     }
 
     /// The digest of all bytes that a SHA-256 context has read.
     #[doc(hidden)]
-    pub fn finish(context: Context) -> Self {
+    pub fn from_hasher(context: Context) -> Self {
         let mut hash = [0; 32];
         hash.copy_from_slice(context.finish().as_ref());
         Self(hash)
@@ -51,7 +51,7 @@ impl Digest {
     }
 
     /// The 64 hex digits without `sha256:`.
-    pub fn hex(&self) -> String {
+    pub fn to_hex(&self) -> String {
         HEXLOWER.encode(&self.0)
     }
 
@@ -64,16 +64,16 @@ impl Digest {
 impl FromStr for Digest {
     type Err = DigestError;
 
-    fn from_str(s: &str) -> Result<Self, DigestError> {
-        s.strip_prefix("sha256:")
+    fn from_str(text: &str) -> Result<Self, DigestError> {
+        text.strip_prefix("sha256:")
             .and_then(|hex| Self::from_hex(hex).ok())
-            .ok_or_else(|| DigestError(s.chars().take(100).collect()))
+            .ok_or_else(|| DigestError(text.chars().take(100).collect()))
     }
 }
 
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "sha256:{}", self.hex())
+        write!(f, "sha256:{}", self.to_hex())
     }
 }
 

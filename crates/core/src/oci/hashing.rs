@@ -8,34 +8,34 @@ use super::Digest;
 
 /// Hashes and counts the bytes that are written through it.
 #[derive(Clone)]
-pub struct Hashing<W = io::Sink> {
-    to: W,
-    hash: Context,
+pub struct HashingWriter<W = io::Sink> {
+    inner: W,
+    hasher: Context,
     length: u64,
 }
 
-impl Default for Hashing {
+impl Default for HashingWriter {
     fn default() -> Self {
         Self::new(io::sink())
     }
 }
 
-impl Hashing {
+impl HashingWriter {
     /// Adds bytes. Without a writer behind the hash, this cannot fail.
     pub fn update(&mut self, bytes: &[u8]) {
-        self.count(bytes);
+        self.hash_and_count(bytes);
     }
 }
 
-impl<W> Hashing<W> {
+impl<W> HashingWriter<W> {
     /// Passes all bytes on to a writer.
-    pub fn new(to: W) -> Self {
-        Self { to, hash: Context::new(&SHA256), length: 0 }
+    pub fn new(inner: W) -> Self {
+        Self { inner, hasher: Context::new(&SHA256), length: 0 }
     }
 
     /// The digest of the bytes so far.
     pub fn digest(&self) -> Digest {
-        Digest::finish(self.hash.clone())
+        Digest::from_hasher(self.hasher.clone())
     }
 
     /// The number of bytes so far.
@@ -45,23 +45,23 @@ impl<W> Hashing<W> {
 
     /// The writer that received the bytes.
     pub fn into_inner(self) -> W {
-        self.to
+        self.inner
     }
 
-    fn count(&mut self, bytes: &[u8]) {
-        self.hash.update(bytes);
+    fn hash_and_count(&mut self, bytes: &[u8]) {
+        self.hasher.update(bytes);
         self.length += bytes.len() as u64;
     }
 }
 
-impl<W: Write> Write for Hashing<W> {
+impl<W: Write> Write for HashingWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.to.write_all(bytes)?;
-        self.count(bytes);
+        self.inner.write_all(bytes)?;
+        self.hash_and_count(bytes);
         Ok(bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.to.flush()
+        self.inner.flush()
     }
 }

@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::descriptor::{self, DescriptorError, Wire};
-use super::json::{self, JsonError, Shape};
+use super::descriptor::{self, DescriptorError, RawDescriptor};
+use super::json::{self, JsonError, JsonShape};
 use super::media_type;
 use super::{Descriptor, Digest, Platform};
 
-const SHAPE: Shape = Shape::Closed(&[
-    ("schemaVersion", Shape::Any),
-    ("mediaType", Shape::Any),
-    ("artifactType", Shape::Any),
-    ("manifests", Shape::List(&descriptor::SHAPE)),
-    ("subject", descriptor::SHAPE),
-    ("annotations", Shape::Any),
+const INDEX_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("schemaVersion", JsonShape::Any),
+    ("mediaType", JsonShape::Any),
+    ("artifactType", JsonShape::Any),
+    ("manifests", JsonShape::List(&descriptor::DESCRIPTOR_SHAPE)),
+    ("subject", descriptor::DESCRIPTOR_SHAPE),
+    ("annotations", JsonShape::Any),
 ]);
 
 /// An image index with its original bytes.
@@ -74,15 +74,15 @@ pub enum IndexError {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct WireIndex {
+struct RawImageIndex {
     schema_version: u64,
     #[serde(default = "default_media_type")]
     media_type: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     artifact_type: Option<String>,
-    manifests: Vec<Wire>,
+    manifests: Vec<RawDescriptor>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    subject: Option<Wire>,
+    subject: Option<RawDescriptor>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     annotations: BTreeMap<String, String>,
 }
@@ -98,9 +98,9 @@ impl ImageIndex {
     ///
     /// # Errors
     /// If there is no such child, or more than one.
-    pub fn child(&self, platform: &Platform) -> Result<&Descriptor, IndexError> {
-        let mut fits = self.manifests.iter().filter(|child| child.platform.as_ref() == Some(platform));
-        match (fits.next(), fits.next()) {
+    pub fn child_for_platform(&self, platform: &Platform) -> Result<&Descriptor, IndexError> {
+        let mut matching = self.manifests.iter().filter(|child| child.platform.as_ref() == Some(platform));
+        match (matching.next(), matching.next()) {
             (Some(child), None) => Ok(child),
             (None, _) => Err(IndexError::Absent(platform.clone())),
             (Some(_), Some(_)) => Err(IndexError::Ambiguous(platform.clone())),
@@ -112,22 +112,22 @@ impl ImageIndex {
     /// This only checks that the index is well-formed. The policy decides whether its children are a complete
     /// release.
     pub fn parse(bytes: Vec<u8>) -> Result<Self, IndexError> {
-        let value = json::parse(&bytes, &SHAPE)?;
-        let wire: WireIndex =
+        let value = json::parse_strict(&bytes, &INDEX_SHAPE)?;
+        let raw: RawImageIndex =
             serde_json::from_value(value).map_err(|error| IndexError::Malformed(error.to_string()))?;
-        if wire.schema_version != 2 {
-            return Err(IndexError::SchemaVersion(wire.schema_version));
+        if raw.schema_version != 2 {
+            return Err(IndexError::SchemaVersion(raw.schema_version));
         }
-        if !media_type::is_index(&wire.media_type) {
-            return Err(IndexError::MediaType(wire.media_type));
+        if !media_type::is_index(&raw.media_type) {
+            return Err(IndexError::MediaType(raw.media_type));
         }
-        let manifests = wire.manifests.into_iter().map(Descriptor::try_from).collect::<Result<_, _>>()?;
+        let manifests = raw.manifests.into_iter().map(Descriptor::try_from).collect::<Result<_, _>>()?;
         Ok(Self {
             digest: Digest::of(&bytes),
             bytes,
-            media_type: wire.media_type,
+            media_type: raw.media_type,
             manifests,
-            annotations: wire.annotations,
+            annotations: raw.annotations,
         })
     }
 
@@ -157,36 +157,36 @@ impl ImageIndex {
                 return Err(IndexError::DuplicatePlatform(platform));
             }
         }
-        Self::of(media_type::INDEX, children, annotations)
+        Self::from_manifests(media_type::INDEX, children, annotations)
     }
 
     /// Converts the index to a Docker manifest list (distribution, `manifest-v2-2.md`).
     ///
     /// # Errors
     /// If the index has annotations, because a manifest list cannot contain them.
-    pub fn to_docker(&self) -> Result<Self, IndexError> {
-        let of_children = self.manifests.iter().flat_map(|child| &child.annotations);
-        if let Some((key, _)) = self.annotations.iter().chain(of_children).next() {
+    pub fn to_docker_manifest_list(&self) -> Result<Self, IndexError> {
+        let child_annotations = self.manifests.iter().flat_map(|child| &child.annotations);
+        if let Some((key, _)) = self.annotations.iter().chain(child_annotations).next() {
             return Err(IndexError::Annotated(key.clone()));
         }
-        Self::of(media_type::DOCKER_INDEX, self.manifests.clone(), BTreeMap::new())
+        Self::from_manifests(media_type::DOCKER_INDEX, self.manifests.clone(), BTreeMap::new())
     }
 
-    fn of(
+    fn from_manifests(
         media_type: &str,
         manifests: Vec<Descriptor>,
         annotations: BTreeMap<String, String>,
     ) -> Result<Self, IndexError> {
-        let wire = WireIndex {
+        let raw = RawImageIndex {
             schema_version: 2,
             media_type: media_type.to_owned(),
             artifact_type: None,
-            manifests: manifests.iter().map(Wire::from).collect(),
+            manifests: manifests.iter().map(RawDescriptor::from).collect(),
             subject: None,
             annotations: annotations.clone(),
         };
-        let bytes = serde_json::to_vec(&wire).map_err(|error| IndexError::Malformed(error.to_string()))?;
-        Ok(Self { digest: Digest::of(&bytes), bytes, media_type: wire.media_type, manifests, annotations })
+        let bytes = serde_json::to_vec(&raw).map_err(|error| IndexError::Malformed(error.to_string()))?;
+        Ok(Self { digest: Digest::of(&bytes), bytes, media_type: raw.media_type, manifests, annotations })
     }
 
     /// The original bytes.
@@ -201,7 +201,7 @@ impl ImageIndex {
 
     /// The descriptor of this index, as in a `subject`.
     pub fn descriptor(&self) -> Descriptor {
-        Descriptor::of(&self.media_type, &self.bytes)
+        Descriptor::from_content(&self.media_type, &self.bytes)
     }
 }
 
@@ -209,22 +209,22 @@ impl ImageIndex {
 mod tests {
     use super::*;
 
-    fn child(content: &str, platform: &str) -> Descriptor {
+    fn child_descriptor(content: &str, platform: &str) -> Descriptor {
         Descriptor {
             platform: Some(platform.parse().unwrap()),
-            ..Descriptor::of(media_type::MANIFEST, content.as_bytes())
+            ..Descriptor::from_content(media_type::MANIFEST, content.as_bytes())
         }
     }
 
-    fn annotations() -> BTreeMap<String, String> {
+    fn sample_annotations() -> BTreeMap<String, String> {
         [("b", "2"), ("a", "1"), ("c", "3")].map(|(k, v)| (k.to_owned(), v.to_owned())).into()
     }
 
     #[test]
     fn the_same_children_give_the_same_bytes_in_any_order() {
-        let (a, b) = (child("a", "linux/amd64"), child("b", "linux/arm64"));
-        let one = ImageIndex::assemble(vec![a.clone(), b.clone()], annotations()).unwrap();
-        let two = ImageIndex::assemble(vec![b, a], annotations()).unwrap();
+        let (a, b) = (child_descriptor("a", "linux/amd64"), child_descriptor("b", "linux/arm64"));
+        let one = ImageIndex::assemble(vec![a.clone(), b.clone()], sample_annotations()).unwrap();
+        let two = ImageIndex::assemble(vec![b, a], sample_annotations()).unwrap();
         assert_eq!(one.bytes(), two.bytes());
         assert_eq!(
             String::from_utf8(one.bytes().to_vec()).unwrap(),
@@ -234,32 +234,37 @@ mod tests {
 
     #[test]
     fn an_assembled_index_can_be_parsed() {
-        let index =
-            ImageIndex::assemble(vec![child("a", "linux/amd64"), child("b", "linux/arm/v6")], annotations())
-                .unwrap();
+        let index = ImageIndex::assemble(
+            vec![child_descriptor("a", "linux/amd64"), child_descriptor("b", "linux/arm/v6")],
+            sample_annotations(),
+        )
+        .unwrap();
         assert_eq!(ImageIndex::parse(index.bytes().to_vec()).unwrap(), index);
     }
 
     #[test]
     fn a_manifest_list_has_the_same_images_and_no_annotations() {
-        let index = ImageIndex::assemble(vec![child("a", "linux/amd64")], BTreeMap::new()).unwrap();
-        let list = index.to_docker().unwrap();
+        let index =
+            ImageIndex::assemble(vec![child_descriptor("a", "linux/amd64")], BTreeMap::new()).unwrap();
+        let list = index.to_docker_manifest_list().unwrap();
         assert_eq!((list.media_type.as_str(), &list.manifests), (media_type::DOCKER_INDEX, &index.manifests));
         assert_eq!(ImageIndex::parse(list.bytes().to_vec()).unwrap(), list);
-        let annotated = ImageIndex::assemble(vec![child("a", "linux/amd64")], annotations()).unwrap();
-        assert_eq!(annotated.to_docker(), Err(IndexError::Annotated("a".to_owned())));
-        let annotated = Descriptor { annotations: annotations(), ..child("a", "linux/amd64") };
+        let annotated =
+            ImageIndex::assemble(vec![child_descriptor("a", "linux/amd64")], sample_annotations()).unwrap();
+        assert_eq!(annotated.to_docker_manifest_list(), Err(IndexError::Annotated("a".to_owned())));
+        let annotated =
+            Descriptor { annotations: sample_annotations(), ..child_descriptor("a", "linux/amd64") };
         let annotated = ImageIndex::assemble(vec![annotated], BTreeMap::new()).unwrap();
-        assert_eq!(annotated.to_docker(), Err(IndexError::Annotated("a".to_owned())));
+        assert_eq!(annotated.to_docker_manifest_list(), Err(IndexError::Annotated("a".to_owned())));
     }
 
     #[test]
     fn duplicate_children_and_those_without_platform_are_refused() {
-        let a = child("a", "linux/arm64");
+        let a = child_descriptor("a", "linux/arm64");
         let assemble = |children| ImageIndex::assemble(children, BTreeMap::new());
         assert_eq!(assemble(vec![]), Err(IndexError::Empty));
         assert_eq!(
-            assemble(vec![a.clone(), child("b", "linux/arm64/v8")]),
+            assemble(vec![a.clone(), child_descriptor("b", "linux/arm64/v8")]),
             Err(IndexError::DuplicatePlatform("linux/arm64".parse().unwrap()))
         );
         assert_eq!(
@@ -269,12 +274,12 @@ mod tests {
             ]),
             Err(IndexError::DuplicateDigest(a.digest))
         );
-        assert_eq!(assemble(vec![a.bare()]), Err(IndexError::NoPlatform(a.digest)));
+        assert_eq!(assemble(vec![a.to_subject()]), Err(IndexError::NoPlatform(a.digest)));
     }
 
     #[test]
     fn malformed_indexes_are_refused() {
-        let good = ImageIndex::assemble(vec![child("a", "linux/amd64")], BTreeMap::new()).unwrap();
+        let good = ImageIndex::assemble(vec![child_descriptor("a", "linux/amd64")], BTreeMap::new()).unwrap();
         let good = String::from_utf8(good.bytes().to_vec()).unwrap();
         assert!(ImageIndex::parse(good.clone().into_bytes()).is_ok());
         for (from, to) in [

@@ -1,7 +1,7 @@
 //! Strict JSON. Documents that two parsers could read differently are refused.
 //!
 //! Refused are duplicate keys at any depth, unknown keys in closed objects, and keys that only differ in case
-//! from a known one. Go's `encoding/json` would read the latter as the known key. A [`Shape`] lists the known
+//! from a known one. Go's `encoding/json` would read the latter as the known key. A [`JsonShape`] lists the known
 //! keys of a document.
 
 use std::fmt;
@@ -10,17 +10,19 @@ use serde::de::{DeserializeSeed, MapAccess, SeqAccess, Visitor};
 use serde_json::map::Entry;
 use serde_json::{Map, Number, Value};
 
+pub use crate::compat::renamed::oci::json::*;
+
 /// The known keys of a JSON value. Deserialization checks the types of the values.
 #[derive(Debug, Clone, Copy)]
-pub enum Shape {
+pub enum JsonShape {
     /// Any value with any keys, such as annotations, labels, and payloads that are parsed elsewhere.
     Any,
     /// A list in which all members have the same shape.
-    List(&'static Shape),
+    List(&'static JsonShape),
     /// An object in which unknown keys are refused.
-    Closed(&'static [(&'static str, Shape)]),
+    Closed(&'static [(&'static str, JsonShape)]),
     /// An object in which unknown keys are allowed, unless they only differ in case from a known key.
-    Open(&'static [(&'static str, Shape)]),
+    Open(&'static [(&'static str, JsonShape)]),
 }
 
 /// The maximum number of values in a document. Without this limit, a small document such as `[[],[],…` would
@@ -34,7 +36,10 @@ pub enum JsonError {
     #[error("not strict JSON: {0}")]
     Syntax(String),
     /// A key only differs in case from a known key, so that some parsers confuse them.
-    #[error("the key `{found}` {} differs from `{known}` only in case, and parsers disagree on it", at(path))]
+    #[error(
+        "the key `{found}` {} differs from `{known}` only in case, and parsers disagree on it",
+        describe_position(path)
+    )]
     LookAlike {
         /// The key in the document.
         found: String,
@@ -44,7 +49,7 @@ pub enum JsonError {
         path: String,
     },
     /// An unknown key in a closed object.
-    #[error("unknown key `{found}` {}", at(path))]
+    #[error("unknown key `{found}` {}", describe_position(path))]
     Unknown {
         /// The key in the document.
         found: String,
@@ -52,14 +57,14 @@ pub enum JsonError {
         path: String,
     },
     /// A list instead of an object. Some parsers read its members as fields.
-    #[error("a list instead of an object {}", at(path))]
+    #[error("a list instead of an object {}", describe_position(path))]
     List {
         /// The position: keys and list indexes, separated by dots. Empty for the top level.
         path: String,
     },
 }
 
-fn at(path: &str) -> String {
+fn describe_position(path: &str) -> String {
     if path.is_empty() { "at the top".to_owned() } else { format!("in `{path}`") }
 }
 
@@ -68,16 +73,16 @@ fn at(path: &str) -> String {
 /// # Errors
 /// See [`JsonError`]. An integer that does not fit into 64 bits becomes a float, which deserialization
 /// refuses if it expects an integer.
-pub fn parse(bytes: &[u8], shape: &Shape) -> Result<Value, JsonError> {
+pub fn parse_strict(bytes: &[u8], shape: &JsonShape) -> Result<Value, JsonError> {
     if bytes.iter().filter(|b| matches!(b, b',' | b'[' | b'{')).nth(MAX_VALUES).is_some() {
         return Err(JsonError::Syntax(format!("more than {MAX_VALUES} values")));
     }
     let mut deserializer = serde_json::Deserializer::from_slice(bytes);
-    let value = Strict
+    let value = UniqueKeysVisitor
         .deserialize(&mut deserializer)
         .and_then(|value| deserializer.end().map(|()| value))
         .map_err(|error| JsonError::Syntax(error.to_string()))?;
-    check(&value, shape)?;
+    check_shape(&value, shape)?;
     Ok(value)
 }
 
@@ -85,33 +90,38 @@ pub fn parse(bytes: &[u8], shape: &Shape) -> Result<Value, JsonError> {
 ///
 /// # Errors
 /// All variants of [`JsonError`] except [`JsonError::Syntax`].
-pub fn check(value: &Value, shape: &Shape) -> Result<(), JsonError> {
+pub fn check_shape(value: &Value, shape: &JsonShape) -> Result<(), JsonError> {
     match (shape, value) {
-        (Shape::List(member), Value::Array(items)) => items
-            .iter()
-            .enumerate()
-            .try_for_each(|(i, item)| check(item, member).map_err(|error| error.below(&i.to_string()))),
-        (Shape::Closed(keys) | Shape::Open(keys), Value::Object(object)) => {
+        (JsonShape::List(member), Value::Array(items)) => {
+            items.iter().enumerate().try_for_each(|(i, item)| {
+                check_shape(item, member).map_err(|error| error.with_parent_key(&i.to_string()))
+            })
+        }
+        (JsonShape::Closed(keys) | JsonShape::Open(keys), Value::Object(object)) => {
             for (key, member) in object {
                 let path = String::new();
                 if let Some((known, shape)) = keys.iter().find(|(known, _)| known == key) {
-                    check(member, shape).map_err(|error| error.below(known))?;
-                } else if let Some((known, _)) = keys.iter().find(|(known, _)| fold(known) == fold(key)) {
-                    return Err(JsonError::LookAlike { found: shown(key), known, path });
-                } else if matches!(shape, Shape::Closed(_)) {
-                    return Err(JsonError::Unknown { found: shown(key), path });
+                    check_shape(member, shape).map_err(|error| error.with_parent_key(known))?;
+                } else if let Some((known, _)) =
+                    keys.iter().find(|(known, _)| fold_case(known) == fold_case(key))
+                {
+                    return Err(JsonError::LookAlike { found: escape_key_for_message(key), known, path });
+                } else if matches!(shape, JsonShape::Closed(_)) {
+                    return Err(JsonError::Unknown { found: escape_key_for_message(key), path });
                 }
             }
             Ok(())
         }
-        (Shape::Closed(_) | Shape::Open(_), Value::Array(_)) => Err(JsonError::List { path: String::new() }),
+        (JsonShape::Closed(_) | JsonShape::Open(_), Value::Array(_)) => {
+            Err(JsonError::List { path: String::new() })
+        }
         _ => Ok(()),
     }
 }
 
 impl JsonError {
     /// Adds `key` to the front of the position.
-    fn below(mut self, key: &str) -> Self {
+    fn with_parent_key(mut self, key: &str) -> Self {
         if let Self::LookAlike { path, .. } | Self::Unknown { path, .. } | Self::List { path } = &mut self {
             let dot = if path.is_empty() { "" } else { "." };
             path.insert_str(0, &format!("{key}{dot}"));
@@ -121,19 +131,19 @@ impl JsonError {
 }
 
 /// Folds case like Go's parser: via upper case, so that `ſ` equals `s`, and the Kelvin sign equals `k`.
-fn fold(key: &str) -> String {
+fn fold_case(key: &str) -> String {
     key.chars().flat_map(char::to_uppercase).flat_map(char::to_lowercase).collect()
 }
 
 /// A key with escaped control characters, at most 100 characters long.
-fn shown(key: &str) -> String {
+fn escape_key_for_message(key: &str) -> String {
     key.chars().take(100).flat_map(char::escape_debug).collect()
 }
 
 /// Deserializes a `Value`, but refuses duplicate keys.
-struct Strict;
+struct UniqueKeysVisitor;
 
-impl<'de> DeserializeSeed<'de> for Strict {
+impl<'de> DeserializeSeed<'de> for UniqueKeysVisitor {
     type Value = Value;
 
     fn deserialize<D: serde::Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
@@ -141,7 +151,7 @@ impl<'de> DeserializeSeed<'de> for Strict {
     }
 }
 
-impl<'de> Visitor<'de> for Strict {
+impl<'de> Visitor<'de> for UniqueKeysVisitor {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -172,7 +182,7 @@ impl<'de> Visitor<'de> for Strict {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
         let mut list = Vec::new();
-        while let Some(item) = items.next_element_seed(Strict)? {
+        while let Some(item) = items.next_element_seed(UniqueKeysVisitor)? {
             list.push(item);
         }
         Ok(Value::Array(list))
@@ -182,9 +192,12 @@ impl<'de> Visitor<'de> for Strict {
         let mut object = Map::new();
         while let Some(key) = entries.next_key::<String>()? {
             match object.entry(key) {
-                Entry::Vacant(free) => free.insert(entries.next_value_seed(Strict)?),
+                Entry::Vacant(free) => free.insert(entries.next_value_seed(UniqueKeysVisitor)?),
                 Entry::Occupied(taken) => {
-                    return Err(serde::de::Error::custom(format!("duplicate key `{}`", shown(taken.key()))));
+                    return Err(serde::de::Error::custom(format!(
+                        "duplicate key `{}`",
+                        escape_key_for_message(taken.key())
+                    )));
                 }
             };
         }
@@ -196,16 +209,16 @@ impl<'de> Visitor<'de> for Strict {
 mod tests {
     use super::*;
 
-    const SHAPE: Shape = Shape::Closed(&[
-        ("digest", Shape::Any),
-        ("os", Shape::Any),
-        ("keys", Shape::List(&Shape::Open(&[("name", Shape::Any)]))),
+    const SAMPLE_SHAPE: JsonShape = JsonShape::Closed(&[
+        ("digest", JsonShape::Any),
+        ("os", JsonShape::Any),
+        ("keys", JsonShape::List(&JsonShape::Open(&[("name", JsonShape::Any)]))),
     ]);
 
     #[test]
     fn valid_documents_are_accepted() {
         for good in [r#"{"digest":"a"}"#, r#"{"keys":[{"name":1,"more":2}],"os":{"X":1,"x":2}}"#] {
-            assert!(parse(good.as_bytes(), &SHAPE).is_ok(), "{good}");
+            assert!(parse_strict(good.as_bytes(), &SAMPLE_SHAPE).is_ok(), "{good}");
         }
     }
 
@@ -214,7 +227,7 @@ mod tests {
         for bad in
             [r#"{"digest":1,"digest":1}"#, r#"{"os":{"a":[{"b":1,"b":2}]}}"#, r#"{"os":{"a":1,"\u0061":1}}"#]
         {
-            let error = parse(bad.as_bytes(), &SHAPE).unwrap_err();
+            let error = parse_strict(bad.as_bytes(), &SAMPLE_SHAPE).unwrap_err();
             assert!(matches!(&error, JsonError::Syntax(e) if e.contains("duplicate key")), "{bad}: {error}");
         }
     }
@@ -228,30 +241,35 @@ mod tests {
             r#"{"\u212Aeys":1}"#,
             r#"{"keys":[{"Name":1}]}"#,
         ] {
-            let error = parse(bad.as_bytes(), &SHAPE).unwrap_err();
+            let error = parse_strict(bad.as_bytes(), &SAMPLE_SHAPE).unwrap_err();
             assert!(matches!(error, JsonError::LookAlike { .. }), "{bad}: {error}");
         }
     }
 
     #[test]
     fn keys_in_errors_have_no_control_characters() {
-        let told = |key: &str| parse(format!("{{\"{key}\":1}}").as_bytes(), &SHAPE).unwrap_err().to_string();
-        assert_eq!(told("a\\n\\u202eb"), "unknown key `a\\n\\u{202e}b` at the top");
-        assert_eq!(told("aé"), "unknown key `aé` at the top");
+        let error_for_key = |key: &str| {
+            parse_strict(format!("{{\"{key}\":1}}").as_bytes(), &SAMPLE_SHAPE).unwrap_err().to_string()
+        };
+        assert_eq!(error_for_key("a\\n\\u202eb"), "unknown key `a\\n\\u{202e}b` at the top");
+        assert_eq!(error_for_key("aé"), "unknown key `aé` at the top");
     }
 
     #[test]
     fn unknown_keys_are_refused_in_closed_objects_only() {
-        assert!(matches!(parse(br#"{"extra":1}"#, &SHAPE), Err(JsonError::Unknown { .. })));
-        assert!(parse(br#"{"keys":[{"extra":1}]}"#, &SHAPE).is_ok());
+        assert!(matches!(parse_strict(br#"{"extra":1}"#, &SAMPLE_SHAPE), Err(JsonError::Unknown { .. })));
+        assert!(parse_strict(br#"{"keys":[{"extra":1}]}"#, &SAMPLE_SHAPE).is_ok());
     }
 
     #[test]
     fn lists_are_refused_instead_of_objects() {
         for bad in ["[1]", r#"{"keys":[["a"]]}"#] {
-            assert!(matches!(parse(bad.as_bytes(), &SHAPE), Err(JsonError::List { .. })), "{bad}");
+            assert!(
+                matches!(parse_strict(bad.as_bytes(), &SAMPLE_SHAPE), Err(JsonError::List { .. })),
+                "{bad}"
+            );
         }
-        assert!(parse(br#"{"os":["a"]}"#, &SHAPE).is_ok());
+        assert!(parse_strict(br#"{"os":["a"]}"#, &SAMPLE_SHAPE).is_ok());
     }
 
     #[test]
@@ -259,11 +277,14 @@ mod tests {
         let deep = "[".repeat(100_000);
         let dense = format!("[{}[]]", "[],".repeat(MAX_VALUES));
         assert!(
-            matches!(parse(dense.as_bytes(), &Shape::Any), Err(JsonError::Syntax(e)) if e.contains("values"))
+            matches!(parse_strict(dense.as_bytes(), &JsonShape::Any), Err(JsonError::Syntax(e)) if e.contains("values"))
         );
         for bad in ["", "{}{}", "{} x", "\u{feff}{}", "{\"a\":}", "{\"os\":\"\\ud800\"}", deep.as_str()] {
-            assert!(matches!(parse(bad.as_bytes(), &SHAPE), Err(JsonError::Syntax(_))), "{bad:.20}");
+            assert!(
+                matches!(parse_strict(bad.as_bytes(), &SAMPLE_SHAPE), Err(JsonError::Syntax(_))),
+                "{bad:.20}"
+            );
         }
-        assert!(matches!(parse(b"{\"os\":\"\xff\"}", &SHAPE), Err(JsonError::Syntax(_))));
+        assert!(matches!(parse_strict(b"{\"os\":\"\xff\"}", &SAMPLE_SHAPE), Err(JsonError::Syntax(_))));
     }
 }

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::tar::{Entry, Kind, Reader, TarError, Visit};
+use super::tar::{TarEntry, TarEntryKind, TarError, TarReader, Visit};
+pub use crate::compat::renamed::oci::layer::*;
 
 /// The length of the ELF header up to the machine.
 const ELF_HEADER_BYTES: usize = 20;
 
 /// The machine in the header of an ELF file (System V ABI, "ELF Header").
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Machine {
+pub struct ElfMachine {
     /// `e_machine`.
     pub number: u16,
     /// Whether the machine has 64 bits.
@@ -19,7 +20,7 @@ pub struct Machine {
     pub little: bool,
 }
 
-impl fmt::Display for Machine {
+impl fmt::Display for ElfMachine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = match self.number {
             3 => "386",
@@ -37,9 +38,9 @@ impl fmt::Display for Machine {
     }
 }
 
-impl Machine {
+impl ElfMachine {
     /// Reads the machine from the first bytes of an ELF file.
-    fn of(head: &[u8]) -> Option<Self> {
+    fn from_elf_header(head: &[u8]) -> Option<Self> {
         let [0x7f, b'E', b'L', b'F', class, data, ..] = *head else { return None };
         let number: [u8; 2] = head.get(18..20)?.try_into().ok()?;
         let little = match data {
@@ -54,48 +55,49 @@ impl Machine {
 
 /// Reads a tar archive in pieces, and collects the machines of its executable ELF files.
 #[derive(Debug, Default)]
-pub struct Programs(Reader<ProgramVisitor>);
+pub struct ElfMachineScanner(TarReader<ElfMachineVisitor>);
 
-impl Programs {
+impl ElfMachineScanner {
     /// Reads the next piece.
     ///
     /// # Errors
-    /// The errors of [`Reader::take`].
-    pub fn take(&mut self, bytes: &[u8]) -> Result<(), TarError> {
-        self.0.take(bytes)
+    /// The errors of [`TarReader::feed`].
+    pub fn feed(&mut self, bytes: &[u8]) -> Result<(), TarError> {
+        self.0.feed(bytes)
     }
 
     /// The machines of the programs, each with the path of the first program.
     ///
     /// # Errors
-    /// The errors of [`Reader::finish`].
-    pub fn finish(self) -> Result<BTreeMap<Machine, String>, TarError> {
+    /// The errors of [`TarReader::finish`].
+    pub fn finish(self) -> Result<BTreeMap<ElfMachine, String>, TarError> {
         Ok(self.0.finish()?.machines)
     }
 }
 
 #[derive(Debug, Default)]
-struct ProgramVisitor {
-    machines: BTreeMap<Machine, String>,
+struct ElfMachineVisitor {
+    machines: BTreeMap<ElfMachine, String>,
     /// The path and first bytes of the executable file that is being read.
-    reading: Option<(String, Vec<u8>)>,
+    current_file: Option<(String, Vec<u8>)>,
 }
 
-impl Visit for ProgramVisitor {
-    fn entry(&mut self, entry: Entry) {
-        self.reading = (entry.kind == Kind::File { executable: true }).then(|| (entry.path, Vec::new()));
+impl Visit for ElfMachineVisitor {
+    fn entry(&mut self, entry: TarEntry) {
+        self.current_file =
+            (entry.kind == TarEntryKind::File { executable: true }).then(|| (entry.path, Vec::new()));
     }
 
     fn content(&mut self, bytes: &[u8]) {
-        if let Some((_, head)) = &mut self.reading {
+        if let Some((_, head)) = &mut self.current_file {
             let room = ELF_HEADER_BYTES.saturating_sub(head.len());
             head.extend(bytes.iter().take(room));
         }
     }
 
     fn end(&mut self) {
-        if let Some((path, head)) = self.reading.take()
-            && let Some(machine) = Machine::of(&head)
+        if let Some((path, head)) = self.current_file.take()
+            && let Some(machine) = ElfMachine::from_elf_header(&head)
         {
             self.machines.entry(machine).or_insert(path);
         }
@@ -104,14 +106,14 @@ impl Visit for ProgramVisitor {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tar::BLOCK;
+    use super::super::tar::TAR_BLOCK_BYTES;
     use super::*;
 
-    const X86_64: Machine = Machine { number: 62, wide: true, little: true };
-    const AARCH64: Machine = Machine { number: 183, wide: true, little: true };
+    const X86_64: ElfMachine = ElfMachine { number: 62, wide: true, little: true };
+    const AARCH64: ElfMachine = ElfMachine { number: 183, wide: true, little: true };
 
-    fn entry(name: &str, kind: u8, mode: u32, content: &[u8]) -> Vec<u8> {
-        let mut header = vec![0; BLOCK];
+    fn tar_entry(name: &str, kind: u8, mode: u32, content: &[u8]) -> Vec<u8> {
+        let mut header = vec![0; TAR_BLOCK_BYTES];
         let mut put = |at: usize, text: &str| header[at..at + text.len()].copy_from_slice(text.as_bytes());
         put(0, name);
         put(100, &format!("{mode:07o}"));
@@ -120,7 +122,7 @@ mod tests {
         header[156] = kind;
         write_checksum(&mut header);
         header.extend(content);
-        header.resize(header.len().next_multiple_of(BLOCK), 0);
+        header.resize(header.len().next_multiple_of(TAR_BLOCK_BYTES), 0);
         header
     }
 
@@ -137,26 +139,26 @@ mod tests {
             ("ustar  \0", "usr/bin", "usr/bin/app"),
             ("ustar\x0000", "14000000000", "14000000000/app"),
         ] {
-            let mut tar = entry("app", b'0', 0o755, &elf("amd64"));
+            let mut tar = tar_entry("app", b'0', 0o755, &elf_program("amd64"));
             tar[257..265].copy_from_slice(magic.as_bytes());
             tar[345..345 + prefix_field.len()].copy_from_slice(prefix_field.as_bytes());
-            write_checksum(&mut tar[..BLOCK]);
-            tar.extend([0; 2 * BLOCK]);
-            assert_eq!(read(&tar, BLOCK), Ok(vec![(X86_64, path.to_owned())]));
+            write_checksum(&mut tar[..TAR_BLOCK_BYTES]);
+            tar.extend([0; 2 * TAR_BLOCK_BYTES]);
+            assert_eq!(scan_machines(&tar, TAR_BLOCK_BYTES), Ok(vec![(X86_64, path.to_owned())]));
         }
     }
 
-    fn elf(architecture: &str) -> Vec<u8> {
+    fn elf_program(architecture: &str) -> Vec<u8> {
         quorate_bed::image::minimal_elf(architecture)
     }
 
-    fn read(tar: &[u8], piece: usize) -> Result<Vec<(Machine, String)>, TarError> {
-        let mut programs = Programs::default();
-        tar.chunks(piece).try_for_each(|piece| programs.take(piece))?;
+    fn scan_machines(tar: &[u8], chunk_size: usize) -> Result<Vec<(ElfMachine, String)>, TarError> {
+        let mut programs = ElfMachineScanner::default();
+        tar.chunks(chunk_size).try_for_each(|piece| programs.feed(piece))?;
         Ok(programs.finish()?.into_iter().collect())
     }
 
-    fn pax(records: &[(&str, &str)]) -> Vec<u8> {
+    fn pax_header(records: &[(&str, &str)]) -> Vec<u8> {
         let mut body = String::new();
         for (key, value) in records {
             let rest = format!(" {key}={value}\n");
@@ -165,76 +167,79 @@ mod tests {
             let length = length.iter().find(|n| n.to_string().len() + rest.len() == **n).unwrap();
             body = [body, length.to_string(), rest].concat();
         }
-        entry("pax", b'x', 0o644, body.as_bytes())
+        tar_entry("pax", b'x', 0o644, body.as_bytes())
     }
 
     #[test]
     fn programs_are_found_in_pieces_of_any_size() {
         let long = "nix/store/".to_owned() + &"a".repeat(150);
         let tar = [
-            entry("bin/", b'5', 0o755, &[]),
-            entry("bin/link", b'2', 0o777, &[]),
-            entry("script", b'0', 0o755, b"#!/bin/sh\n"),
-            entry("data", b'0', 0o644, &elf("arm64")),
-            pax(&[("mtime", "1"), ("path", &long)]),
-            entry("short", b'0', 0o755, &elf("amd64")),
-            entry("empty", b'0', 0o755, &[]),
-            entry("bin/second", b'0', 0o755, &elf("amd64")),
-            vec![0; 2 * BLOCK],
+            tar_entry("bin/", b'5', 0o755, &[]),
+            tar_entry("bin/link", b'2', 0o777, &[]),
+            tar_entry("script", b'0', 0o755, b"#!/bin/sh\n"),
+            tar_entry("data", b'0', 0o644, &elf_program("arm64")),
+            pax_header(&[("mtime", "1"), ("path", &long)]),
+            tar_entry("short", b'0', 0o755, &elf_program("amd64")),
+            tar_entry("empty", b'0', 0o755, &[]),
+            tar_entry("bin/second", b'0', 0o755, &elf_program("amd64")),
+            vec![0; 2 * TAR_BLOCK_BYTES],
             b"what follows".to_vec(),
         ]
         .concat();
         for piece in [1, 7, 511, 512, 513, 1 << 20] {
-            assert_eq!(read(&tar, piece).unwrap(), [(X86_64, long.clone())], "in pieces of {piece}");
+            assert_eq!(scan_machines(&tar, piece).unwrap(), [(X86_64, long.clone())], "in pieces of {piece}");
         }
         let gnu = [
-            entry("@LongLink", b'L', 0, format!("{long}\0").as_bytes()),
-            entry("short", b'0', 0o755, &elf("arm64")),
+            tar_entry("@LongLink", b'L', 0, format!("{long}\0").as_bytes()),
+            tar_entry("short", b'0', 0o755, &elf_program("arm64")),
         ];
-        assert_eq!(read(&gnu.concat(), 100).unwrap(), [(AARCH64, long)]);
+        assert_eq!(scan_machines(&gnu.concat(), 100).unwrap(), [(AARCH64, long)]);
     }
 
     #[test]
     fn the_size_in_a_pax_header_takes_precedence() {
         // The header states no size. Without the pax record, the content would be read as headers.
-        let mut file = entry("app", b'0', 0o755, &elf("amd64"));
+        let mut file = tar_entry("app", b'0', 0o755, &elf_program("amd64"));
         file[124..135].copy_from_slice(b"00000000000");
         file[148..156].copy_from_slice(b"        ");
-        let sum: u32 = file[..BLOCK].iter().map(|byte| u32::from(*byte)).sum();
+        let sum: u32 = file[..TAR_BLOCK_BYTES].iter().map(|byte| u32::from(*byte)).sum();
         file[148..155].copy_from_slice(format!("{sum:06o}\0").as_bytes());
-        let size = elf("amd64").len().to_string();
-        let tar = [pax(&[("size", &size)]), file.clone()].concat();
-        assert_eq!(read(&tar, 64).unwrap(), [(X86_64, "app".to_owned())]);
-        assert!(read(&file, 64).is_err());
+        let size = elf_program("amd64").len().to_string();
+        let tar = [pax_header(&[("size", &size)]), file.clone()].concat();
+        assert_eq!(scan_machines(&tar, 64).unwrap(), [(X86_64, "app".to_owned())]);
+        assert!(scan_machines(&file, 64).is_err());
     }
 
     #[test]
     fn invalid_archives_are_refused() {
-        let good = entry("app", b'0', 0o755, &elf("amd64"));
-        assert!(read(&good, 100).is_ok());
+        let good = tar_entry("app", b'0', 0o755, &elf_program("amd64"));
+        assert!(scan_machines(&good, 100).is_ok());
         let mut damaged = good.clone();
         damaged[0] ^= 1;
         for (what, bad) in [
             ("a wrong checksum", damaged),
             ("text", vec![b'x'; 2000]),
             ("half a header", good[..300].to_vec()),
-            ("half a file", good[..BLOCK + 10].to_vec()),
-            ("a pax record without end", entry("pax", b'x', 0, b"99 path=x\n")),
-            ("a pax record of nothing", entry("pax", b'x', 0, b"0 \n")),
-            ("a pax size that is none", pax(&[("size", "-1")])),
+            ("half a file", good[..TAR_BLOCK_BYTES + 10].to_vec()),
+            ("a pax record without end", tar_entry("pax", b'x', 0, b"99 path=x\n")),
+            ("a pax record of nothing", tar_entry("pax", b'x', 0, b"0 \n")),
+            ("a pax size that is none", pax_header(&[("size", "-1")])),
         ] {
-            assert!(read(&bad, 100).is_err(), "{what}");
+            assert!(scan_machines(&bad, 100).is_err(), "{what}");
         }
     }
 
     #[test]
     fn machines_are_told_apart() {
-        assert_eq!(Machine::of(&elf("amd64")), Some(X86_64));
-        let mut big = elf("amd64");
+        assert_eq!(ElfMachine::from_elf_header(&elf_program("amd64")), Some(X86_64));
+        let mut big = elf_program("amd64");
         big[5] = 2;
         big[18..20].copy_from_slice(&[0, 22]);
-        assert_eq!(Machine::of(&big), Some(Machine { number: 22, wide: true, little: false }));
-        assert_eq!(Machine::of(&elf("amd64")[..19]), None);
-        assert_eq!(Machine::of(b"#!/bin/sh"), None);
+        assert_eq!(
+            ElfMachine::from_elf_header(&big),
+            Some(ElfMachine { number: 22, wide: true, little: false })
+        );
+        assert_eq!(ElfMachine::from_elf_header(&elf_program("amd64")[..19]), None);
+        assert_eq!(ElfMachine::from_elf_header(b"#!/bin/sh"), None);
     }
 }

@@ -5,34 +5,35 @@ use std::collections::BTreeMap;
 use oci_spec::image::ImageConfiguration;
 use serde::{Deserialize, Serialize};
 
-use super::descriptor::{self, DescriptorError, Wire};
-use super::json::{self, JsonError, Shape};
+use super::descriptor::{self, DescriptorError, RawDescriptor};
+use super::json::{self, JsonError, JsonShape};
 use super::media_type;
-use super::platform::{PlatformError, System};
+use super::platform::{NixSystem, PlatformError};
 use super::{Descriptor, Digest, Platform};
+pub use crate::compat::renamed::oci::manifest::*;
 
-const SHAPE: Shape = Shape::Closed(&[
-    ("schemaVersion", Shape::Any),
-    ("mediaType", Shape::Any),
-    ("artifactType", Shape::Any),
-    ("config", descriptor::SHAPE),
-    ("layers", Shape::List(&descriptor::SHAPE)),
-    ("subject", descriptor::SHAPE),
-    ("annotations", Shape::Any),
+const MANIFEST_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("schemaVersion", JsonShape::Any),
+    ("mediaType", JsonShape::Any),
+    ("artifactType", JsonShape::Any),
+    ("config", descriptor::DESCRIPTOR_SHAPE),
+    ("layers", JsonShape::List(&descriptor::DESCRIPTOR_SHAPE)),
+    ("subject", descriptor::DESCRIPTOR_SHAPE),
+    ("annotations", JsonShape::Any),
 ]);
 
 // Docker writes further keys into configurations. They are not needed here.
-const CONFIG_SHAPE: Shape = Shape::Open(&[
-    ("architecture", Shape::Any),
-    ("os", Shape::Any),
-    ("os.version", Shape::Any),
-    ("os.features", Shape::Any),
-    ("variant", Shape::Any),
-    ("created", Shape::Any),
-    ("author", Shape::Any),
-    ("config", Shape::Any),
-    ("rootfs", Shape::Open(&[("type", Shape::Any), ("diff_ids", Shape::Any)])),
-    ("history", Shape::Any),
+const CONFIG_SHAPE: JsonShape = JsonShape::Open(&[
+    ("architecture", JsonShape::Any),
+    ("os", JsonShape::Any),
+    ("os.version", JsonShape::Any),
+    ("os.features", JsonShape::Any),
+    ("variant", JsonShape::Any),
+    ("created", JsonShape::Any),
+    ("author", JsonShape::Any),
+    ("config", JsonShape::Any),
+    ("rootfs", JsonShape::Open(&[("type", JsonShape::Any), ("diff_ids", JsonShape::Any)])),
+    ("history", JsonShape::Any),
 ]);
 
 /// The manifest of an image or artifact, with its original bytes.
@@ -56,7 +57,7 @@ pub struct Manifest {
 
 /// The fields of an image configuration that quorate needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Config {
+pub struct ImageConfig {
     /// The digest of the configuration's bytes.
     pub digest: Digest,
     /// The platform that the configuration states.
@@ -104,16 +105,16 @@ pub enum ManifestError {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct WireManifest {
+struct RawImageManifest {
     schema_version: u64,
     #[serde(default = "default_media_type")]
     media_type: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     artifact_type: Option<String>,
-    config: Wire,
-    layers: Vec<Wire>,
+    config: RawDescriptor,
+    layers: Vec<RawDescriptor>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    subject: Option<Wire>,
+    subject: Option<RawDescriptor>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     annotations: BTreeMap<String, String>,
 }
@@ -127,75 +128,78 @@ fn default_media_type() -> String {
 impl Manifest {
     /// Parses a manifest strictly, and keeps its bytes.
     pub fn parse(bytes: Vec<u8>) -> Result<Self, ManifestError> {
-        let value = json::parse(&bytes, &SHAPE)?;
-        let wire: WireManifest = serde_json::from_value(value)
+        let value = json::parse_strict(&bytes, &MANIFEST_SHAPE)?;
+        let raw: RawImageManifest = serde_json::from_value(value)
             .map_err(|error| ManifestError::Malformed { what: "manifest", why: error.to_string() })?;
-        if wire.schema_version != 2 {
-            return Err(ManifestError::SchemaVersion(wire.schema_version));
+        if raw.schema_version != 2 {
+            return Err(ManifestError::SchemaVersion(raw.schema_version));
         }
-        if !media_type::is_manifest(&wire.media_type) {
-            return Err(ManifestError::MediaType(wire.media_type));
+        if !media_type::is_manifest(&raw.media_type) {
+            return Err(ManifestError::MediaType(raw.media_type));
         }
         Ok(Self {
             digest: Digest::of(&bytes),
             bytes,
-            media_type: wire.media_type,
-            artifact_type: wire.artifact_type,
-            config: wire.config.try_into()?,
-            layers: wire.layers.into_iter().map(Descriptor::try_from).collect::<Result<_, _>>()?,
-            subject: wire.subject.map(Descriptor::try_from).transpose()?,
-            annotations: wire.annotations,
+            media_type: raw.media_type,
+            artifact_type: raw.artifact_type,
+            config: raw.config.try_into()?,
+            layers: raw.layers.into_iter().map(Descriptor::try_from).collect::<Result<_, _>>()?,
+            subject: raw.subject.map(Descriptor::try_from).transpose()?,
+            annotations: raw.annotations,
         })
     }
 
     /// Creates the manifest of an image. The same arguments always give the same bytes.
-    pub fn image(config: Descriptor, layers: Vec<Descriptor>) -> Result<Self, ManifestError> {
-        let wire = WireManifest {
+    pub fn new_image(config: Descriptor, layers: Vec<Descriptor>) -> Result<Self, ManifestError> {
+        let raw = RawImageManifest {
             schema_version: 2,
             media_type: media_type::MANIFEST.to_owned(),
             artifact_type: None,
-            config: Wire::from(&config),
-            layers: layers.iter().map(Wire::from).collect(),
+            config: RawDescriptor::from(&config),
+            layers: layers.iter().map(RawDescriptor::from).collect(),
             subject: None,
             annotations: BTreeMap::new(),
         };
-        let bytes = serde_json::to_vec(&wire)
+        let bytes = serde_json::to_vec(&raw)
             .map_err(|error| ManifestError::Malformed { what: "manifest", why: error.to_string() })?;
         Ok(Self {
             digest: Digest::of(&bytes),
             bytes,
-            media_type: wire.media_type,
+            media_type: raw.media_type,
             artifact_type: None,
             config,
             layers,
             subject: None,
-            annotations: wire.annotations,
+            annotations: raw.annotations,
         })
     }
 
     /// Creates the manifest of an artifact that is attached to `subject`. It has one layer and the empty
     /// configuration.
-    pub fn artifact(
+    pub fn new_referrer(
         artifact_type: &str,
         layer: Descriptor,
         subject: &Descriptor,
         annotations: BTreeMap<String, String>,
     ) -> Result<Self, ManifestError> {
-        Self::artifact_of(artifact_type, vec![layer], subject, annotations)
+        Self::new_referrer_with_layers(artifact_type, vec![layer], subject, annotations)
     }
 
     /// Creates the manifest of an artifact with several layers that is attached to `subject`.
-    pub fn artifact_of(
+    pub fn new_referrer_with_layers(
         artifact_type: &str,
         layers: Vec<Descriptor>,
         subject: &Descriptor,
         annotations: BTreeMap<String, String>,
     ) -> Result<Self, ManifestError> {
-        Self::build_artifact(artifact_type, layers, Some(subject.bare()), annotations)
+        Self::build_artifact(artifact_type, layers, Some(subject.to_subject()), annotations)
     }
 
     /// Creates the manifest of an artifact that is not attached to another manifest.
-    pub fn alone(artifact_type: &str, layers: Vec<Descriptor>) -> Result<Self, ManifestError> {
+    pub fn new_standalone_artifact(
+        artifact_type: &str,
+        layers: Vec<Descriptor>,
+    ) -> Result<Self, ManifestError> {
         Self::build_artifact(artifact_type, layers, None, BTreeMap::new())
     }
 
@@ -205,18 +209,18 @@ impl Manifest {
         subject: Option<Descriptor>,
         annotations: BTreeMap<String, String>,
     ) -> Result<Self, ManifestError> {
-        let mut config = Descriptor::of(media_type::EMPTY, b"{}");
+        let mut config = Descriptor::from_content(media_type::EMPTY, b"{}");
         config.data = Some(b"{}".to_vec());
-        let wire = WireManifest {
+        let raw = RawImageManifest {
             schema_version: 2,
             media_type: media_type::MANIFEST.to_owned(),
             artifact_type: Some(artifact_type.to_owned()),
-            config: Wire::from(&config),
-            layers: layers.iter().map(Wire::from).collect(),
-            subject: subject.as_ref().map(Wire::from),
+            config: RawDescriptor::from(&config),
+            layers: layers.iter().map(RawDescriptor::from).collect(),
+            subject: subject.as_ref().map(RawDescriptor::from),
             annotations: annotations.clone(),
         };
-        let bytes = serde_json::to_vec(&wire)
+        let bytes = serde_json::to_vec(&raw)
             .map_err(|error| ManifestError::Malformed { what: "manifest", why: error.to_string() })?;
         Ok(Self {
             digest: Digest::of(&bytes),
@@ -251,16 +255,16 @@ impl Manifest {
 
     /// The descriptor of this manifest, as in a `subject`.
     pub fn descriptor(&self) -> Descriptor {
-        Descriptor::of(&self.media_type, &self.bytes)
+        Descriptor::from_content(&self.media_type, &self.bytes)
     }
 }
 
-impl Config {
+impl ImageConfig {
     /// The Nix system that builds such images. `None` for arm without a variant, which could be several
     /// systems.
-    pub fn system(&self) -> Option<System> {
+    pub fn system(&self) -> Option<NixSystem> {
         let is_ambiguous = self.platform.architecture() == "arm" && !self.has_variant;
-        System::for_platform(&self.platform).filter(|_| !is_ambiguous)
+        NixSystem::for_platform(&self.platform).filter(|_| !is_ambiguous)
     }
 
     /// The maximum size of a configuration: 4 MiB.
@@ -269,7 +273,7 @@ impl Config {
     /// Parses an image configuration strictly.
     pub fn parse(bytes: &[u8]) -> Result<Self, ManifestError> {
         let malformed = |why: String| ManifestError::Malformed { what: "configuration", why };
-        let value = json::parse(bytes, &CONFIG_SHAPE)?;
+        let value = json::parse_strict(bytes, &CONFIG_SHAPE)?;
         if let Some(field) = ["architecture", "os"].into_iter().find(|field| match value.get(field) {
             Some(serde_json::Value::String(text)) => text.is_empty(),
             found => found.is_none_or(serde_json::Value::is_null),
@@ -297,7 +301,7 @@ impl Config {
 
     /// Whether an index may list an image with this configuration under `platform`. If the configuration
     /// states no variant, any variant is allowed.
-    pub fn fits(&self, platform: &Platform) -> bool {
+    pub fn matches_platform(&self, platform: &Platform) -> bool {
         self.platform == *platform
             || (!self.has_variant
                 && self.platform.os() == platform.os()
@@ -313,23 +317,23 @@ mod tests {
 
     #[test]
     fn an_artifact_manifest_can_be_parsed() {
-        let subject = Descriptor::of(media_type::MANIFEST, b"subject");
-        let mut layer = Descriptor::of(media_type::BUNDLE, b"{}");
+        let subject = Descriptor::from_content(media_type::MANIFEST, b"subject");
+        let mut layer = Descriptor::from_content(media_type::BUNDLE, b"{}");
         layer.data = Some(b"{}".to_vec());
-        let manifest = Manifest::artifact(media_type::BUNDLE, layer, &subject, BTreeMap::new()).unwrap();
+        let manifest = Manifest::new_referrer(media_type::BUNDLE, layer, &subject, BTreeMap::new()).unwrap();
         assert_eq!(Manifest::parse(manifest.bytes().to_vec()).unwrap(), manifest);
         assert_eq!(
-            manifest.config.digest.hex(),
+            manifest.config.digest.to_hex(),
             "44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a"
         );
     }
 
     #[test]
     fn ambiguous_manifests_are_refused() {
-        let good = Manifest::artifact(
+        let good = Manifest::new_referrer(
             "a/b",
-            Descriptor::of("x/y", b"l"),
-            &Descriptor::of(media_type::MANIFEST, b"s"),
+            Descriptor::from_content("x/y", b"l"),
+            &Descriptor::from_content(media_type::MANIFEST, b"s"),
             BTreeMap::new(),
         )
         .unwrap();
@@ -356,21 +360,24 @@ mod tests {
     #[test]
     fn a_configuration_without_variant_fits_all_variants() {
         let arm = |variant: &str| {
-            Config::parse(CONFIG.replace("\"arm64\"", &format!("\"arm\"{variant}")).as_bytes()).unwrap()
+            ImageConfig::parse(CONFIG.replace("\"arm64\"", &format!("\"arm\"{variant}")).as_bytes()).unwrap()
         };
         let v6: Platform = "linux/arm/v6".parse().unwrap();
         let v7: Platform = "linux/arm/v7".parse().unwrap();
-        assert!(arm("").fits(&v6) && arm("").fits(&v7));
-        assert!(arm(r#","variant":"v6""#).fits(&v6) && !arm(r#","variant":"v6""#).fits(&v7));
-        let arm64 = Config::parse(CONFIG.as_bytes()).unwrap();
-        assert!(arm64.fits(&"linux/arm64/v8".parse().unwrap()));
-        assert!(!arm64.fits(&"linux/amd64".parse().unwrap()));
-        assert!(!arm64.fits(&"windows/arm64".parse().unwrap()));
+        assert!(arm("").matches_platform(&v6) && arm("").matches_platform(&v7));
+        assert!(
+            arm(r#","variant":"v6""#).matches_platform(&v6)
+                && !arm(r#","variant":"v6""#).matches_platform(&v7)
+        );
+        let arm64 = ImageConfig::parse(CONFIG.as_bytes()).unwrap();
+        assert!(arm64.matches_platform(&"linux/arm64/v8".parse().unwrap()));
+        assert!(!arm64.matches_platform(&"linux/amd64".parse().unwrap()));
+        assert!(!arm64.matches_platform(&"windows/arm64".parse().unwrap()));
     }
 
     #[test]
     fn malformed_configurations_are_refused() {
-        assert!(Config::parse(CONFIG.as_bytes()).is_ok());
+        assert!(ImageConfig::parse(CONFIG.as_bytes()).is_ok());
         for (from, to) in [
             ("\"os\":\"linux\",", ""),
             ("\"os\":\"linux\"", "\"OS\":\"linux\""),
@@ -381,7 +388,7 @@ mod tests {
         ] {
             let bad = CONFIG.replacen(from, to, 1);
             assert_ne!(bad, CONFIG);
-            assert!(Config::parse(bad.as_bytes()).is_err(), "{bad}");
+            assert!(ImageConfig::parse(bad.as_bytes()).is_err(), "{bad}");
         }
         for (from, to, field) in [
             ("\"arm64\"", "\"\"", "architecture"),
@@ -390,7 +397,11 @@ mod tests {
             ("\"linux\"", "null", "os"),
         ] {
             let changed = CONFIG.replacen(from, to, 1);
-            assert_eq!(Config::parse(changed.as_bytes()), Err(ManifestError::Unstated(field)), "{changed}");
+            assert_eq!(
+                ImageConfig::parse(changed.as_bytes()),
+                Err(ManifestError::Unstated(field)),
+                "{changed}"
+            );
         }
     }
 }

@@ -3,6 +3,8 @@
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+pub use crate::compat::renamed::oci::media_type::*;
+
 /// OCI image index (image-spec, `image-index.md`).
 pub const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 /// OCI image manifest (image-spec, `manifest.md`).
@@ -64,7 +66,7 @@ pub fn is_layer(media_type: &str) -> bool {
 
 /// Why the type of a document without `mediaType` cannot be detected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Unclear {
+pub enum MediaTypeError {
     /// The document is not JSON, or its `mediaType` is not a string.
     #[error("it is neither a manifest nor an index: {0}")]
     Malformed(String),
@@ -86,25 +88,25 @@ pub enum Unclear {
 ///
 /// # Errors
 /// If the fields do not identify the type.
-pub fn of_document(bytes: &[u8]) -> Result<String, Unclear> {
+pub fn detect_media_type(bytes: &[u8]) -> Result<String, MediaTypeError> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
-    struct Document {
+    struct MediaTypeFields {
         media_type: Option<String>,
         manifests: Option<IgnoredAny>,
         config: Option<IgnoredAny>,
         layers: Option<IgnoredAny>,
     }
-    let document: Document =
-        serde_json::from_slice(bytes).map_err(|error| Unclear::Malformed(error.to_string()))?;
+    let document: MediaTypeFields =
+        serde_json::from_slice(bytes).map_err(|error| MediaTypeError::Malformed(error.to_string()))?;
     if let Some(stated) = document.media_type {
         return Ok(stated);
     }
     match (document.manifests.is_some(), document.config.is_some(), document.layers.is_some()) {
         (true, false, false) => Ok(INDEX.to_owned()),
         (false, true, true) => Ok(MANIFEST.to_owned()),
-        (true, _, _) => Err(Unclear::Both),
-        (false, _, _) => Err(Unclear::Neither),
+        (true, _, _) => Err(MediaTypeError::Both),
+        (false, _, _) => Err(MediaTypeError::Neither),
     }
 }
 
@@ -114,20 +116,20 @@ mod tests {
 
     #[test]
     fn the_type_follows_from_the_fields_of_a_document() {
-        for (document, is) in [
+        for (document, expected) in [
             (r#"{"mediaType":"a/b","manifests":[],"config":{}}"#, Ok("a/b")),
             (r#"{"schemaVersion":2,"manifests":[]}"#, Ok(INDEX)),
             (r#"{"schemaVersion":2,"config":{},"layers":[]}"#, Ok(MANIFEST)),
-            (r#"{"manifests":[],"config":{},"layers":[]}"#, Err(Unclear::Both)),
-            (r#"{"manifests":[],"layers":[]}"#, Err(Unclear::Both)),
-            (r#"{"config":{}}"#, Err(Unclear::Neither)),
-            (r#"{"schemaVersion":1,"fsLayers":[]}"#, Err(Unclear::Neither)),
-            ("{}", Err(Unclear::Neither)),
+            (r#"{"manifests":[],"config":{},"layers":[]}"#, Err(MediaTypeError::Both)),
+            (r#"{"manifests":[],"layers":[]}"#, Err(MediaTypeError::Both)),
+            (r#"{"config":{}}"#, Err(MediaTypeError::Neither)),
+            (r#"{"schemaVersion":1,"fsLayers":[]}"#, Err(MediaTypeError::Neither)),
+            ("{}", Err(MediaTypeError::Neither)),
         ] {
-            assert_eq!(of_document(document.as_bytes()), is.map(str::to_owned), "{document}");
+            assert_eq!(detect_media_type(document.as_bytes()), expected.map(str::to_owned), "{document}");
         }
         for bad in ["", "7", r#"{"mediaType":7}"#, r#"{"manifests":[],"manifests":[]}"#] {
-            assert!(matches!(of_document(bad.as_bytes()), Err(Unclear::Malformed(_))), "{bad}");
+            assert!(matches!(detect_media_type(bad.as_bytes()), Err(MediaTypeError::Malformed(_))), "{bad}");
         }
     }
 }

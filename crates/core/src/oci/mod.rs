@@ -8,6 +8,8 @@ pub mod annotations;
 #[doc(hidden)]
 pub mod attachment;
 pub mod choice;
+#[doc(hidden)]
+pub mod decompress;
 pub mod descriptor;
 pub mod difference;
 pub mod digest;
@@ -28,16 +30,16 @@ pub mod reference;
 pub mod release;
 pub mod slot;
 pub mod tar;
-#[doc(hidden)]
-pub mod unpack;
 mod zstd;
 
 pub use annotations::Annotations;
 pub use descriptor::Descriptor;
 pub use digest::Digest;
 pub use index::ImageIndex;
-pub use manifest::{Config, Manifest};
-pub use place::{Place, Store};
-pub use platform::{Platform, System};
-pub use reference::{Reference, Repository, Tag, Target};
+pub use manifest::{ImageConfig, Manifest};
+pub use place::{ImageLocation, ImageStore};
+pub use platform::{NixSystem, Platform};
+pub use reference::{Reference, Repository, Tag, TagOrDigest};
 pub use slot::Slot;
+
+pub use crate::compat::renamed::oci::root::*;

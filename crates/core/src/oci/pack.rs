@@ -11,6 +11,7 @@ use std::sync::Arc;
 use super::manifest::ManifestError;
 use super::media_type::{BUNDLE, PACK};
 use super::{Descriptor, Digest, Manifest};
+pub use crate::compat::renamed::oci::pack::*;
 use crate::limits::MAX_PACK_BYTES;
 use crate::reason::PackCode;
 
@@ -22,18 +23,18 @@ pub const MAX_PARTS: usize = 1_000;
 
 /// An image with its votes. Only the digests of the parts were checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Parts {
+pub struct ImageParts {
     /// The index, or the manifest of an image without an index.
-    pub root: Part,
+    pub root: ImagePart,
     /// The manifests and configurations of the children.
-    pub children: BTreeMap<Digest, Part>,
+    pub children: BTreeMap<Digest, ImagePart>,
     /// The Sigstore bundles with the votes. They are not verified yet.
     pub bundles: BTreeMap<Digest, Arc<[u8]>>,
 }
 
 /// A document with its media type.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Part {
+pub struct ImagePart {
     /// The media type of the document.
     pub media_type: String,
     /// The document, byte for byte.
@@ -79,10 +80,10 @@ impl PackError {
     }
 }
 
-impl Parts {
+impl ImageParts {
     /// An image without children and votes.
-    pub fn of(media_type: &str, bytes: Vec<u8>) -> Self {
-        let root = Part { media_type: media_type.to_owned(), bytes };
+    pub fn from_root(media_type: &str, bytes: Vec<u8>) -> Self {
+        let root = ImagePart { media_type: media_type.to_owned(), bytes };
         Self { root, children: BTreeMap::new(), bundles: BTreeMap::new() }
     }
 
@@ -92,7 +93,7 @@ impl Parts {
     }
 
     /// Adds a manifest or configuration.
-    pub fn add_child(&mut self, part: Part) {
+    pub fn add_child(&mut self, part: ImagePart) {
         let digest = Digest::of(&part.bytes);
         if digest != self.digest() {
             self.children.insert(digest, part);
@@ -106,7 +107,7 @@ impl Parts {
     }
 
     /// The manifest or configuration with this digest. An image without an index is its own child.
-    pub fn child(&self, digest: Digest) -> Option<&[u8]> {
+    pub fn child_bytes(&self, digest: Digest) -> Option<&[u8]> {
         let itself = || (digest == self.digest()).then_some(self.root.bytes.as_slice());
         self.children.get(&digest).map(|part| part.bytes.as_slice()).or_else(itself)
     }
@@ -115,20 +116,20 @@ impl Parts {
     ///
     /// # Errors
     /// [`PackError::TooLarge`], [`PackError::TooMany`].
-    pub fn pack(&self) -> Result<Manifest, PackError> {
+    pub fn to_offline_bundle(&self) -> Result<Manifest, PackError> {
         let inlined = |media_type: &str, bytes: &[u8]| Descriptor {
             data: Some(bytes.to_vec()),
-            ..Descriptor::of(media_type, bytes)
+            ..Descriptor::from_content(media_type, bytes)
         };
         let root = inlined(&self.root.media_type, &self.root.bytes);
-        let subject = root.bare();
+        let subject = root.to_subject();
         let children = self.children.values().map(|part| inlined(&part.media_type, &part.bytes));
         let bundles = self.bundles.values().map(|bytes| inlined(BUNDLE, bytes));
         let layers: Vec<Descriptor> = [root].into_iter().chain(children).chain(bundles).collect();
         if layers.len() > MAX_PARTS {
             return Err(PackError::TooMany(layers.len()));
         }
-        let manifest = Manifest::artifact_of(PACK, layers, &subject, BTreeMap::new())?;
+        let manifest = Manifest::new_referrer_with_layers(PACK, layers, &subject, BTreeMap::new())?;
         match manifest.bytes().len() {
             length if length > MAX_BYTES => Err(PackError::TooLarge(length)),
             _ => Ok(manifest),
@@ -139,7 +140,7 @@ impl Parts {
     ///
     /// # Errors
     /// See [`PackError`]. Missing parts of the image are not an error here; the decision reports them.
-    pub fn unpack(bytes: Vec<u8>) -> Result<Self, PackError> {
+    pub fn from_offline_bundle(bytes: Vec<u8>) -> Result<Self, PackError> {
         if bytes.len() > MAX_BYTES {
             return Err(PackError::TooLarge(bytes.len()));
         }
@@ -150,17 +151,17 @@ impl Parts {
         if manifest.layers.len() > MAX_PARTS {
             return Err(PackError::TooMany(manifest.layers.len()));
         }
-        let image = manifest.subject.ok_or(PackError::NoImage)?.digest;
+        let image_digest = manifest.subject.ok_or(PackError::NoImage)?.digest;
         let mut root = None;
         let (mut children, mut bundles) = (BTreeMap::new(), BTreeMap::new());
         for layer in manifest.layers {
             let bytes = layer.data.ok_or(PackError::NotInlined(layer.digest))?;
-            if layer.digest == image {
-                root = Some(Part { media_type: layer.media_type, bytes });
+            if layer.digest == image_digest {
+                root = Some(ImagePart { media_type: layer.media_type, bytes });
             } else if layer.media_type == BUNDLE {
                 bundles.insert(layer.digest, bytes.into());
             } else {
-                children.insert(layer.digest, Part { media_type: layer.media_type, bytes });
+                children.insert(layer.digest, ImagePart { media_type: layer.media_type, bytes });
             }
         }
         Ok(Self { root: root.ok_or(PackError::NoImage)?, children, bundles })
@@ -172,11 +173,11 @@ mod tests {
     use super::*;
     use crate::oci::media_type::{CONFIG, INDEX, MANIFEST};
 
-    fn parts() -> Parts {
-        let mut parts = Parts::of(INDEX, b"index".to_vec());
+    fn sample_parts() -> ImageParts {
+        let mut parts = ImageParts::from_root(INDEX, b"index".to_vec());
         for (media_type, bytes) in [(MANIFEST, "manifest"), (CONFIG, "configuration")] {
             let media_type = media_type.to_owned();
-            parts.add_child(Part { media_type, bytes: bytes.as_bytes().to_vec() });
+            parts.add_child(ImagePart { media_type, bytes: bytes.as_bytes().to_vec() });
         }
         parts.add_bundle(b"bundle".to_vec());
         parts
@@ -184,29 +185,29 @@ mod tests {
 
     #[test]
     fn a_pack_is_reproducible_and_can_be_parsed() {
-        let packed = parts().pack().unwrap();
-        assert_eq!(packed.bytes(), parts().pack().unwrap().bytes());
-        assert_eq!(Parts::unpack(packed.bytes().to_vec()), Ok(parts()));
+        let packed = sample_parts().to_offline_bundle().unwrap();
+        assert_eq!(packed.bytes(), sample_parts().to_offline_bundle().unwrap().bytes());
+        assert_eq!(ImageParts::from_offline_bundle(packed.bytes().to_vec()), Ok(sample_parts()));
         assert_eq!(packed.subject.unwrap().digest, Digest::of(b"index"));
     }
 
     #[test]
     fn invalid_packs_are_refused_with_a_reason() {
-        let good = String::from_utf8(parts().pack().unwrap().bytes().to_vec()).unwrap();
+        let good = String::from_utf8(sample_parts().to_offline_bundle().unwrap().bytes().to_vec()).unwrap();
         let inlined = |bytes: &[u8]| {
             use base64::Engine as _;
             base64::engine::general_purpose::STANDARD.encode(bytes)
         };
-        let (of, index) = (inlined(b"bundle"), Digest::of(b"index").to_string());
+        let (inlined_bundle, index) = (inlined(b"bundle"), Digest::of(b"index").to_string());
         let last = good.rfind(&index).unwrap();
         for (bad, reason) in [
-            (good.replacen(&of, &inlined(b"bundel"), 1), "pack-malformed"),
+            (good.replacen(&inlined_bundle, &inlined(b"bundel"), 1), "pack-malformed"),
             (good.replacen(&Digest::of(b"bundle").to_string(), &index, 1), "pack-malformed"),
             (good.replacen("\"size\":6", "\"size\":7", 1), "pack-malformed"),
             (good.replacen("\"layers\"", "\"layers\":[],\"layers\"", 1), "pack-malformed"),
             (good.replacen("\"layers\"", "\"Layers\"", 1), "pack-malformed"),
             (good.replacen(PACK, BUNDLE, 1), "pack-type"),
-            (good.replacen(&format!(",\"data\":\"{of}\""), "", 1), "pack-incomplete"),
+            (good.replacen(&format!(",\"data\":\"{inlined_bundle}\""), "", 1), "pack-incomplete"),
             (good.replacen("\"subject\"", "\"annotations\":{},\"subject\"", 1), ""),
             (
                 format!("{}{}{}", &good[..last], Digest::of(b"x"), &good[last + index.len()..]),
@@ -216,18 +217,19 @@ mod tests {
             (format!("{good}{}", " ".repeat(MAX_BYTES)), "pack-too-large"),
         ] {
             assert_ne!(bad, good);
-            let read = Parts::unpack(bad.clone().into_bytes()).map_or_else(|error| error.reason(), |_| "");
+            let read = ImageParts::from_offline_bundle(bad.clone().into_bytes())
+                .map_or_else(|error| error.reason(), |_| "");
             assert_eq!(read, reason, "{bad:.400}");
         }
     }
 
     #[test]
     fn a_pack_cannot_exceed_its_limits() {
-        let mut large = parts();
+        let mut large = sample_parts();
         large.add_bundle(vec![b'x'; MAX_BYTES * 3 / 4]);
-        assert_eq!(large.pack().unwrap_err().reason(), "pack-too-large");
-        let mut many = parts();
+        assert_eq!(large.to_offline_bundle().unwrap_err().reason(), "pack-too-large");
+        let mut many = sample_parts();
         (0..MAX_PARTS).for_each(|n| many.add_bundle(n.to_string().into_bytes()));
-        assert_eq!(many.pack().unwrap_err().reason(), "pack-too-large");
+        assert_eq!(many.to_offline_bundle().unwrap_err().reason(), "pack-too-large");
     }
 }

@@ -17,22 +17,23 @@ impl RepositoryPattern {
     /// Parses `host/path` or `host/path/*`.
     #[doc(hidden)]
     pub fn parse(text: &str) -> Result<Self, String> {
-        let exact = |text: &str| text.parse::<Repository>().map_err(|error| format!("repository: {error}"));
+        let parse_repository =
+            |text: &str| text.parse::<Repository>().map_err(|error| format!("repository: {error}"));
         match text.strip_suffix("/*") {
-            Some(above) => {
-                let repository = exact(above)?;
+            Some(prefix) => {
+                let repository = parse_repository(prefix)?;
                 // The path is used as written: repositories below a path of Docker Hub are not below
                 // `library`.
-                let path = above.split_once('/').map_or("", |(_, path)| path);
+                let path = prefix.split_once('/').map_or("", |(_, path)| path);
                 Ok(Self::Below(format!("{}/{path}/", repository.host())))
             }
-            None => Ok(Self::Exact(exact(text)?)),
+            None => Ok(Self::Exact(parse_repository(text)?)),
         }
     }
 
     /// Like [`RepositoryPattern::parse`], but also accepts `host/*` for a whole registry.
     #[doc(hidden)]
-    pub fn parse_wide(text: &str) -> Result<Self, String> {
+    pub fn parse_allowing_host(text: &str) -> Result<Self, String> {
         match text.strip_suffix("/*").filter(|host| !host.contains('/')) {
             Some(host) => {
                 let any: Repository =
@@ -53,7 +54,7 @@ impl RepositoryPattern {
 
     /// Whether the pattern covers more than `other`, and all of it.
     #[doc(hidden)]
-    pub fn is_above(&self, other: &Self) -> bool {
+    pub fn is_broader_than(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Exact(_), _) => false,
             (Self::Below(_), Self::Exact(repository)) => self.covers(repository),
@@ -63,7 +64,7 @@ impl RepositoryPattern {
 
     /// How specific the pattern is. If two patterns cover a repository, the higher value is more specific.
     #[doc(hidden)]
-    pub fn weight(&self) -> usize {
+    pub fn specificity(&self) -> usize {
         match self {
             Self::Exact(_) => usize::MAX,
             Self::Below(path) => path.len(),
@@ -72,7 +73,7 @@ impl RepositoryPattern {
 
     /// Whether the pattern covers a whole registry.
     #[doc(hidden)]
-    pub fn is_host(&self) -> bool {
+    pub fn covers_whole_host(&self) -> bool {
         matches!(self, Self::Below(path) if path.matches('/').count() == 1)
     }
 }
@@ -93,9 +94,9 @@ mod tests {
     #[test]
     fn a_pattern_covers_what_is_below_it() {
         let covers = |pattern: &str, repository: &str| {
-            RepositoryPattern::parse_wide(pattern).unwrap().covers(&repository.parse().unwrap())
+            RepositoryPattern::parse_allowing_host(pattern).unwrap().covers(&repository.parse().unwrap())
         };
-        for (pattern, repository, yes) in [
+        for (pattern, repository, is_covered) in [
             ("ghcr.io/acme/app", "ghcr.io/acme/app", true),
             ("ghcr.io/acme/app", "ghcr.io/acme/app/web", false),
             ("ghcr.io/acme/*", "ghcr.io/acme/app/web", true),
@@ -106,16 +107,18 @@ mod tests {
             ("docker.io/*", "docker.io/nginx", true),
             ("docker.io/library/*", "docker.io/nginx", true),
         ] {
-            assert_eq!(covers(pattern, repository), yes, "{pattern} {repository}");
+            assert_eq!(covers(pattern, repository), is_covered, "{pattern} {repository}");
         }
         for bad in ["", "*", "/*", "acme/*", "ghcr.io/**", "ghcr.io/a*", "ghcr.io/Acme/*"] {
-            assert!(RepositoryPattern::parse_wide(bad).is_err(), "{bad}");
+            assert!(RepositoryPattern::parse_allowing_host(bad).is_err(), "{bad}");
         }
         assert!(RepositoryPattern::parse("ghcr.io/*").is_err(), "a policy has no rule for a whole registry");
         let [host, path, exact, other] = ["ghcr.io/*", "ghcr.io/acme/*", "ghcr.io/acme/app", "quay.io/*"]
-            .map(|pattern| RepositoryPattern::parse_wide(pattern).unwrap());
-        assert!(host.is_above(&path) && path.is_above(&exact) && host.is_above(&exact));
-        assert!(!path.is_above(&host) && !path.is_above(&path) && !other.is_above(&exact));
-        assert!(!exact.is_above(&exact) && !exact.is_above(&path));
+            .map(|pattern| RepositoryPattern::parse_allowing_host(pattern).unwrap());
+        assert!(host.is_broader_than(&path) && path.is_broader_than(&exact) && host.is_broader_than(&exact));
+        assert!(
+            !path.is_broader_than(&host) && !path.is_broader_than(&path) && !other.is_broader_than(&exact)
+        );
+        assert!(!exact.is_broader_than(&exact) && !exact.is_broader_than(&path));
     }
 }

@@ -5,26 +5,27 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use super::{Digest, Reference, Repository, Tag};
+pub use crate::compat::renamed::oci::place::*;
 
 /// The prefix of references to OCI layouts, as in skopeo.
 pub const LAYOUT_SCHEME: &str = "oci:";
 
 /// A collection of images.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Store {
+pub enum ImageStore {
     /// A repository of a registry.
     Repository(Repository),
     /// The folder of an OCI image layout (image-spec, `image-layout.md`).
     Layout(PathBuf),
 }
 
-impl From<&Repository> for Store {
+impl From<&Repository> for ImageStore {
     fn from(repository: &Repository) -> Self {
         Self::Repository(repository.clone())
     }
 }
 
-impl From<&Self> for Store {
+impl From<&Self> for ImageStore {
     fn from(store: &Self) -> Self {
         store.clone()
     }
@@ -32,19 +33,19 @@ impl From<&Self> for Store {
 
 /// The location of one image.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
+pub enum ImageLocation {
     /// An image in a registry.
     Registry(Reference),
     /// An image in an OCI layout.
     Layout(LayoutReference),
 }
 
-impl Place {
+impl ImageLocation {
     /// The repository or layout that contains the image.
-    pub fn store(&self) -> Store {
+    pub fn store(&self) -> ImageStore {
         match self {
-            Self::Registry(reference) => Store::Repository(reference.repository.clone()),
-            Self::Layout(reference) => Store::Layout(reference.path.clone()),
+            Self::Registry(reference) => ImageStore::Repository(reference.repository.clone()),
+            Self::Layout(reference) => ImageStore::Layout(reference.path.clone()),
         }
     }
 
@@ -53,28 +54,29 @@ impl Place {
     pub fn at_digest(&self, digest: Digest) -> Self {
         match self {
             Self::Registry(reference) => Self::Registry(reference.repository.at_digest(digest)),
-            Self::Layout(reference) => {
-                Self::Layout(LayoutReference { path: reference.path.clone(), entry: Entry::Digest(digest) })
-            }
+            Self::Layout(reference) => Self::Layout(LayoutReference {
+                path: reference.path.clone(),
+                entry: ImageSelector::Digest(digest),
+            }),
         }
     }
 }
 
-impl FromStr for Place {
+impl FromStr for ImageLocation {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         if text.starts_with(LAYOUT_SCHEME) {
             return Ok(Self::Layout(text.parse()?));
         }
-        if Archive::named_in(text).is_some() {
+        if ArchiveFormat::from_scheme_prefix(text).is_some() {
             return Err("an image in an archive must be pushed first, with `quorate push`".to_owned());
         }
         text.parse().map(Self::Registry).map_err(|error: super::reference::ReferenceError| error.to_string())
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for ImageLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Registry(reference) => reference.fmt(f),
@@ -83,7 +85,7 @@ impl fmt::Display for Place {
     }
 }
 
-impl fmt::Display for Store {
+impl fmt::Display for ImageStore {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Repository(repository) => repository.fmt(f),
@@ -98,7 +100,7 @@ pub struct LayoutReference {
     /// The folder of the layout.
     pub path: PathBuf,
     /// The image in the layout.
-    pub entry: Entry,
+    pub entry: ImageSelector,
 }
 
 /// An image in an archive, written as in skopeo: `docker-archive:PATH` or `oci-archive:PATH`. If the archive
@@ -106,23 +108,23 @@ pub struct LayoutReference {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ArchiveReference {
     /// The format to read, because an archive can have both.
-    pub kind: Archive,
+    pub kind: ArchiveFormat,
     /// The path of the archive.
     pub path: PathBuf,
     /// The image in the archive.
-    pub entry: Entry,
+    pub entry: ImageSelector,
 }
 
 /// The formats of image archives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Archive {
+pub enum ArchiveFormat {
     /// The format of `docker load`, with a `manifest.json`.
     Docker,
     /// An OCI image layout (image-spec, `image-layout.md`) in a tar archive.
     Layout,
 }
 
-impl Archive {
+impl ArchiveFormat {
     const ALL: [Self; 2] = [Self::Docker, Self::Layout];
 
     /// The prefix of references, as in skopeo.
@@ -134,7 +136,7 @@ impl Archive {
     }
 
     /// The format whose prefix `text` begins with.
-    pub fn named_in(text: &str) -> Option<Self> {
+    pub fn from_scheme_prefix(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| text.starts_with(kind.scheme()))
     }
 }
@@ -143,9 +145,10 @@ impl FromStr for ArchiveReference {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let kind = Archive::named_in(text)
+        let kind = ArchiveFormat::from_scheme_prefix(text)
             .ok_or_else(|| format!("`{text}` must begin with `docker-archive:` or `oci-archive:`"))?;
-        let (path, entry) = split_path(text, text.get(kind.scheme().len()..).unwrap_or_default())?;
+        let (path, entry) =
+            split_path_and_selector(text, text.get(kind.scheme().len()..).unwrap_or_default())?;
         Ok(Self { kind, path, entry })
     }
 }
@@ -158,7 +161,7 @@ impl fmt::Display for ArchiveReference {
 
 /// Selects an image of a layout or archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Entry {
+pub enum ImageSelector {
     /// The only image.
     Only,
     /// The image with this tag.
@@ -169,7 +172,7 @@ pub enum Entry {
     Called(String),
 }
 
-impl Entry {
+impl ImageSelector {
     /// The tag in the name of the image, if it has one.
     pub fn tag(&self) -> Option<Tag> {
         match self {
@@ -182,21 +185,26 @@ impl Entry {
 
 /// Splits `rest`, the part of `text` after the prefix, into path and image. As in skopeo, the path ends at
 /// the first colon, or where a digest begins.
-fn split_path(text: &str, rest: &str) -> Result<(PathBuf, Entry), String> {
+fn split_path_and_selector(text: &str, rest: &str) -> Result<(PathBuf, ImageSelector), String> {
     let digest = rest.rsplit_once('@').filter(|(_, end)| end.starts_with("sha"));
     let (path, entry) = if let Some((path, digest)) = digest {
-        (path, Entry::Digest(digest.parse().map_err(|error: super::digest::DigestError| error.to_string())?))
+        (
+            path,
+            ImageSelector::Digest(
+                digest.parse().map_err(|error: super::digest::DigestError| error.to_string())?,
+            ),
+        )
     } else if let Some((path, name)) = rest.split_once(':') {
         let entry = match name.parse() {
-            Ok(tag) => Entry::Named(tag),
+            Ok(tag) => ImageSelector::Named(tag),
             Err(_) if !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic()) => {
-                Entry::Called(name.to_owned())
+                ImageSelector::Called(name.to_owned())
             }
             Err(error) => return Err(super::reference::ReferenceError::to_string(&error)),
         };
         (path, entry)
     } else {
-        (rest, Entry::Only)
+        (rest, ImageSelector::Only)
     };
     if path.is_empty() {
         return Err(format!("`{text}` has no path after the first colon"));
@@ -210,12 +218,12 @@ impl FromStr for LayoutReference {
     fn from_str(text: &str) -> Result<Self, String> {
         let rest =
             text.strip_prefix(LAYOUT_SCHEME).ok_or_else(|| format!("`{text}` must begin with `oci:`"))?;
-        let (path, entry) = split_path(text, rest)?;
+        let (path, entry) = split_path_and_selector(text, rest)?;
         Ok(Self { path, entry })
     }
 }
 
-impl fmt::Display for Entry {
+impl fmt::Display for ImageSelector {
     /// Formats the part after the path.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -241,22 +249,25 @@ mod tests {
     fn references_have_the_syntax_of_skopeo() {
         let parse = |text: &str| text.parse::<LayoutReference>();
         let named = parse("oci:/tmp/a:1.0").unwrap();
-        assert_eq!((named.path, named.entry), ("/tmp/a".into(), Entry::Named("1.0".parse().unwrap())));
-        assert_eq!(parse("oci:a").unwrap().entry, Entry::Only);
+        assert_eq!(
+            (named.path, named.entry),
+            ("/tmp/a".into(), ImageSelector::Named("1.0".parse().unwrap()))
+        );
+        assert_eq!(parse("oci:a").unwrap().entry, ImageSelector::Only);
         for text in ["oci:a", "oci:a:b", "oci:a:r.example/b:c", &format!("oci:a@{}", Digest::of(b""))] {
             assert_eq!(parse(text).unwrap().to_string(), text);
         }
         let called = parse("oci:job@2/out:ghcr.io/acme/app:1.0-arm64").unwrap();
         assert_eq!(called.path, PathBuf::from("job@2/out"));
-        assert_eq!(called.entry, Entry::Called("ghcr.io/acme/app:1.0-arm64".to_owned()));
+        assert_eq!(called.entry, ImageSelector::Called("ghcr.io/acme/app:1.0-arm64".to_owned()));
         assert_eq!(called.entry.tag(), Some("1.0-arm64".parse().unwrap()));
         let archive: ArchiveReference = "docker-archive:out/app.tar:app:1.0".parse().unwrap();
-        assert_eq!((archive.kind, archive.path.to_str()), (Archive::Docker, Some("out/app.tar")));
-        assert_eq!(archive.entry, Entry::Called("app:1.0".to_owned()));
+        assert_eq!((archive.kind, archive.path.to_str()), (ArchiveFormat::Docker, Some("out/app.tar")));
+        assert_eq!(archive.entry, ImageSelector::Called("app:1.0".to_owned()));
         for text in ["oci-archive:a", "docker-archive:a:b"] {
             assert_eq!(text.parse::<ArchiveReference>().unwrap().to_string(), text);
         }
-        assert!("oci-archive:a".parse::<Place>().unwrap_err().contains("quorate push"));
+        assert!("oci-archive:a".parse::<ImageLocation>().unwrap_err().contains("quorate push"));
         for bad in ["oci:", "a", "oci::b", "oci:a:", "oci:a:b c", "oci:a:b\n", "oci:a@sha256:1"] {
             assert!(parse(bad).is_err(), "{bad}");
         }

@@ -3,10 +3,11 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::layer::Machine;
+use super::layer::ElfMachine;
+pub use crate::compat::renamed::oci::platform::*;
 
 /// One row of the table: a Nix system and the OCI platform it builds for.
-struct Row {
+struct SystemRow {
     system: &'static str,
     os: &'static str,
     architecture: &'static str,
@@ -14,39 +15,39 @@ struct Row {
     /// The tag suffix, unique in the table.
     suffix: &'static str,
     /// The ELF machine type of the system's programs.
-    machine: Machine,
+    machine: ElfMachine,
 }
 
-const fn row(
+const fn linux_system(
     system: &'static str,
     architecture: &'static str,
     variant: Option<&'static str>,
     suffix: &'static str,
-    machine: Machine,
-) -> Row {
-    Row { system, os: "linux", architecture, variant, suffix, machine }
+    machine: ElfMachine,
+) -> SystemRow {
+    SystemRow { system, os: "linux", architecture, variant, suffix, machine }
 }
 
-const fn elf(number: u16, bits: u8, little: bool) -> Machine {
-    Machine { number, wide: bits == 64, little }
+const fn elf_machine(number: u16, bits: u8, is_little_endian: bool) -> ElfMachine {
+    ElfMachine { number, wide: bits == 64, little: is_little_endian }
 }
 
 /// Every system that can be a container platform. A system that is not here is an error.
-static TABLE: [Row; 9] = [
-    row("x86_64-linux", "amd64", None, "amd64", elf(62, 64, true)),
-    row("aarch64-linux", "arm64", None, "arm64", elf(183, 64, true)),
-    row("armv7l-linux", "arm", Some("v7"), "armv7", elf(40, 32, true)),
-    row("armv6l-linux", "arm", Some("v6"), "armv6", elf(40, 32, true)),
-    row("i686-linux", "386", None, "386", elf(3, 32, true)),
-    row("riscv64-linux", "riscv64", None, "riscv64", elf(243, 64, true)),
-    row("powerpc64le-linux", "ppc64le", None, "ppc64le", elf(21, 64, true)),
-    row("s390x-linux", "s390x", None, "s390x", elf(22, 64, false)),
-    row("loongarch64-linux", "loong64", None, "loong64", elf(258, 64, true)),
+static SYSTEMS: [SystemRow; 9] = [
+    linux_system("x86_64-linux", "amd64", None, "amd64", elf_machine(62, 64, true)),
+    linux_system("aarch64-linux", "arm64", None, "arm64", elf_machine(183, 64, true)),
+    linux_system("armv7l-linux", "arm", Some("v7"), "armv7", elf_machine(40, 32, true)),
+    linux_system("armv6l-linux", "arm", Some("v6"), "armv6", elf_machine(40, 32, true)),
+    linux_system("i686-linux", "386", None, "386", elf_machine(3, 32, true)),
+    linux_system("riscv64-linux", "riscv64", None, "riscv64", elf_machine(243, 64, true)),
+    linux_system("powerpc64le-linux", "ppc64le", None, "ppc64le", elf_machine(21, 64, true)),
+    linux_system("s390x-linux", "s390x", None, "s390x", elf_machine(22, 64, false)),
+    linux_system("loongarch64-linux", "loong64", None, "loong64", elf_machine(258, 64, true)),
 ];
 
 /// A Nix system that corresponds to a container platform, such as `x86_64-linux`.
 #[derive(Clone, Copy)]
-pub struct System(&'static Row);
+pub struct NixSystem(&'static SystemRow);
 
 /// An OCI platform as containerd normalises it: `arm64/v8` is `arm64`, `arm` is `arm/v7`,
 /// `amd64/v1` is `amd64`.
@@ -72,20 +73,20 @@ pub enum PlatformError {
 }
 
 fn known_systems() -> String {
-    TABLE.iter().map(|row| row.system).collect::<Vec<_>>().join(", ")
+    SYSTEMS.iter().map(|row| row.system).collect::<Vec<_>>().join(", ")
 }
 
 fn known_suffixes() -> String {
-    TABLE.iter().map(|row| format!("{} or {}", row.suffix, row.system)).collect::<Vec<_>>().join(", ")
+    SYSTEMS.iter().map(|row| format!("{} or {}", row.suffix, row.system)).collect::<Vec<_>>().join(", ")
 }
 
-impl System {
-    /// Parses a system from any name that [`Platform::called`] accepts.
+impl NixSystem {
+    /// Parses a system from any name that [`Platform::from_any_name`] accepts.
     ///
     /// # Errors
     /// When the name belongs to no supported system.
-    pub fn called(text: &str) -> Result<Self, PlatformError> {
-        let found = Platform::called(text).ok().and_then(|platform| Self::for_platform(&platform));
+    pub fn from_any_name(text: &str) -> Result<Self, PlatformError> {
+        let found = Platform::from_any_name(text).ok().and_then(|platform| Self::for_platform(&platform));
         found.map_or_else(|| text.parse(), Ok)
     }
 
@@ -104,23 +105,23 @@ impl System {
     }
 
     /// The tag suffix of the system's images, such as `amd64`.
-    pub fn suffix(&self) -> &'static str {
+    pub fn tag_suffix(&self) -> &'static str {
         self.0.suffix
     }
 
     /// The ELF machine type of the system's programs.
-    pub fn machine(self) -> Machine {
+    pub fn elf_machine(self) -> ElfMachine {
         self.0.machine
     }
 
     /// The system whose images have `platform`, if the table has one.
     pub fn for_platform(platform: &Platform) -> Option<Self> {
-        TABLE.iter().map(Self).find(|system| system.platform() == *platform)
+        SYSTEMS.iter().map(Self).find(|system| system.platform() == *platform)
     }
 
     /// Whether one of the dot-separated parts of a flake attribute is a system.
-    pub fn named_in(attribute: &str) -> bool {
-        attribute.split('.').any(|part| TABLE.iter().any(|row| row.system == part))
+    pub fn is_named_in_attribute(attribute: &str) -> bool {
+        attribute.split('.').any(|part| SYSTEMS.iter().any(|row| row.system == part))
     }
 
     /// The system for a tag suffix, such as `amd64` or `x86_64-linux`.
@@ -128,13 +129,13 @@ impl System {
     /// # Errors
     /// When the suffix belongs to no supported system.
     pub fn from_suffix(suffix: &str) -> Result<Self, PlatformError> {
-        let named = TABLE.iter().find(|row| row.suffix == suffix || row.system == suffix);
+        let named = SYSTEMS.iter().find(|row| row.suffix == suffix || row.system == suffix);
         named.map(Self).ok_or_else(|| PlatformError::Suffix(suffix.chars().take(100).collect()))
     }
 
     /// The system that the end of a tag names, as `-amd64` or as `-x86_64-linux`.
     pub fn from_tag_suffix(tag: &str) -> Option<Self> {
-        TABLE
+        SYSTEMS
             .iter()
             .find(|row| {
                 [row.suffix, row.system].iter().any(|name| {
@@ -151,18 +152,18 @@ impl Platform {
     /// # Errors
     /// When a part is empty, or has characters that no GOOS, GOARCH or variant has.
     pub fn new(os: &str, architecture: &str, variant: Option<&str>) -> Result<Self, PlatformError> {
-        let word = |s: &str| {
+        let is_valid_part = |s: &str| {
             !s.is_empty()
                 && s.len() <= 32
                 && s.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'.')
         };
         let variant = variant.filter(|v| !v.is_empty());
-        if !word(os) || !word(architecture) || !variant.is_none_or(word) {
-            let mut shown = format!("{os}/{architecture}");
+        if !is_valid_part(os) || !is_valid_part(architecture) || !variant.is_none_or(is_valid_part) {
+            let mut written = format!("{os}/{architecture}");
             if let Some(variant) = variant {
-                shown = format!("{shown}/{variant}");
+                written = format!("{written}/{variant}");
             }
-            return Err(PlatformError::Platform(shown.chars().take(100).collect()));
+            return Err(PlatformError::Platform(written.chars().take(100).collect()));
         }
         let variant = match (architecture, variant) {
             ("arm64", Some("v8" | "8")) | ("amd64", Some("v1")) => None,
@@ -182,21 +183,21 @@ impl Platform {
     ///
     /// # Errors
     /// When `text` is not the name of a platform.
-    pub fn called(text: &str) -> Result<Self, PlatformError> {
+    pub fn from_any_name(text: &str) -> Result<Self, PlatformError> {
         let name = text.strip_prefix("linux/").unwrap_or(text);
-        let names = |row: &&Row| {
+        let has_name = |row: &&SystemRow| {
             [row.suffix, row.system].contains(&name) || row.system.strip_suffix("-linux") == Some(name)
         };
-        if let Some(row) = TABLE.iter().find(names) {
-            return Ok(System(row).platform());
+        if let Some(row) = SYSTEMS.iter().find(has_name) {
+            return Ok(NixSystem(row).platform());
         }
-        let plain: Result<Self, _> = text.parse();
-        let known = |platform: &Self| System::for_platform(platform).is_some();
-        if plain.as_ref().is_ok_and(known) {
-            return plain;
+        let parsed: Result<Self, _> = text.parse();
+        let is_known = |platform: &Self| NixSystem::for_platform(platform).is_some();
+        if parsed.as_ref().is_ok_and(is_known) {
+            return parsed;
         }
         // `arm/v7`
-        format!("linux/{text}").parse().ok().filter(known).map_or(plain, Ok)
+        format!("linux/{text}").parse().ok().filter(is_known).map_or(parsed, Ok)
     }
 
     /// The operating system (GOOS).
@@ -215,56 +216,56 @@ impl Platform {
     }
 }
 
-impl FromStr for System {
+impl FromStr for NixSystem {
     type Err = PlatformError;
 
-    fn from_str(s: &str) -> Result<Self, PlatformError> {
-        TABLE
+    fn from_str(text: &str) -> Result<Self, PlatformError> {
+        SYSTEMS
             .iter()
-            .find(|row| row.system == s)
+            .find(|row| row.system == text)
             .map(Self)
-            .ok_or_else(|| PlatformError::System(s.chars().take(100).collect()))
+            .ok_or_else(|| PlatformError::System(text.chars().take(100).collect()))
     }
 }
 
 impl FromStr for Platform {
     type Err = PlatformError;
 
-    fn from_str(s: &str) -> Result<Self, PlatformError> {
-        let mut parts = s.splitn(3, '/');
+    fn from_str(text: &str) -> Result<Self, PlatformError> {
+        let mut parts = text.splitn(3, '/');
         match (parts.next(), parts.next(), parts.next()) {
             (Some(os), Some(architecture), None) => Self::new(os, architecture, None),
             (Some(os), Some(architecture), Some(variant)) if !variant.is_empty() => {
                 Self::new(os, architecture, Some(variant))
             }
-            _ => Err(PlatformError::Platform(s.chars().take(100).collect())),
+            _ => Err(PlatformError::Platform(text.chars().take(100).collect())),
         }
     }
 }
 
-impl PartialEq for System {
+impl PartialEq for NixSystem {
     fn eq(&self, other: &Self) -> bool {
         self.0.system == other.0.system
     }
 }
-impl Eq for System {}
-impl PartialOrd for System {
+impl Eq for NixSystem {}
+impl PartialOrd for NixSystem {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
-impl Ord for System {
+impl Ord for NixSystem {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         self.0.system.cmp(other.0.system)
     }
 }
 
-impl fmt::Display for System {
+impl fmt::Display for NixSystem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.0.system)
     }
 }
-impl fmt::Debug for System {
+impl fmt::Debug for NixSystem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.0.system)
     }
@@ -291,27 +292,27 @@ mod tests {
 
     #[test]
     fn every_system_maps_to_one_platform_and_back() {
-        for row in &TABLE {
-            let system: System = row.system.parse().unwrap();
-            assert_eq!(System::for_platform(&system.platform()), Some(system));
+        for row in &SYSTEMS {
+            let system: NixSystem = row.system.parse().unwrap();
+            assert_eq!(NixSystem::for_platform(&system.platform()), Some(system));
         }
     }
 
     #[test]
     fn unknown_systems_are_errors() {
         for bad in ["x86_64-darwin", "X86_64-linux", "x86_64", "", "amd64"] {
-            assert_eq!(bad.parse::<System>(), Err(PlatformError::System(bad.to_owned())));
+            assert_eq!(bad.parse::<NixSystem>(), Err(PlatformError::System(bad.to_owned())));
         }
     }
 
     #[test]
     fn platforms_compare_as_containerd_normalises_them() {
-        let p = |s: &str| s.parse::<Platform>().unwrap();
-        assert_eq!(p("linux/arm64"), p("linux/arm64/v8"));
-        assert_eq!(p("linux/amd64"), p("linux/amd64/v1"));
-        assert_eq!(p("linux/arm"), p("linux/arm/v7"));
-        assert_ne!(p("linux/arm/v6"), p("linux/arm/v7"));
-        assert_ne!(p("linux/amd64"), p("linux/amd64/v2"));
+        let platform = |s: &str| s.parse::<Platform>().unwrap();
+        assert_eq!(platform("linux/arm64"), platform("linux/arm64/v8"));
+        assert_eq!(platform("linux/amd64"), platform("linux/amd64/v1"));
+        assert_eq!(platform("linux/arm"), platform("linux/arm/v7"));
+        assert_ne!(platform("linux/arm/v6"), platform("linux/arm/v7"));
+        assert_ne!(platform("linux/amd64"), platform("linux/amd64/v2"));
     }
 
     #[test]
@@ -325,21 +326,21 @@ mod tests {
 
     #[test]
     fn a_tag_suffix_names_a_system_in_either_form() {
-        let s = |tag| System::from_tag_suffix(tag).map(|s| s.as_str());
-        for row in &TABLE {
+        let system_of_tag = |tag| NixSystem::from_tag_suffix(tag).map(|system_of_tag| system_of_tag.as_str());
+        for row in &SYSTEMS {
             for suffix in [row.suffix, row.system] {
-                let system = System::from_suffix(suffix).unwrap();
-                assert_eq!(System::from_tag_suffix(&format!("git-abc-{suffix}")), Some(system));
+                let system = NixSystem::from_suffix(suffix).unwrap();
+                assert_eq!(NixSystem::from_tag_suffix(&format!("git-abc-{suffix}")), Some(system));
             }
         }
-        assert!(System::from_suffix("x86_64").is_err() && System::from_suffix("").is_err());
-        assert_eq!(s("git-abc-amd64"), Some("x86_64-linux"));
-        assert_eq!(s("git-abc-arm64"), Some("aarch64-linux"));
-        assert_eq!(s("1.0-aarch64-linux"), Some("aarch64-linux"));
-        assert_eq!(s("1.0-armv6"), Some("armv6l-linux"));
-        assert_eq!(s("1.0"), None);
-        assert_eq!(s("amd64"), None);
-        assert_eq!(s("-amd64"), None);
-        assert_eq!(s("notamd64"), None);
+        assert!(NixSystem::from_suffix("x86_64").is_err() && NixSystem::from_suffix("").is_err());
+        assert_eq!(system_of_tag("git-abc-amd64"), Some("x86_64-linux"));
+        assert_eq!(system_of_tag("git-abc-arm64"), Some("aarch64-linux"));
+        assert_eq!(system_of_tag("1.0-aarch64-linux"), Some("aarch64-linux"));
+        assert_eq!(system_of_tag("1.0-armv6"), Some("armv6l-linux"));
+        assert_eq!(system_of_tag("1.0"), None);
+        assert_eq!(system_of_tag("amd64"), None);
+        assert_eq!(system_of_tag("-amd64"), None);
+        assert_eq!(system_of_tag("notamd64"), None);
     }
 }

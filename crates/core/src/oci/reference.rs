@@ -8,6 +8,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::Digest;
+pub use crate::compat::renamed::oci::reference::*;
 
 /// A repository on a registry, such as `ghcr.io/acme/app`.
 ///
@@ -25,7 +26,7 @@ pub struct Tag(String);
 
 /// The tag or digest in a reference.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Target {
+pub enum TagOrDigest {
     /// A tag, which can move to another image.
     Tag(Tag),
     /// The digest of the content.
@@ -38,7 +39,7 @@ pub struct Reference {
     /// The repository of the image.
     pub repository: Repository,
     /// The tag or digest of the image.
-    pub target: Target,
+    pub target: TagOrDigest,
 }
 
 /// Why a text is not a reference.
@@ -67,8 +68,8 @@ pub enum ReferenceError {
 }
 
 /// Cuts long input for an error message.
-fn shown(s: &str) -> String {
-    s.chars().take(200).collect()
+fn truncate_input(text: &str) -> String {
+    text.chars().take(200).collect()
 }
 
 impl Repository {
@@ -84,25 +85,26 @@ impl Repository {
 
     /// A reference to `tag` in this repository.
     pub fn at_tag(&self, tag: Tag) -> Reference {
-        Reference { repository: self.clone(), target: Target::Tag(tag) }
+        Reference { repository: self.clone(), target: TagOrDigest::Tag(tag) }
     }
 
     /// A reference to `digest` in this repository.
     pub fn at_digest(&self, digest: Digest) -> Reference {
-        Reference { repository: self.clone(), target: Target::Digest(digest) }
+        Reference { repository: self.clone(), target: TagOrDigest::Digest(digest) }
     }
 }
 
 impl FromStr for Repository {
     type Err = ReferenceError;
 
-    fn from_str(s: &str) -> Result<Self, ReferenceError> {
-        let (host, path) = s.split_once('/').ok_or_else(|| ReferenceError::NoHost(shown(s)))?;
+    fn from_str(text: &str) -> Result<Self, ReferenceError> {
+        let (host, path) =
+            text.split_once('/').ok_or_else(|| ReferenceError::NoHost(truncate_input(text)))?;
         let host = normalize_host(host).ok_or_else(|| {
             if host.contains(['.', ':']) {
-                ReferenceError::Host(shown(host))
+                ReferenceError::Host(truncate_input(host))
             } else {
-                ReferenceError::NoHost(shown(s))
+                ReferenceError::NoHost(truncate_input(text))
             }
         })?;
         let path = if host == "docker.io" && !path.contains('/') {
@@ -111,7 +113,7 @@ impl FromStr for Repository {
             path.to_owned()
         };
         if path.len() > 255 || !path.split('/').all(is_path_component) {
-            return Err(ReferenceError::Path(shown(&path)));
+            return Err(ReferenceError::Path(truncate_input(&path)));
         }
         Ok(Self { host, path })
     }
@@ -119,9 +121,9 @@ impl FromStr for Repository {
 
 /// Normalises a host: lower case, one form for IPv6 addresses (RFC 5952), no default port, and one name for
 /// Docker Hub. `None` if it is invalid.
-fn normalize_host(s: &str) -> Option<String> {
-    let s = s.to_ascii_lowercase();
-    let (name, port) = match s.strip_prefix('[') {
+fn normalize_host(host: &str) -> Option<String> {
+    let host = host.to_ascii_lowercase();
+    let (name, port) = match host.strip_prefix('[') {
         Some(rest) => {
             let (address, after) = rest.split_once(']')?;
             let address = address.parse::<Ipv6Addr>().ok()?;
@@ -131,9 +133,9 @@ fn normalize_host(s: &str) -> Option<String> {
             };
             (format!("[{address}]"), port)
         }
-        None => match s.split_once(':') {
+        None => match host.split_once(':') {
             Some((name, port)) => (name.to_owned(), Some(port)),
-            None => (s.clone(), None),
+            None => (host.clone(), None),
         },
     };
     if let Some(port) = port
@@ -145,24 +147,24 @@ fn normalize_host(s: &str) -> Option<String> {
         return None;
     }
     if !name.starts_with('[') {
-        let label = |l: &str| {
+        let is_label = |l: &str| {
             !l.is_empty()
                 && l.len() <= 63
                 && !l.starts_with('-')
                 && !l.ends_with('-')
                 && l.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-')
         };
-        if !name.split('.').all(label) || name.len() > 253 {
+        if !name.split('.').all(is_label) || name.len() > 253 {
             return None;
         }
         // URL parsers read a host that ends in a number as an IPv4 address, in many notations. Only the usual
         // one is accepted.
-        let last = name.rsplit('.').next().unwrap_or_default();
-        let number = last.strip_prefix("0x").map_or_else(
-            || last.bytes().all(|b| b.is_ascii_digit()),
+        let last_label = name.rsplit('.').next().unwrap_or_default();
+        let ends_in_number = last_label.strip_prefix("0x").map_or_else(
+            || last_label.bytes().all(|b| b.is_ascii_digit()),
             |hex| hex.bytes().all(|b| b.is_ascii_hexdigit()),
         );
-        if number && name.parse::<Ipv4Addr>().is_err() {
+        if ends_in_number && name.parse::<Ipv4Addr>().is_err() {
             return None;
         }
         // Without a dot or port, the first part belongs to the path: `acme/app`.
@@ -175,7 +177,7 @@ fn normalize_host(s: &str) -> Option<String> {
         _ => name,
     };
     // Loopback hosts use plain http, where 443 is not the default port.
-    let is_default = |port: &str| port == "443" && !is_loopback(&name);
+    let is_default = |port: &str| port == "443" && !is_loopback_host(&name);
     Some(match port.filter(|port| !is_default(port)) {
         None => name,
         Some(port) => format!("{name}:{port}"),
@@ -185,7 +187,7 @@ fn normalize_host(s: &str) -> Option<String> {
 /// Whether a host is this machine, by a loopback address or `localhost`. The host can have a port: `name`,
 /// `name:port` or `[v6]:port`.
 #[doc(hidden)]
-pub fn is_loopback(host: &str) -> bool {
+pub fn is_loopback_host(host: &str) -> bool {
     let name = match host.strip_prefix('[').and_then(|host| host.split_once(']')) {
         Some((v6, _)) => v6,
         // Several colons: an IPv6 address without brackets.
@@ -196,14 +198,16 @@ pub fn is_loopback(host: &str) -> bool {
 }
 
 /// `[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*` of the distribution specification.
-fn is_path_component(s: &str) -> bool {
-    let word = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
-    let bytes = s.as_bytes();
-    if !bytes.first().copied().is_some_and(word) || !bytes.last().copied().is_some_and(word) {
+fn is_path_component(text: &str) -> bool {
+    let is_alphanumeric = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
+    let bytes = text.as_bytes();
+    if !bytes.first().copied().is_some_and(is_alphanumeric)
+        || !bytes.last().copied().is_some_and(is_alphanumeric)
+    {
         return false;
     }
     bytes
-        .split(|b| word(*b))
+        .split(|b| is_alphanumeric(*b))
         .filter(|separator| !separator.is_empty())
         .all(|separator| matches!(separator, b"." | b"_" | b"__") || separator.iter().all(|b| *b == b'-'))
 }
@@ -218,15 +222,17 @@ impl Tag {
 impl FromStr for Tag {
     type Err = ReferenceError;
 
-    fn from_str(s: &str) -> Result<Self, ReferenceError> {
-        let first = |b: u8| b.is_ascii_alphanumeric() || b == b'_';
-        let rest = |b: u8| first(b) || b == b'.' || b == b'-';
-        let bytes = s.as_bytes();
-        if bytes.len() <= 128 && bytes.first().copied().is_some_and(first) && bytes.iter().copied().all(rest)
+    fn from_str(text: &str) -> Result<Self, ReferenceError> {
+        let is_valid_first = |b: u8| b.is_ascii_alphanumeric() || b == b'_';
+        let is_valid_rest = |b: u8| is_valid_first(b) || b == b'.' || b == b'-';
+        let bytes = text.as_bytes();
+        if bytes.len() <= 128
+            && bytes.first().copied().is_some_and(is_valid_first)
+            && bytes.iter().copied().all(is_valid_rest)
         {
-            Ok(Self(s.to_owned()))
+            Ok(Self(text.to_owned()))
         } else {
-            Err(ReferenceError::Tag(shown(s)))
+            Err(ReferenceError::Tag(truncate_input(text)))
         }
     }
 }
@@ -234,10 +240,10 @@ impl FromStr for Tag {
 impl FromStr for Reference {
     type Err = ReferenceError;
 
-    fn from_str(s: &str) -> Result<Self, ReferenceError> {
-        let (name, digest) = match s.split_once('@') {
+    fn from_str(text: &str) -> Result<Self, ReferenceError> {
+        let (name, digest) = match text.split_once('@') {
             Some((name, digest)) => (name, Some(digest.parse::<Digest>()?)),
-            None => (s, None),
+            None => (text, None),
         };
         // A colon after the last slash begins a tag. An earlier one begins a port.
         let (repository, tag) = match name.rsplit_once(':') {
@@ -248,9 +254,9 @@ impl FromStr for Reference {
         };
         let repository: Repository = repository.parse()?;
         let target = match (digest, tag) {
-            (Some(digest), _) => Target::Digest(digest),
-            (None, Some(tag)) => Target::Tag(tag),
-            (None, None) => return Err(ReferenceError::NoTarget(shown(s))),
+            (Some(digest), _) => TagOrDigest::Digest(digest),
+            (None, Some(tag)) => TagOrDigest::Tag(tag),
+            (None, None) => return Err(ReferenceError::NoTarget(truncate_input(text))),
         };
         Ok(Self { repository, target })
     }
@@ -268,7 +274,7 @@ impl fmt::Display for Tag {
     }
 }
 
-impl fmt::Display for Target {
+impl fmt::Display for TagOrDigest {
     /// Formats the target as in `/v2/<name>/manifests/<target>`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -281,8 +287,8 @@ impl fmt::Display for Target {
 impl fmt::Display for Reference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.target {
-            Target::Tag(tag) => write!(f, "{}:{tag}", self.repository),
-            Target::Digest(digest) => write!(f, "{}@{digest}", self.repository),
+            TagOrDigest::Tag(tag) => write!(f, "{}:{tag}", self.repository),
+            TagOrDigest::Digest(digest) => write!(f, "{}@{digest}", self.repository),
         }
     }
 }
@@ -296,14 +302,14 @@ macro_rules! debug_as_display {
         }
     )*};
 }
-debug_as_display!(Repository, Tag, Target, Reference);
+debug_as_display!(Repository, Tag, TagOrDigest, Reference);
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn reference(s: &str) -> String {
-        s.parse::<Reference>().map_or_else(|e| format!("error: {e}"), |r| r.to_string())
+    fn normalize_reference(text: &str) -> String {
+        text.parse::<Reference>().map_or_else(|e| format!("error: {e}"), |r| r.to_string())
     }
 
     #[test]
@@ -311,11 +317,11 @@ mod tests {
         for host in
             ["localhost", "localhost:5000", "a.localhost", "127.0.0.1:5000", "127.9.9.9", "[::1]:5000", "::1"]
         {
-            assert!(is_loopback(host), "{host}");
+            assert!(is_loopback_host(host), "{host}");
         }
         for host in ["localhost.example", "127.0.0.1.example", "10.0.0.1", "ghcr.io", "[2001:db8::1]:80", ""]
         {
-            assert!(!is_loopback(host), "{host}");
+            assert!(!is_loopback_host(host), "{host}");
         }
     }
 
@@ -338,14 +344,17 @@ mod tests {
             ("index.docker.io/acme/app:1", "docker.io/acme/app:1"),
             ("r.example/a__b/c-d.e/f--g:1", "r.example/a__b/c-d.e/f--g:1"),
         ] {
-            assert_eq!(reference(written), read);
+            assert_eq!(normalize_reference(written), read);
         }
     }
 
     #[test]
     fn a_digest_takes_precedence_over_a_tag() {
         let digest = Digest::of(b"x");
-        assert_eq!(reference(&format!("r.example/app:1@{digest}")), format!("r.example/app@{digest}"));
+        assert_eq!(
+            normalize_reference(&format!("r.example/app:1@{digest}")),
+            format!("r.example/app@{digest}")
+        );
     }
 
     #[test]
@@ -391,7 +400,7 @@ mod tests {
             "[::1]x/app:1",
             "http://r.example/app:1",
         ] {
-            assert!(bad.parse::<Reference>().is_err(), "{bad:?} was read as {}", reference(bad));
+            assert!(bad.parse::<Reference>().is_err(), "{bad:?} was read as {}", normalize_reference(bad));
         }
         let long = "a".repeat(129);
         assert!(long.parse::<Tag>().is_err());

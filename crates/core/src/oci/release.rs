@@ -3,23 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::attachment::BUILDKIT_REFERENCE_TYPE;
-use super::handover::Stated;
+use super::handover::StatedImageProperties;
 use super::index::IndexError;
-use super::layer::Machine;
+use super::layer::ElfMachine;
 use super::{
-    Annotations, Config, Descriptor, Digest, ImageIndex, Manifest, Place, Platform, Reference, System,
-    Target, media_type,
+    Annotations, Descriptor, Digest, ImageConfig, ImageIndex, ImageLocation, Manifest, NixSystem, Platform,
+    Reference, TagOrDigest, media_type,
 };
+pub use crate::compat::renamed::oci::release::*;
 pub use crate::reason::Fault;
 
 /// The label or manifest annotation that names the source commit (image-spec, `annotations.md`).
-const REVISION: &str = "org.opencontainers.image.revision";
+const REVISION_ANNOTATION: &str = "org.opencontainers.image.revision";
 /// The most indexes around an index inside a source.
-const MAX_NESTING: usize = 4;
+const MAX_INDEX_NESTING: usize = 4;
 
 /// Why the images cannot form a release. The detail names the source.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refusal {
+pub struct AssemblyRefusal {
     /// The kind, with its code and hint.
     pub fault: Fault,
     /// The reason in words.
@@ -28,13 +29,13 @@ pub struct Refusal {
 
 /// An image whose manifest and configuration have been read.
 #[derive(Debug, Clone)]
-pub struct Image {
+pub struct SourceImage {
     /// The source that names or contains the image.
-    pub place: Place,
+    pub place: ImageLocation,
     /// Its manifest.
     pub manifest: Manifest,
     /// Its configuration.
-    pub config: Config,
+    pub config: ImageConfig,
     descriptor: Descriptor,
     platform: Platform,
     revisions: BTreeSet<String>,
@@ -42,16 +43,16 @@ pub struct Image {
 
 /// Requirements for the release.
 #[derive(Debug, Clone, Default)]
-pub struct Expected {
+pub struct ReleaseRequirements {
     /// The required and the optional platforms.
-    pub platforms: Option<Platforms>,
+    pub platforms: Option<RequiredPlatforms>,
     /// The commit that every image must state.
     pub commit: Option<String>,
 }
 
 /// Platforms of a release.
 #[derive(Debug, Clone)]
-pub struct Platforms {
+pub struct RequiredPlatforms {
     /// Platforms that the release must have.
     pub required: BTreeSet<Platform>,
     /// Platforms that the release may have in addition.
@@ -62,7 +63,7 @@ pub struct Platforms {
 
 /// The children of an index, divided into images and other artifacts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Flattened {
+pub struct FlattenedIndex {
     /// Images.
     pub images: Vec<Descriptor>,
     /// BuildKit's attestations and other artifacts, which are left out.
@@ -89,38 +90,47 @@ fn has_platform(child: &Descriptor) -> bool {
 /// Whether an entry of an index is an artifact that some tools list there, such as an SBOM or a signature. An entry with
 /// a platform is never left out: another tool could run it.
 #[doc(hidden)]
-pub fn is_artifact(child: &Descriptor, manifest: &[u8]) -> bool {
+pub fn is_artifact_entry(child: &Descriptor, manifest: &[u8]) -> bool {
     !has_platform(child) && Manifest::parse(manifest.to_vec()).is_ok_and(|manifest| !manifest.is_image())
 }
 
 /// The refusal of an index that lists no image.
 #[doc(hidden)]
-pub fn without_images(place: &Place) -> Refusal {
-    Refusal { fault: Fault::NotAnImage, detail: format!("`{place}` is an index without images") }
+pub fn empty_index_refusal(location: &ImageLocation) -> AssemblyRefusal {
+    AssemblyRefusal { fault: Fault::NotAnImage, detail: format!("`{location}` is an index without images") }
 }
 
-fn refuse<T>(fault: Fault, place: &Place, why: impl std::fmt::Display) -> Result<T, Refusal> {
-    Err(Refusal { fault, detail: format!("`{place}` {why}") })
+fn refuse_source<T>(
+    fault: Fault,
+    location: &ImageLocation,
+    reason: impl std::fmt::Display,
+) -> Result<T, AssemblyRefusal> {
+    Err(AssemblyRefusal { fault, detail: format!("`{location}` {reason}") })
 }
 
 /// The refusal of an image that lacks a part.
-pub fn absent(place: &Place, part: Digest) -> Refusal {
-    Refusal { fault: Fault::Malformed, detail: format!("`{place}` names {part}, which is absent") }
+pub fn missing_part_refusal(location: &ImageLocation, part: Digest) -> AssemblyRefusal {
+    AssemblyRefusal { fault: Fault::Malformed, detail: format!("`{location}` names {part}, which is absent") }
 }
 
 /// Compares a fetched manifest or index with its descriptor.
-pub fn as_stated(place: &Place, stated: &Stated, media_type: &str, size: usize) -> Result<(), Refusal> {
+pub fn check_stated_type_and_size(
+    location: &ImageLocation,
+    stated: &StatedImageProperties,
+    media_type: &str,
+    size: usize,
+) -> Result<(), AssemblyRefusal> {
     if let Some(claimed) = stated.media_type.as_deref().filter(|claimed| *claimed != media_type) {
-        return refuse(
+        return refuse_source(
             Fault::DescriptorMismatch,
-            place,
+            location,
             format_args!("is of type `{media_type}`, but its descriptor has `{claimed}`"),
         );
     }
     match stated.size.filter(|claimed| *claimed != size as u64) {
-        Some(claimed) => refuse(
+        Some(claimed) => refuse_source(
             Fault::DescriptorMismatch,
-            place,
+            location,
             format_args!("has {size} bytes, but its descriptor has {claimed}"),
         ),
         None => Ok(()),
@@ -129,20 +139,26 @@ pub fn as_stated(place: &Place, stated: &Stated, media_type: &str, size: usize) 
 
 /// Divides the children of an index into images, and artifacts that are known by their descriptors. An index inside the
 /// index is refused.
-pub fn flatten(place: &Place, bytes: Vec<u8>) -> Result<Flattened, Refusal> {
-    let IndexEntries { images, artifacts, .. } = divide_entries(place, bytes, MAX_NESTING)?;
+pub fn flatten_index(location: &ImageLocation, bytes: Vec<u8>) -> Result<FlattenedIndex, AssemblyRefusal> {
+    let IndexEntries { images, artifacts, .. } = classify_index_entries(location, bytes, MAX_INDEX_NESTING)?;
     if images.is_empty() {
-        return Err(without_images(place));
+        return Err(empty_index_refusal(location));
     }
-    Ok(Flattened { images, attestations: artifacts })
+    Ok(FlattenedIndex { images, attestations: artifacts })
 }
 
 /// Divides the entries of an index by their descriptors. `nesting` is the number of indexes around this index.
 #[doc(hidden)]
-pub fn divide_entries(place: &Place, bytes: Vec<u8>, nesting: usize) -> Result<IndexEntries, Refusal> {
+pub fn classify_index_entries(
+    location: &ImageLocation,
+    bytes: Vec<u8>,
+    nesting: usize,
+) -> Result<IndexEntries, AssemblyRefusal> {
     let index = match ImageIndex::parse(bytes) {
         Ok(index) => index,
-        Err(error) => return refuse(Fault::Malformed, place, format_args!("is malformed: {error}")),
+        Err(error) => {
+            return refuse_source(Fault::Malformed, location, format_args!("is malformed: {error}"));
+        }
     };
     let mut entries = IndexEntries { images: Vec::new(), indexes: Vec::new(), artifacts: Vec::new() };
     for child in index.manifests {
@@ -158,13 +174,13 @@ pub fn divide_entries(place: &Place, bytes: Vec<u8>, nesting: usize) -> Result<I
         } else if !is_index {
             let why =
                 format_args!("is an index that contains {} of type `{}`", child.digest, child.media_type);
-            return refuse(Fault::NotAnImage, place, why);
-        } else if nesting < MAX_NESTING {
+            return refuse_source(Fault::NotAnImage, location, why);
+        } else if nesting < MAX_INDEX_NESTING {
             entries.indexes.push(child);
         } else {
-            return refuse(
+            return refuse_source(
                 Fault::Nested,
-                place,
+                location,
                 format_args!("contains the index {}, which is nested too deeply", child.digest),
             );
         }
@@ -174,57 +190,67 @@ pub fn divide_entries(place: &Place, bytes: Vec<u8>, nesting: usize) -> Result<I
 
 /// The requirement that the entry of an inner index places on its images: its platform, if it states one.
 #[doc(hidden)]
-pub fn inherit_platform(index: &Descriptor) -> Stated {
-    Stated { platform: index.platform.clone().filter(|_| has_platform(index)), ..Stated::default() }
+pub fn inherit_platform(index: &Descriptor) -> StatedImageProperties {
+    StatedImageProperties {
+        platform: index.platform.clone().filter(|_| has_platform(index)),
+        ..StatedImageProperties::default()
+    }
 }
 
 /// Reads the manifest of an image.
-pub fn manifest(place: &Place, bytes: Vec<u8>) -> Result<Manifest, Refusal> {
+pub fn parse_image_manifest(location: &ImageLocation, bytes: Vec<u8>) -> Result<Manifest, AssemblyRefusal> {
     let manifest = match Manifest::parse(bytes) {
         Ok(manifest) => manifest,
-        Err(error) => return refuse(Fault::Malformed, place, format_args!("is malformed: {error}")),
+        Err(error) => {
+            return refuse_source(Fault::Malformed, location, format_args!("is malformed: {error}"));
+        }
     };
     if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
-        return refuse(Fault::NotAnImage, place, "is an artifact, not an image");
+        return refuse_source(Fault::NotAnImage, location, "is an artifact, not an image");
     }
     if let Some(layer) = manifest.layers.iter().find(|layer| layer.has_urls) {
-        return refuse(Fault::Malformed, place, format_args!("has the layer {} with `urls`", layer.digest));
+        return refuse_source(
+            Fault::Malformed,
+            location,
+            format_args!("has the layer {} with `urls`", layer.digest),
+        );
     }
     Ok(manifest)
 }
 
-impl Image {
+impl SourceImage {
     /// Creates an image, and compares its platform with the tag suffix and the descriptors.
     ///
     /// # Errors
     /// When one of them is for another platform, or no system builds for it.
     pub fn new(
-        place: &Place,
-        stated: &[&Stated],
+        location: &ImageLocation,
+        stated: &[&StatedImageProperties],
         manifest: Manifest,
         config: Option<&[u8]>,
-    ) -> Result<Self, Refusal> {
-        let Some(config) = config else { return Err(absent(place, manifest.config.digest)) };
-        let config = match Config::parse(config) {
+    ) -> Result<Self, AssemblyRefusal> {
+        let Some(config) = config else { return Err(missing_part_refusal(location, manifest.config.digest)) };
+        let config = match ImageConfig::parse(config) {
             Ok(config) => config,
             Err(error) => {
-                return refuse(
+                return refuse_source(
                     Fault::Malformed,
-                    place,
+                    location,
                     format_args!("has a malformed configuration: {error}"),
                 );
             }
         };
-        let platform = platform(place, stated, &config)?;
-        let revision = |of: &BTreeMap<String, String>| of.get(REVISION).cloned();
+        let platform = resolve_image_platform(location, stated, &config)?;
+        let find_revision =
+            |annotations: &BTreeMap<String, String>| annotations.get(REVISION_ANNOTATION).cloned();
         Ok(Self {
-            place: place.clone(),
+            place: location.clone(),
             descriptor: Descriptor {
                 annotations: stated.iter().flat_map(|stated| stated.annotations.clone()).collect(),
                 ..manifest.descriptor()
             },
             platform,
-            revisions: [revision(&config.labels), revision(&manifest.annotations)]
+            revisions: [find_revision(&config.labels), find_revision(&manifest.annotations)]
                 .into_iter()
                 .flatten()
                 .collect(),
@@ -234,17 +260,20 @@ impl Image {
     }
 }
 
-impl Image {
+impl SourceImage {
     /// Checks that the image has a program for its platform. `programs` has one program of the layers for each machine.
     /// Programs for other machines are allowed in addition, because an image may contain firmware or test data.
     ///
     /// # Errors
     /// When there are programs, and none for the platform.
-    pub fn runs(&self, programs: &BTreeMap<Machine, String>) -> Result<(), Refusal> {
-        let machine = System::for_platform(&self.platform).map(System::machine);
+    pub fn check_has_native_program(
+        &self,
+        programs: &BTreeMap<ElfMachine, String>,
+    ) -> Result<(), AssemblyRefusal> {
+        let machine = NixSystem::for_platform(&self.platform).map(NixSystem::elf_machine);
         match programs.first_key_value() {
             Some((other, program)) if machine.is_none_or(|machine| !programs.contains_key(&machine)) => {
-                refuse(
+                refuse_source(
                     Fault::Programs,
                     &self.place,
                     format_args!("is an image for {}, but its `{program}` is for {other}", self.platform),
@@ -257,41 +286,47 @@ impl Image {
 
 /// The platform of an image, from its configuration. If the configuration has no variant, the tag or the descriptor
 /// names it.
-fn platform(place: &Place, stated: &[&Stated], config: &Config) -> Result<Platform, Refusal> {
-    let tag = match place {
-        Place::Registry(Reference { target: Target::Tag(tag), .. }) => Some(tag.clone()),
-        Place::Registry(_) => None,
-        Place::Layout(reference) => reference.entry.tag(),
+fn resolve_image_platform(
+    location: &ImageLocation,
+    stated: &[&StatedImageProperties],
+    config: &ImageConfig,
+) -> Result<Platform, AssemblyRefusal> {
+    let tag = match location {
+        ImageLocation::Registry(Reference { target: TagOrDigest::Tag(tag), .. }) => Some(tag.clone()),
+        ImageLocation::Registry(_) => None,
+        ImageLocation::Layout(reference) => reference.entry.tag(),
     };
-    let suffix = tag.and_then(|tag| System::from_tag_suffix(tag.as_str())).map(|system| system.platform());
-    if let Some(suffix) = suffix.as_ref().filter(|suffix| !config.fits(suffix)) {
-        return refuse(
+    let tag_platform =
+        tag.and_then(|tag| NixSystem::from_tag_suffix(tag.as_str())).map(|system| system.platform());
+    if let Some(suffix) = tag_platform.as_ref().filter(|suffix| !config.matches_platform(suffix)) {
+        return refuse_source(
             Fault::SuffixMismatch,
-            place,
+            location,
             format_args!("is named for {suffix}, but is an image for {}", config.platform),
         );
     }
-    let mut named = suffix;
+    let mut named_platform = tag_platform;
     for claimed in stated.iter().filter_map(|stated| stated.platform.as_ref()) {
-        let is = named.as_ref().unwrap_or(&config.platform);
+        let actual = named_platform.as_ref().unwrap_or(&config.platform);
         // Even if the config has no variant, the tag and the descriptors must agree on one.
-        if !config.fits(claimed) || named.as_ref().is_some_and(|named| named != claimed) {
-            return refuse(
+        if !config.matches_platform(claimed) || named_platform.as_ref().is_some_and(|named| named != claimed)
+        {
+            return refuse_source(
                 Fault::PlatformMismatch,
-                place,
-                format_args!("is handed over for {claimed}, but is an image for {is}"),
+                location,
+                format_args!("is handed over for {claimed}, but is an image for {actual}"),
             );
         }
-        named = Some(claimed.clone());
+        named_platform = Some(claimed.clone());
     }
-    known(place, named.unwrap_or_else(|| config.platform.clone()))
+    require_known_platform(location, named_platform.unwrap_or_else(|| config.platform.clone()))
 }
 
-fn known(place: &Place, platform: Platform) -> Result<Platform, Refusal> {
-    if System::for_platform(&platform).is_none() {
-        return refuse(
+fn require_known_platform(location: &ImageLocation, platform: Platform) -> Result<Platform, AssemblyRefusal> {
+    if NixSystem::for_platform(&platform).is_none() {
+        return refuse_source(
             Fault::PlatformUnknown,
-            place,
+            location,
             format_args!("is an image for {platform}, which no Nix system builds for"),
         );
     }
@@ -302,15 +337,15 @@ fn known(place: &Place, platform: Platform) -> Result<Platform, Refusal> {
 ///
 /// # Errors
 /// When the images conflict with each other or with `expected`.
-pub fn assemble(
-    images: &[Image],
-    expected: &Expected,
+pub fn assemble_release_index(
+    images: &[SourceImage],
+    expected: &ReleaseRequirements,
     annotations: &Annotations,
-) -> Result<(ImageIndex, Vec<Place>), Refusal> {
+) -> Result<(ImageIndex, Vec<ImageLocation>), AssemblyRefusal> {
     let mut by_digest = BTreeMap::new();
     for image in images {
         if let Some(other) = by_digest.insert(image.descriptor.digest, image) {
-            return refuse(
+            return refuse_source(
                 Fault::DuplicateDigest,
                 &image.place,
                 format_args!("and `{}` are one image, {}", other.place, image.descriptor.digest),
@@ -320,15 +355,19 @@ pub fn assemble(
     let mut by_platform = BTreeMap::new();
     for image in images {
         if let Some(other) = by_platform.insert(&image.platform, image) {
-            return refuse(Fault::DuplicatePlatform, &image.place, describe_duplicate(other, image));
+            return refuse_source(
+                Fault::DuplicatePlatform,
+                &image.place,
+                describe_duplicate_platform(other, image),
+            );
         }
     }
     if let Some(wanted) = &expected.platforms {
-        complete(wanted, &by_platform)?;
+        check_platform_set(wanted, &by_platform)?;
     }
-    same_commit(images, expected.commit.as_deref())?;
+    check_same_commit(images, expected.commit.as_deref())?;
     if let Some(absent) = annotations.platforms().find(|platform| !by_platform.contains_key(platform)) {
-        return Err(Refusal {
+        return Err(AssemblyRefusal {
             fault: Fault::AnnotationPlatform,
             detail: format!("an annotation is for {absent}, and no image is"),
         });
@@ -337,12 +376,14 @@ pub fn assemble(
         .iter()
         .map(|(platform, image)| {
             let mut child = Descriptor { platform: Some((*platform).clone()), ..image.descriptor.clone() };
-            child.annotations.extend(annotations.descriptor(platform));
+            child.annotations.extend(annotations.for_descriptor(platform));
             child
         })
         .collect();
-    let index = ImageIndex::assemble(children, annotations.index().clone())
-        .map_err(|error: IndexError| Refusal { fault: Fault::Malformed, detail: error.to_string() })?;
+    let index =
+        ImageIndex::assemble(children, annotations.index().clone()).map_err(|error: IndexError| {
+            AssemblyRefusal { fault: Fault::Malformed, detail: error.to_string() }
+        })?;
     let places = index
         .manifests
         .iter()
@@ -352,7 +393,7 @@ pub fn assemble(
 }
 
 /// Why two images for one platform conflict. The text continues the source of `second`.
-fn describe_duplicate(first: &Image, second: &Image) -> String {
+fn describe_duplicate_platform(first: &SourceImage, second: &SourceImage) -> String {
     let (platform, one, other) = (&first.platform, first.descriptor.digest, second.descriptor.digest);
     let cause = if first.config.digest == second.config.digest {
         ", which differ only in their compression or manifest"
@@ -369,26 +410,29 @@ fn describe_duplicate(first: &Image, second: &Image) -> String {
 /// Removes the images of one source that it also has with gzip layers, and returns their digests. All container
 /// runtimes can read gzip.
 #[doc(hidden)]
-pub fn remove_recompressed(images: &mut Vec<Image>) -> Vec<Digest> {
+pub fn remove_non_gzip_duplicates(images: &mut Vec<SourceImage>) -> Vec<Digest> {
     let is_gzip =
-        |image: &Image| image.manifest.layers.iter().all(|layer| layer.media_type.ends_with("gzip"));
-    let content = |image: &Image| (image.platform.clone(), image.config.digest);
-    let with_gzip: BTreeSet<_> = images.iter().filter(|image| is_gzip(image)).map(content).collect();
-    let removed = images.extract_if(.., |image| !is_gzip(image) && with_gzip.contains(&content(image)));
+        |image: &SourceImage| image.manifest.layers.iter().all(|layer| layer.media_type.ends_with("gzip"));
+    let content_key = |image: &SourceImage| (image.platform.clone(), image.config.digest);
+    let with_gzip: BTreeSet<_> = images.iter().filter(|image| is_gzip(image)).map(content_key).collect();
+    let removed = images.extract_if(.., |image| !is_gzip(image) && with_gzip.contains(&content_key(image)));
     removed.map(|image| image.descriptor.digest).collect()
 }
 
-fn complete(wanted: &Platforms, there: &BTreeMap<&Platform, &Image>) -> Result<(), Refusal> {
-    if let Some(missing) = wanted.required.iter().find(|platform| !there.contains_key(platform)) {
-        return Err(Refusal {
+fn check_platform_set(
+    wanted: &RequiredPlatforms,
+    images: &BTreeMap<&Platform, &SourceImage>,
+) -> Result<(), AssemblyRefusal> {
+    if let Some(missing) = wanted.required.iter().find(|platform| !images.contains_key(platform)) {
+        return Err(AssemblyRefusal {
             fault: Fault::PlatformMissing,
             detail: format!("there is no image for {missing}, which {} requires", wanted.by),
         });
     }
-    let allowed =
+    let is_allowed =
         |platform: &Platform| wanted.required.contains(platform) || wanted.optional.contains(platform);
-    match there.iter().find(|(platform, _)| !allowed(platform)) {
-        Some((extra, image)) => refuse(
+    match images.iter().find(|(platform, _)| !is_allowed(platform)) {
+        Some((extra, image)) => refuse_source(
             Fault::PlatformExtra,
             &image.place,
             format_args!("is an image for {extra}, which {} does not allow", wanted.by),
@@ -398,27 +442,32 @@ fn complete(wanted: &Platforms, there: &BTreeMap<&Platform, &Image>) -> Result<(
 }
 
 /// Checks that the images name the same commit. An image may omit its commit, unless `commit` is given.
-fn same_commit(images: &[Image], commit: Option<&str>) -> Result<(), Refusal> {
-    let shown = |revision: &str| revision.chars().take(100).collect::<String>();
+fn check_same_commit(images: &[SourceImage], commit: Option<&str>) -> Result<(), AssemblyRefusal> {
+    let truncate = |revision: &str| revision.chars().take(100).collect::<String>();
     if let Some(commit) = commit {
         for image in images {
             if image.revisions.is_empty() {
-                let why = format_args!("does not name its commit (`{REVISION}`)");
-                return refuse(Fault::RevisionMissing, &image.place, why);
+                let why = format_args!("does not name its commit (`{REVISION_ANNOTATION}`)");
+                return refuse_source(Fault::RevisionMissing, &image.place, why);
             }
             if let Some(other) = image.revisions.iter().find(|revision| *revision != commit) {
-                let why = format_args!("was built from {}, not from {commit}", shown(other));
-                return refuse(Fault::RevisionMismatch, &image.place, why);
+                let why = format_args!("was built from {}, not from {commit}", truncate(other));
+                return refuse_source(Fault::RevisionMismatch, &image.place, why);
             }
         }
     }
-    let mut claimed = images.iter().flat_map(|image| image.revisions.iter().map(move |r| (image, r)));
-    let Some((first, revision)) = claimed.next() else { return Ok(()) };
-    match claimed.find(|(_, other)| *other != revision) {
-        Some((image, other)) => refuse(
+    let mut revisions = images.iter().flat_map(|image| image.revisions.iter().map(move |r| (image, r)));
+    let Some((first, revision)) = revisions.next() else { return Ok(()) };
+    match revisions.find(|(_, other)| *other != revision) {
+        Some((image, other)) => refuse_source(
             Fault::RevisionsDiffer,
             &image.place,
-            format_args!("was built from {}, and `{}` from {}", shown(other), first.place, shown(revision)),
+            format_args!(
+                "was built from {}, and `{}` from {}",
+                truncate(other),
+                first.place,
+                truncate(revision)
+            ),
         ),
         None => Ok(()),
     }

@@ -29,12 +29,12 @@ impl Slot {
 impl FromStr for Slot {
     type Err = SlotError;
 
-    fn from_str(s: &str) -> Result<Self, SlotError> {
-        let allowed = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-        if (1..=32).contains(&s.len()) && s.bytes().all(allowed) {
-            Ok(Self(s.to_owned()))
+    fn from_str(text: &str) -> Result<Self, SlotError> {
+        let is_allowed = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
+        if (1..=32).contains(&text.len()) && text.bytes().all(is_allowed) {
+            Ok(Self(text.to_owned()))
         } else {
-            Err(SlotError(s.chars().take(100).collect()))
+            Err(SlotError(text.chars().take(100).collect()))
         }
     }
 }

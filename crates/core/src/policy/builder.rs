@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use crate::attestation::{AcceptedSigner, PublicKey, Signer};
 pub use crate::compat::renamed::policy::builder::*;
-use crate::oci::{Slot, System};
+use crate::oci::{NixSystem, Slot};
 
 /// A builder that may vote.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub struct Builder {
     pub slots: Vec<Slot>,
     pub(super) ids: BTreeSet<String>,
     /// The systems that it may vote for. `None`: all.
-    pub(super) systems: Option<BTreeSet<System>>,
+    pub(super) systems: Option<BTreeSet<NixSystem>>,
     /// Its organisation, jurisdiction, infrastructure and issuer, as far as the policy names them.
     pub(super) domains: BTreeMap<IndependenceDomain, String>,
 }
@@ -126,7 +126,7 @@ impl Builder {
     }
 
     /// Whether it may vote for `system`.
-    pub fn can_vote_for(&self, system: System) -> bool {
+    pub fn can_vote_for(&self, system: NixSystem) -> bool {
         self.systems.as_ref().is_none_or(|systems| systems.contains(&system))
     }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::model::ImageRule;
-use crate::oci::{Config, Descriptor, Digest, ImageIndex, Manifest, Platform, Repository, media_type};
+use crate::oci::{Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Platform, Repository, media_type};
 use crate::reason::Reason;
 use crate::text::shortened;
 
@@ -43,7 +43,7 @@ enum CandidateRoot {
 #[derive(Debug, Clone, Default)]
 struct FetchedChild {
     manifest: Option<Result<Manifest, Refusal>>,
-    config: Option<Result<Config, Refusal>>,
+    config: Option<Result<ImageConfig, Refusal>>,
 }
 
 /// A child whose descriptor, manifest and configuration agree with one another.
@@ -91,7 +91,7 @@ impl Candidate {
                 })
                 .map_err(|detail| Refusal { reason: Reason::IndexMalformed, detail })
         } else if media_type::is_manifest(stated_type) {
-            Ok(CandidateRoot::Single(Descriptor::of(stated_type, &bytes)))
+            Ok(CandidateRoot::Single(Descriptor::from_content(stated_type, &bytes)))
         } else {
             let printable_type: String = stated_type.chars().filter(|c| !c.is_control()).take(100).collect();
             refuse_with(Reason::NotAnIndex, format!("the image is of type `{printable_type}`"))
@@ -170,7 +170,7 @@ impl Candidate {
     pub fn add_manifest(&mut self, child: &Descriptor, bytes: Option<Vec<u8>>) -> Option<Descriptor> {
         let manifest = match bytes {
             None => refuse_with(Reason::ChildAbsent, format!("there is no manifest {}", child.digest)),
-            Some(bytes) if !child.names(&bytes) => refuse_with(
+            Some(bytes) if !child.matches_content(&bytes) => refuse_with(
                 Reason::ChildMalformed,
                 format!("the manifest {} has another size or digest than its descriptor", child.digest),
             ),
@@ -193,11 +193,11 @@ impl Candidate {
                 Reason::ChildAbsent,
                 format!("there is no configuration {}", manifest.config.digest),
             ),
-            Some(bytes) if !manifest.config.names(bytes) => refuse_with(
+            Some(bytes) if !manifest.config.matches_content(bytes) => refuse_with(
                 Reason::ChildMalformed,
                 format!("the configuration {} has another size or digest", manifest.config.digest),
             ),
-            Some(bytes) => Config::parse(bytes).map_err(|error| Refusal {
+            Some(bytes) => ImageConfig::parse(bytes).map_err(|error| Refusal {
                 reason: Reason::ChildMalformed,
                 detail: format!("the configuration of {}: {error}", descriptor.digest),
             }),
@@ -287,7 +287,7 @@ impl Candidate {
         if let Some(part) = manifest.layers.iter().chain([&manifest.config]).find(|part| part.has_urls) {
             return refuse_with(Reason::ChildMalformed, format!("{} in {digest} has `urls`", part.digest));
         }
-        if manifest.config.size > Config::MAX_BYTES {
+        if manifest.config.size > ImageConfig::MAX_BYTES {
             let size = manifest.config.size;
             return refuse_with(
                 Reason::ChildMalformed,
@@ -306,7 +306,7 @@ impl Candidate {
             })?,
             (None, None) => config.platform.clone(),
         };
-        if !config.fits(&platform) {
+        if !config.matches_platform(&platform) {
             let stated = &config.platform;
             return refuse_with(
                 Reason::ChildPlatform,

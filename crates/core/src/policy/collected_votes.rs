@@ -13,7 +13,7 @@ use super::verdict::{BuilderCell, IgnoredStatement, VoteStatus, WaivedStatement}
 use super::version::ReleaseVersion;
 use super::vote::{NotAVote, ProvenanceVote, Vote, VoteGroup};
 use crate::attestation::{Attestation, BundleRejection, CommitHash, Provenance, StatementClaim};
-use crate::oci::{Digest, Platform, Repository, System};
+use crate::oci::{Digest, NixSystem, Platform, Repository};
 use crate::reason::Reason;
 use crate::text::shortened;
 
@@ -35,7 +35,7 @@ pub(super) struct CollectedVotes<'a> {
     /// Why statements of a builder about a manifest do not count.
     rejection_reasons: BTreeMap<(&'a str, Digest), (Reason, String)>,
     /// Waived statements. Those of quorate's own type also have their group and system.
-    waived: Vec<(Option<(VoteGroup, System)>, WaivedStatement)>,
+    waived: Vec<(Option<(VoteGroup, NixSystem)>, WaivedStatement)>,
     ignored: Vec<IgnoredStatement>,
 }
 
@@ -44,7 +44,7 @@ pub(super) struct CollectedVotes<'a> {
 pub(super) struct RowInput<'a> {
     /// The image for the platform, if the index has one.
     pub image: Option<&'a PlatformImage>,
-    pub system: Option<System>,
+    pub system: Option<NixSystem>,
     /// The build whose votes the verdict shows.
     pub reported_group: Option<&'a VoteGroup>,
     /// The votes of that build for the platform.
@@ -197,7 +197,7 @@ impl<'a> CollectedVotes<'a> {
         not_a_vote: NotAVote<'a>,
         attestation: &Attestation<S>,
         manifest: Digest,
-        group_and_system: Option<(VoteGroup, System)>,
+        group_and_system: Option<(VoteGroup, NixSystem)>,
     ) {
         if let (Reason::Waived, Some(builder)) = (not_a_vote.reason, not_a_vote.builder) {
             let waived = WaivedStatement {
@@ -225,7 +225,7 @@ impl<'a> CollectedVotes<'a> {
         expected: &ReleaseExpectations,
     ) -> bool {
         self.images.keys().filter(|platform| expected.includes_platform(platform)).all(|platform| {
-            let system = System::for_platform(platform);
+            let system = NixSystem::for_platform(platform);
             let must_still_vote =
                 |builder| system.is_none_or(|system| self.must_still_vote(builder, system, group, judged));
             !self.policy.builders().iter().any(must_still_vote)
@@ -239,7 +239,7 @@ impl<'a> CollectedVotes<'a> {
     pub(super) fn must_still_vote(
         &self,
         builder: &Builder,
-        system: System,
+        system: NixSystem,
         group: &VoteGroup,
         judged: &JudgedGroup<'_>,
     ) -> bool {
@@ -261,7 +261,7 @@ impl<'a> CollectedVotes<'a> {
     }
 
     /// The detail if a statement is about a manifest of the index, but names the system of another one.
-    fn describe_system_mismatch(&self, manifest: Digest, system: Option<System>) -> Option<String> {
+    fn describe_system_mismatch(&self, manifest: Digest, system: Option<NixSystem>) -> Option<String> {
         let system = system?;
         // The index may have one manifest for two variants, if its configuration leaves the variant open.
         let platforms: Vec<&Platform> = self

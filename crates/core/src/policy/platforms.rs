@@ -6,7 +6,7 @@ use super::candidate::{Candidate, PlatformImage, Refusal, buildkit_attestation_n
 use super::model::ImageRule;
 use super::question::{ReleaseExpectations, VerdictPurpose};
 use super::tally::{BuilderVoteResult, PlatformTally};
-use crate::oci::{Platform, System};
+use crate::oci::{NixSystem, Platform};
 use crate::reason::Reason;
 
 /// Compares the platforms of an image with those that the rule and the caller require.
@@ -117,7 +117,7 @@ impl<'a> PlatformRules<'a> {
         images: &BTreeMap<Platform, PlatformImage>,
         tallies: &BTreeMap<Platform, PlatformTally<'_>>,
         sequence: Option<u64>,
-    ) -> BTreeMap<Platform, Option<System>> {
+    ) -> BTreeMap<Platform, Option<NixSystem>> {
         let disputed = tallies
             .iter()
             .filter(|(_, tally)| tally.results.values().any(BuilderVoteResult::is_dissent_or_conflict))
@@ -133,7 +133,7 @@ impl<'a> PlatformRules<'a> {
             .chain(images.keys())
             .filter(|platform| self.expected.includes_platform(platform))
             .chain(disputed)
-            .map(|platform| (platform.clone(), System::for_platform(platform)))
+            .map(|platform| (platform.clone(), NixSystem::for_platform(platform)))
             .collect()
     }
 }

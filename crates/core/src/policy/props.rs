@@ -23,7 +23,7 @@ use crate::attestation::{
     Attestation, BuildContent, BuildPredicate, BuildRemarks, BundleRejection, Provenance, Statement,
     StatementClaim,
 };
-use crate::oci::{Digest, System, media_type};
+use crate::oci::{Digest, NixSystem, media_type};
 use crate::reason::Reason;
 
 const REPOSITORY: &str = "ghcr.io/acme/app";
@@ -125,11 +125,11 @@ impl GeneratedProvenance {
         let payload = Foreign {
             kind: Provenance::TYPES[usize::from(self.nar_hash_number.is_some())],
             name: REPOSITORY,
-            manifest: image_for_platform(self.manifest_platform, self.push_number).digest().hex(),
+            manifest: image_for_platform(self.manifest_platform, self.push_number).digest().to_hex(),
             commit: sample_commit(self.commit).to_string(),
             source: SOURCE,
             git_ref: "refs/heads/main",
-            system: System::for_platform(&platform).unwrap().as_str(),
+            system: NixSystem::for_platform(&platform).unwrap().as_str(),
             nar_hash: sample_nar_hash(&format!(
                 "{} of {}",
                 self.nar_hash_number.unwrap_or_default(),
@@ -444,8 +444,8 @@ impl GeneratedVote {
     fn to_attestation(&self, delay_seconds: i64) -> Attestation {
         let about = image_for_platform(self.manifest_platform, self.push_number).digest();
         let content = self.content();
-        let system: System =
-            PLATFORMS[self.system].parse().map(|p| System::for_platform(&p).unwrap()).unwrap();
+        let system: NixSystem =
+            PLATFORMS[self.system].parse().map(|p| NixSystem::for_platform(&p).unwrap()).unwrap();
         let (claim, subject) = if self.is_dissent {
             (StatementClaim::Dissent { disputes: about }, content.config_digest)
         } else {

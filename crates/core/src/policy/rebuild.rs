@@ -13,7 +13,7 @@ use super::question::ImageEvidence;
 use super::vote::{ProvenanceVote, Vote};
 use crate::attestation::source::normalize_source;
 use crate::attestation::{Attestation, BuildContent, CommitHash, StatementClaim};
-use crate::oci::{Digest, System};
+use crate::oci::{Digest, NixSystem};
 use crate::reason::Reason;
 use crate::text::shortened;
 
@@ -35,7 +35,7 @@ pub struct RefToRebuild<'a> {
     /// The only target that the owner of the machine allows, if there is one.
     pub target: Option<&'a str>,
     /// The system to build for.
-    pub system: System,
+    pub system: NixSystem,
 }
 
 /// What a builder has to do about a candidate.

@@ -22,7 +22,7 @@ use crate::attestation::{
     Attestation, BuildContent, BuildPredicate, BuildRemarks, BundleRejection, Provenance, Statement,
     StatementClaim,
 };
-use crate::oci::{Digest, Platform, System, Tag, media_type};
+use crate::oci::{Digest, NixSystem, Platform, Tag, media_type};
 use crate::reason::Reason;
 
 const REPOSITORY: &str = "ghcr.io/acme/app";
@@ -128,7 +128,7 @@ fn random_provenance(rng: &mut SeededRng, builders: usize, images: &[ModelChild]
         },
         name: if rng.chance_percent(4) { MIRROR } else { REPOSITORY },
         manifest: if rng.chance_percent(8) { Digest::of(b"another push") } else { image.image.digest() }
-            .hex(),
+            .to_hex(),
         commit: sample_commit(if rng.chance_percent(85) { 'a' } else { 'b' }).to_string(),
         source: &format!("{git}s{}", usize::from(rng.chance_percent(10))),
         git_ref: if rng.chance_percent(80) { "refs/heads/r0" } else { "refs/heads/r1" },
@@ -333,7 +333,7 @@ fn add_random_release_rules(rng: &mut SeededRng, policy: &str, images: &[ModelCh
 
 /// A child of the index.
 struct ModelChild {
-    system: System,
+    system: NixSystem,
     image: SamplePlatformImage,
     index_entry: Value,
     is_manifest_absent: bool,
@@ -363,7 +363,7 @@ fn random_children(rng: &mut SeededRng, required: usize, optional: usize) -> Vec
             });
         }
         children.push(ModelChild {
-            system: System::for_platform(&stated.parse::<Platform>().unwrap()).unwrap(),
+            system: NixSystem::for_platform(&stated.parse::<Platform>().unwrap()).unwrap(),
             image: pushed,
             index_entry: entry,
             is_manifest_absent: rng.chance_percent(1),
@@ -373,7 +373,7 @@ fn random_children(rng: &mut SeededRng, required: usize, optional: usize) -> Vec
             let pushed = SamplePlatformImage::new(&format!("app-{at}"), 2, stated);
             let mut entry = descriptor_json(media_type::MANIFEST, &pushed.manifest);
             entry["platform"] = platform_json(stated);
-            let system = System::for_platform(&stated.parse::<Platform>().unwrap()).unwrap();
+            let system = NixSystem::for_platform(&stated.parse::<Platform>().unwrap()).unwrap();
             let (manifest_absent, config_absent) = (false, false);
             children.push(ModelChild {
                 system,

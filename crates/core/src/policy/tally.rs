@@ -11,7 +11,7 @@ use super::vote::{PROVENANCE_NOTE, ProvenanceVote, Vote};
 use crate::attestation::summary::InputAttestation;
 use crate::attestation::{BuildContent, StatementClaim};
 use crate::nix::NarHash;
-use crate::oci::{Digest, Platform, System};
+use crate::oci::{Digest, NixSystem, Platform};
 use crate::reason::Reason;
 
 /// How the statements of one builder count for one platform.
@@ -167,7 +167,7 @@ pub(super) fn judge_group<'a>(
     let mut outcome = if images.is_empty() { GroupOutcome::Short } else { GroupOutcome::Met };
     for platform in platforms {
         let image = images.get(&platform);
-        let tally = match System::for_platform(&platform) {
+        let tally = match NixSystem::for_platform(&platform) {
             Some(system) => tally_platform(votes, provenances, system, images, rule),
             None => PlatformTally::default(),
         };
@@ -196,7 +196,7 @@ pub(super) fn judge_group<'a>(
 fn tally_platform<'a>(
     votes: &[&'a Vote<'a>],
     provenances: &[&'a ProvenanceVote<'a>],
-    system: System,
+    system: NixSystem,
     images: &BTreeMap<Platform, PlatformImage>,
     rule: &ImageRule,
 ) -> PlatformTally<'a> {
@@ -340,7 +340,7 @@ impl BuilderContents {
 /// How a provenance counts for one system, given the content that full votes agree on.
 fn judge_provenance(
     provenance: &ProvenanceVote<'_>,
-    system: System,
+    system: NixSystem,
     manifest: Option<Digest>,
     agreed: Option<ComparedContent>,
     consistent: &BTreeSet<ComparedContent>,

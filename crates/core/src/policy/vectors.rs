@@ -16,7 +16,7 @@ use crate::attestation::{
     PublicKey, Statement,
 };
 use crate::nix::NarHash;
-use crate::oci::{Digest, System, media_type};
+use crate::oci::{Digest, NixSystem, media_type};
 use crate::reason::Reason;
 
 /// Fails if cases were lost.
@@ -338,7 +338,7 @@ fn image_for_case(case: &Case, image: &str, push: u32, system: &str) -> SamplePl
     let platform = match child.and_then(|c| c.config_platform.as_ref().or(c.platform.as_ref())) {
         Some(platform) => platform.clone(),
         // An image that the index does not have is built for the statement's system.
-        None => system.parse::<System>().unwrap().platform().to_string(),
+        None => system.parse::<NixSystem>().unwrap().platform().to_string(),
     };
     SamplePlatformImage::new(image, push, &platform)
 }
@@ -410,7 +410,7 @@ fn provenance_for_case(
     let foreign = Foreign {
         kind: kind.as_str(),
         name: spec.name.as_ref().unwrap_or(&case.repository),
-        manifest: subject_image.digest().hex(),
+        manifest: subject_image.digest().to_hex(),
         commit: sample_commit(spec.commit).to_string(),
         source: spec.source.as_deref().unwrap_or("https://git.example/app"),
         git_ref: spec.git_ref.as_deref().unwrap_or("refs/heads/main"),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::attestation::BuildContent;
-use crate::oci::{Digest, Platform, Repository, System};
+use crate::oci::{Digest, NixSystem, Platform, Repository};
 use crate::reason::Reason;
 
 pub use super::approval::Approval;
@@ -76,7 +76,7 @@ pub struct PlatformRow {
     /// The platform of the image.
     pub platform: Platform,
     /// The Nix system that builds for the platform, if there is one.
-    pub system: Option<System>,
+    pub system: Option<NixSystem>,
     /// The manifest for the platform, if the index has one.
     pub digest: Option<Digest>,
     /// How many operators agree. If the rule has `distinct_by`, only builders that differ in its domains

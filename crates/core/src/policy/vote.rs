@@ -13,7 +13,7 @@ use crate::attestation::{
     Statement, StatementClaim,
 };
 pub use crate::compat::renamed::policy::vote::*;
-use crate::oci::{Digest, Repository, System};
+use crate::oci::{Digest, NixSystem, Repository};
 use crate::reason::Reason;
 use crate::text::shortened;
 
@@ -136,19 +136,19 @@ impl Provenance {
 impl ProvenanceVote<'_> {
     /// Whether the provenance is about this system, for which the index has `manifest`. If it names no
     /// system, the manifest decides.
-    pub(super) fn is_about_system(&self, system: System, manifest: Option<Digest>) -> bool {
+    pub(super) fn is_about_system(&self, system: NixSystem, manifest: Option<Digest>) -> bool {
         self.statement.system.map_or(manifest == Some(self.statement.manifest), |own| own == system)
     }
 
     /// Why the provenance does not count for a system, if it does not.
-    pub(super) fn rejection_for_system(&self, system: System) -> Option<(Reason, String)> {
+    pub(super) fn rejection_for_system(&self, system: NixSystem) -> Option<(Reason, String)> {
         let is_eligible = self.builder.can_vote_for(system);
         let not_allowed = || (Reason::SystemNotAllowed, format!("the manifest is for {system}"));
         self.rejection.clone().or_else(|| (!is_eligible).then(not_allowed))
     }
 
     /// Whether the provenance counts for the manifest that the index has for a system.
-    pub(super) fn approves_manifest(&self, system: System, manifest: Option<Digest>) -> bool {
+    pub(super) fn approves_manifest(&self, system: NixSystem, manifest: Option<Digest>) -> bool {
         manifest == Some(self.statement.manifest) && self.rejection_for_system(system).is_none()
     }
 }
@@ -166,7 +166,7 @@ pub(super) struct StatedFields<'a> {
     foreign_predicate_type: Option<&'a str>,
     repository: &'a Repository,
     commit: &'a CommitHash,
-    system: Option<System>,
+    system: Option<NixSystem>,
     sequence: Option<u64>,
     source: Option<&'a str>,
     /// Whether statements of this type can name their source.
@@ -584,7 +584,7 @@ mod tests {
         let payload = Foreign {
             kind: "https://slsa.dev/provenance/v1",
             name: "ghcr.io/acme/app",
-            manifest: image.digest().hex(),
+            manifest: image.digest().to_hex(),
             commit: sample_commit('a').to_string(),
             source: "https://git.example/app",
             git_ref: "refs/heads/main",

@@ -10,7 +10,7 @@ use super::existing::{DockerfileBuild, ImageJob, ImagePush, OldBuild, PushedTag}
 use super::flake::select_main_image;
 use super::workflow::DEFAULT_SYSTEMS;
 use super::{FileLine, FlakeImage, Forge, Home, OldJobs, Package, PushingLine};
-use crate::oci::{Platform, Repository, System};
+use crate::oci::{NixSystem, Platform, Repository};
 
 /// The most sources or alternatives that a sentence names.
 const MAX_NAMED: usize = 4;
@@ -138,7 +138,7 @@ impl OldJobs {
 
 impl ReleaseJobs<'_> {
     /// The platforms of a release. `published` has the platforms of the current `latest`, if they are known.
-    pub fn derive_systems(&self, published: &[Platform]) -> Derived<Vec<System>> {
+    pub fn derive_systems(&self, published: &[Platform]) -> Derived<Vec<NixSystem>> {
         let mentions = || self.releasing.iter().flat_map(|job| &job.platforms);
         let named = || mentions().filter_map(|(line, platform)| Some((line, platform.as_ref()?)));
         let mut platforms: BTreeSet<Platform> =
@@ -165,18 +165,19 @@ impl ReleaseJobs<'_> {
             .filter(|_| published.is_empty());
 
         let unsupported =
-            join_some(platforms.iter().filter(|platform| System::for_platform(platform).is_none()));
-        platforms.retain(|platform| System::for_platform(platform).is_some());
+            join_some(platforms.iter().filter(|platform| NixSystem::for_platform(platform).is_none()));
+        platforms.retain(|platform| NixSystem::for_platform(platform).is_some());
         let count = platforms.len();
         if unclear.is_some() || platforms.is_empty() {
-            platforms.extend(DEFAULT_SYSTEMS.iter().filter_map(|system| Platform::called(system).ok()));
+            platforms
+                .extend(DEFAULT_SYSTEMS.iter().filter_map(|system| Platform::from_any_name(system).ok()));
         }
         let source = match sources {
             Some(sources) if count == platforms.len() => format!("from {sources}"),
             Some(sources) => format!("the default, and from {sources}"),
             None => "the default".to_owned(),
         };
-        Derived::new(platforms.iter().filter_map(System::for_platform).collect(), source).with_doubts([
+        Derived::new(platforms.iter().filter_map(NixSystem::for_platform).collect(), source).with_doubts([
             unclear.map(|line| format!("`init` cannot read all platforms of the old release at {line}")),
             unsupported.map(|platforms| {
                 format!("quorate does not support {platforms}, so the next release lacks it")

@@ -33,7 +33,7 @@ pub use release_tags::ReleaseTags;
 use std::str::FromStr;
 
 use crate::attestation::PublicKey;
-use crate::oci::{Digest, Reference, Repository, System, Tag};
+use crate::oci::{Digest, NixSystem, Reference, Repository, Tag};
 
 /// The path of the policy, from the top of the checkout.
 pub const POLICY: &str = "quorate.toml";
@@ -86,7 +86,7 @@ pub struct Project {
     forge: Forge,
     home: Home,
     image: Repository,
-    systems: Vec<System>,
+    systems: Vec<NixSystem>,
     package: Package,
     /// The source of the workflows and actions. If `None`, the project gets copies.
     pieces: Option<Pieces>,
@@ -109,7 +109,7 @@ pub struct RequiredSettings {
     /// The repository of the image.
     pub image: Repository,
     /// The systems of each release.
-    pub systems: Vec<System>,
+    pub systems: Vec<NixSystem>,
     /// The flake package, or the target of a build command.
     pub package: Package,
 }
@@ -245,7 +245,7 @@ impl Project {
         forge: Forge,
         home: Home,
         image: Repository,
-        systems: Vec<System>,
+        systems: Vec<NixSystem>,
         package: Package,
         pieces: Pieces,
         extras: Extras,
@@ -319,11 +319,11 @@ impl Project {
 
     /// The label of the runner that builds for a system, on GitLab, Forgejo and Gitea.
     #[doc(hidden)]
-    pub fn runner_label(&self, system: System) -> String {
+    pub fn runner_label(&self, system: NixSystem) -> String {
         if self.forge == Forge::GitLab || self.build().is_none() {
             format!("nix-{system}")
         } else {
-            format!("linux-{}", system.suffix())
+            format!("linux-{}", system.tag_suffix())
         }
     }
 
@@ -401,7 +401,7 @@ impl Project {
 
     /// The systems of each release.
     #[doc(hidden)]
-    pub fn systems(&self) -> &[System] {
+    pub fn systems(&self) -> &[NixSystem] {
         &self.systems
     }
 

@@ -2,7 +2,7 @@
 
 use super::template::{TemplateValues, quote_yaml};
 use super::{Forge, Project};
-use crate::oci::System;
+use crate::oci::NixSystem;
 
 const GITHUB_TEMPLATE: &str = include_str!("templates/github.yml");
 const GITLAB_TEMPLATE: &str = include_str!("templates/gitlab.yml");
@@ -58,7 +58,7 @@ fn has_external_registry(project: &Project) -> bool {
 }
 
 /// The runner of GitHub that builds for a system.
-pub(super) fn hosted(system: System) -> Option<&'static str> {
+pub(super) fn hosted(system: NixSystem) -> Option<&'static str> {
     match system.as_str() {
         "x86_64-linux" => Some("ubuntu-24.04"),
         "aarch64-linux" => Some("ubuntu-24.04-arm"),
@@ -89,7 +89,7 @@ fn render_github(project: &Project) -> String {
     let path = project.image.path();
     let (namespace, name) = path.rsplit_once('/').unwrap_or(("", path));
     let registry = Some(project.image.host()).filter(|host| *host != GHCR);
-    let has_default_systems = project.systems.iter().map(System::as_str).eq(DEFAULT_SYSTEMS);
+    let has_default_systems = project.systems.iter().map(NixSystem::as_str).eq(DEFAULT_SYSTEMS);
     let runners = project.systems.iter().filter_map(|system| {
         Some(format!(r#"{{"system": "{}", "runs-on": "{}"}}"#, system.as_str(), hosted(*system)?))
     });
@@ -111,7 +111,7 @@ fn render_github(project: &Project) -> String {
 }
 
 fn render_gitlab(project: &Project) -> String {
-    let systems: Vec<&str> = project.systems.iter().map(System::as_str).collect();
+    let systems: Vec<&str> = project.systems.iter().map(NixSystem::as_str).collect();
     let source = project
         .source
         .as_ref()
@@ -139,7 +139,7 @@ fn render_forgejo(project: &Project) -> String {
         Some(pieces) => format!("{}/.forgejo/actions/{name}@{}", pieces.home().url(), pieces.commit()),
         None => format!("./.forgejo/quorate/{name}"),
     };
-    let suffixes: Vec<&str> = project.systems.iter().map(System::suffix).collect();
+    let suffixes: Vec<&str> = project.systems.iter().map(NixSystem::tag_suffix).collect();
     let image_jobs: Vec<String> = suffixes.iter().map(|suffix| format!("image-{suffix}")).collect();
     let flake_output = project.build().is_none().then(|| format!(".#{}", project.package.as_str()));
     let build_programs = if flake_output.is_some() { "nix" } else { "the programs that `build` runs" };
@@ -156,9 +156,9 @@ fn render_forgejo(project: &Project) -> String {
         .with_plain("target", project.package.as_str())
         .with_plain("image_jobs", &image_jobs.join(", "))
         .with_plain("suffixes", &suffixes.join(","));
-    let add_system = |system: &System| {
+    let add_system = |system: &NixSystem| {
         let values = values.clone().with_plain("runner", &project.runner_label(*system));
-        values.with_plain("system", system.as_str()).with_plain("suffix", system.suffix())
+        values.with_plain("system", system.as_str()).with_plain("suffix", system.tag_suffix())
     };
     values.fill_template(FORGEJO_TEMPLATE, &project.systems.iter().map(add_system).collect::<Vec<_>>())
 }

@@ -172,7 +172,7 @@ fn hash_with_prefix(prefix: u8, parts: &[&[u8]]) -> Digest {
     for part in parts {
         context.update(part);
     }
-    Digest::finish(context)
+    Digest::from_hasher(context)
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::attestation::{
     VerificationSummary, VerifierId,
 };
 use crate::nix::NarHash;
-use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository, System, Tag};
+use crate::oci::{Descriptor, Digest, Manifest, NixSystem, Reference, Repository, Tag};
 use crate::policy::Approval;
 use crate::policy::builder::{
     Builder, BuilderCredential, IndependenceDomain, IndependenceDomains, Revocation, ValidityPeriod,
@@ -156,7 +156,7 @@ impl Builder {
     }
 
     /// The released name of [`Self::can_vote_for`].
-    pub fn builds(&self, system: System) -> bool {
+    pub fn builds(&self, system: NixSystem) -> bool {
         self.can_vote_for(system)
     }
 

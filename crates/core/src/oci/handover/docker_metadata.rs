@@ -2,17 +2,17 @@
 
 use serde::Deserialize;
 
-use super::HandoverError;
+use super::HandoverFileError;
 use crate::oci::annotations::AnnotationError;
-use crate::oci::json::{self, Shape};
+use crate::oci::json::{self, JsonShape};
 use crate::oci::reference::ReferenceError;
-use crate::oci::{Annotations, Reference, Repository, Tag, Target};
+use crate::oci::{Annotations, Reference, Repository, Tag, TagOrDigest};
 
 /// This annotation has the time of the action's run. It is dropped to keep the index reproducible.
-const CREATED: &str = "org.opencontainers.image.created=";
+const CREATED_ANNOTATION_PREFIX: &str = "org.opencontainers.image.created=";
 
-const SHAPE: Shape =
-    Shape::Open(&[("tags", Shape::Any), ("labels", Shape::Any), ("annotations", Shape::Any)]);
+const DOCKER_METADATA_SHAPE: JsonShape =
+    JsonShape::Open(&[("tags", JsonShape::Any), ("labels", JsonShape::Any), ("annotations", JsonShape::Any)]);
 
 /// Tags and annotations for an index.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub struct DockerMetadata {
 }
 
 #[derive(Deserialize)]
-struct Output {
+struct RawDockerMetadata {
     #[serde(default)]
     tags: Vec<String>,
     /// Each as `LEVEL:KEY=VALUE`.
@@ -42,58 +42,60 @@ impl DockerMetadata {
     ///
     /// # Errors
     /// When the output is malformed, or has no tag in `repository`.
-    pub fn parse(bytes: &[u8], repository: &Repository) -> Result<Self, HandoverError> {
-        let value = json::parse(bytes, &SHAPE).map_err(HandoverError::new)?;
-        let output: Output = serde_json::from_value(value).map_err(HandoverError::new)?;
-        let mut read = Self::default();
-        let (mut elsewhere, mut out_of_reach, mut created) = (0, 0, 0);
+    pub fn parse(bytes: &[u8], repository: &Repository) -> Result<Self, HandoverFileError> {
+        let value = json::parse_strict(bytes, &DOCKER_METADATA_SHAPE).map_err(HandoverFileError::new)?;
+        let output: RawDockerMetadata = serde_json::from_value(value).map_err(HandoverFileError::new)?;
+        let mut metadata = Self::default();
+        let (mut foreign_tags, mut manifest_annotations, mut created_annotations) = (0, 0, 0);
         for name in &output.tags {
-            match reference(name).map_err(HandoverError::new)? {
-                Reference { repository: named, target: Target::Tag(tag) } if named == *repository => {
-                    if !read.tags.contains(&tag) {
-                        read.tags.push(tag);
+            match parse_docker_reference(name).map_err(HandoverFileError::new)? {
+                Reference { repository: named, target: TagOrDigest::Tag(tag) } if named == *repository => {
+                    if !metadata.tags.contains(&tag) {
+                        metadata.tags.push(tag);
                     }
                 }
-                _ => elsewhere += 1,
+                _ => foreign_tags += 1,
             }
         }
-        if read.tags.is_empty() {
-            return Err(HandoverError::new(format!("it has no tag in `{repository}`")));
+        if metadata.tags.is_empty() {
+            return Err(HandoverFileError::new(format!("it has no tag in `{repository}`")));
         }
         for annotation in &output.annotations {
-            if annotation.split_once(':').is_some_and(|(_, pair)| pair.starts_with(CREATED)) {
-                created += 1;
+            if annotation.split_once(':').is_some_and(|(_, pair)| pair.starts_with(CREATED_ANNOTATION_PREFIX))
+            {
+                created_annotations += 1;
                 continue;
             }
-            match read.annotations.add(annotation) {
+            match metadata.annotations.add(annotation) {
                 Ok(()) => {}
-                Err(AnnotationError::OutOfReach(_)) => out_of_reach += 1,
-                Err(error) => return Err(HandoverError::new(error)),
+                Err(AnnotationError::OutOfReach(_)) => manifest_annotations += 1,
+                Err(error) => return Err(HandoverFileError::new(error)),
             }
         }
-        if elsewhere > 0 {
-            read.notes
-                .push(format!("tags of other repositories than `{repository}` are left out ({elsewhere})"));
+        if foreign_tags > 0 {
+            metadata.notes.push(format!(
+                "tags of other repositories than `{repository}` are left out ({foreign_tags})"
+            ));
         }
-        if out_of_reach > 0 {
-            read.notes.push(format!(
-                "annotations of manifests, which are pushed already, are left out ({out_of_reach}); \
+        if manifest_annotations > 0 {
+            metadata.notes.push(format!(
+                "annotations of manifests, which are pushed already, are left out ({manifest_annotations}); \
                  DOCKER_METADATA_ANNOTATIONS_LEVELS=index makes docker/metadata-action write them for the index"
             ));
         }
-        if created > 0 {
-            read.notes.push(
+        if created_annotations > 0 {
+            metadata.notes.push(
                 "`org.opencontainers.image.created` of docker/metadata-action is the time of its run, and is \
                  left out; `--commit-time` sets it"
                     .to_owned(),
             );
         }
-        Ok(read)
+        Ok(metadata)
     }
 }
 
 /// Parses an image name. A name without a host belongs to Docker Hub.
-fn reference(name: &str) -> Result<Reference, ReferenceError> {
+fn parse_docker_reference(name: &str) -> Result<Reference, ReferenceError> {
     match name.parse() {
         Err(ReferenceError::NoHost(_)) => format!("docker.io/{name}").parse(),
         read => read,
@@ -104,22 +106,27 @@ fn reference(name: &str) -> Result<Reference, ReferenceError> {
 mod tests {
     use super::*;
 
-    const OUTPUT: &str = r#"{"tags":["r.example/acme/app:sha-1","acme/app:sha-1","r.example/acme/app:sha-1"],"tag-names":["sha-1"],"labels":{"org.opencontainers.image.created":"2026-01-01T00:00:00.000Z"},"annotations":["index:org.opencontainers.image.created=2026-01-01T00:00:00.000Z","index:org.opencontainers.image.title=app","manifest:org.opencontainers.image.title=app"]}"#;
+    const ACTION_OUTPUT: &str = r#"{"tags":["r.example/acme/app:sha-1","acme/app:sha-1","r.example/acme/app:sha-1"],"tag-names":["sha-1"],"labels":{"org.opencontainers.image.created":"2026-01-01T00:00:00.000Z"},"annotations":["index:org.opencontainers.image.created=2026-01-01T00:00:00.000Z","index:org.opencontainers.image.title=app","manifest:org.opencontainers.image.title=app"]}"#;
 
-    fn read(text: &str, repository: &str) -> Result<DockerMetadata, HandoverError> {
+    fn parse_metadata(text: &str, repository: &str) -> Result<DockerMetadata, HandoverFileError> {
         DockerMetadata::parse(text.as_bytes(), &repository.parse().unwrap())
     }
 
     #[test]
     fn tags_and_annotations_of_one_repository() {
         for repository in ["r.example/acme/app", "docker.io/acme/app"] {
-            let read = read(OUTPUT, repository).unwrap();
-            assert_eq!(read.tags, ["sha-1".parse().unwrap()]);
-            let keys: Vec<&String> = read.annotations.index().keys().collect();
+            let metadata = parse_metadata(ACTION_OUTPUT, repository).unwrap();
+            assert_eq!(metadata.tags, ["sha-1".parse().unwrap()]);
+            let keys: Vec<&String> = metadata.annotations.index().keys().collect();
             assert_eq!(keys, ["org.opencontainers.image.title"]);
-            assert_eq!(read.notes.len(), 3, "{:?}", read.notes);
+            assert_eq!(metadata.notes.len(), 3, "{:?}", metadata.notes);
         }
-        assert!(read(OUTPUT, "r.example/acme/other").unwrap_err().to_string().contains("no tag in"));
+        assert!(
+            parse_metadata(ACTION_OUTPUT, "r.example/acme/other")
+                .unwrap_err()
+                .to_string()
+                .contains("no tag in")
+        );
     }
 
     #[test]
@@ -134,8 +141,8 @@ mod tests {
             r#"{"tags":["r.example/acme/app:1"],"annotations":["title"]}"#,
             r#"{"tags":["r.example/acme/app:1"],"annotations":["other:a=b"]}"#,
         ] {
-            assert!(read(bad, "r.example/acme/app").is_err(), "{bad}");
+            assert!(parse_metadata(bad, "r.example/acme/app").is_err(), "{bad}");
         }
-        assert!(read(r#"{"tags":["r.example/acme/app:1"]}"#, "r.example/acme/app").is_ok());
+        assert!(parse_metadata(r#"{"tags":["r.example/acme/app:1"]}"#, "r.example/acme/app").is_ok());
     }
 }

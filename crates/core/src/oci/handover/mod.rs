@@ -13,27 +13,28 @@ mod pushed;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::{Descriptor, Digest, Place, Platform, Repository};
+use super::{Descriptor, Digest, ImageLocation, Platform, Repository};
+pub use crate::compat::renamed::oci::handover::*;
 
-pub use descriptor::{descriptor, descriptors};
-pub use digest_name::digest_name;
+pub use descriptor::{parse_image_source, parse_image_sources};
+pub use digest_name::parse_digest_file_name;
 pub use docker_metadata::DockerMetadata;
-pub use env::{EnvFile, env};
-pub use plan::Plan;
-pub use pushed::Pushed;
+pub use env::{ImageEnvFile, parse_env_file};
+pub use plan::AssemblyPlan;
+pub use pushed::PushedImageId;
 
 /// An image for an index, with its expected properties.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Source {
+pub struct ImageSource {
     /// The location of the image.
-    pub place: Place,
+    pub place: ImageLocation,
     /// The expected properties of the image.
-    pub stated: Stated,
+    pub stated: StatedImageProperties,
 }
 
 /// The properties of an image according to a file, a plan or an index. Missing values are not checked.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Stated {
+pub struct StatedImageProperties {
     /// The platform of the image.
     pub platform: Option<Platform>,
     /// The media type of the manifest.
@@ -49,28 +50,28 @@ pub struct Stated {
 /// A file of a build job is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct HandoverError(String);
+pub struct HandoverFileError(String);
 
-impl HandoverError {
-    fn new(why: impl fmt::Display) -> Self {
-        Self(why.to_string())
+impl HandoverFileError {
+    fn new(reason: impl fmt::Display) -> Self {
+        Self(reason.to_string())
     }
 }
 
-impl From<Place> for Source {
-    fn from(place: Place) -> Self {
-        Self { place, stated: Stated::default() }
+impl From<ImageLocation> for ImageSource {
+    fn from(place: ImageLocation) -> Self {
+        Self { place, stated: StatedImageProperties::default() }
     }
 }
 
-impl Source {
+impl ImageSource {
     /// The image that a file names by its digest.
-    fn in_repository(repository: &Repository, digest: Digest, stated: Stated) -> Self {
-        Self { place: Place::Registry(repository.at_digest(digest)), stated }
+    fn in_repository(repository: &Repository, digest: Digest, stated: StatedImageProperties) -> Self {
+        Self { place: ImageLocation::Registry(repository.at_digest(digest)), stated }
     }
 }
 
-impl From<&Descriptor> for Stated {
+impl From<&Descriptor> for StatedImageProperties {
     /// Copies the platform, the media type and the size, but not the annotations.
     fn from(descriptor: &Descriptor) -> Self {
         Self {

@@ -4,84 +4,90 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::{HandoverError, Source, Stated};
-use crate::oci::json::{self, Shape};
+use super::{HandoverFileError, ImageSource, StatedImageProperties};
+use crate::oci::json::{self, JsonShape};
 use crate::oci::reference::ReferenceError;
-use crate::oci::{Digest, Place, Repository, System, Tag};
+use crate::oci::{Digest, ImageLocation, NixSystem, Repository, Tag};
 
-const SHAPE: Shape = Shape::Closed(&[
-    ("version", Shape::Any),
-    ("repository", Shape::Any),
+const PLAN_SHAPE: JsonShape = JsonShape::Closed(&[
+    ("version", JsonShape::Any),
+    ("repository", JsonShape::Any),
     (
         "images",
-        Shape::List(&Shape::Closed(&[
-            ("system", Shape::Any),
-            ("suffix", Shape::Any),
-            ("tag", Shape::Any),
-            ("digest", Shape::Any),
+        JsonShape::List(&JsonShape::Closed(&[
+            ("system", JsonShape::Any),
+            ("suffix", JsonShape::Any),
+            ("tag", JsonShape::Any),
+            ("digest", JsonShape::Any),
         ])),
     ),
-    ("annotations", Shape::Any),
+    ("annotations", JsonShape::Any),
 ]);
 
 /// The images of a release and the annotations of its index.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Plan {
+pub struct AssemblyPlan {
     /// The images, each with the platform it must have.
-    pub sources: Vec<Source>,
+    pub sources: Vec<ImageSource>,
     /// Annotations of the index.
     pub annotations: BTreeMap<String, String>,
 }
 
 #[derive(Deserialize)]
-struct WirePlan {
+struct RawAssemblyPlan {
     version: u64,
     repository: String,
-    images: Vec<PlannedImage>,
+    images: Vec<RawPlannedImage>,
     #[serde(default)]
     annotations: BTreeMap<String, String>,
 }
 
 #[derive(Deserialize)]
-struct PlannedImage {
+struct RawPlannedImage {
     system: String,
     suffix: Option<String>,
     tag: Option<String>,
     digest: Option<Digest>,
 }
 
-impl Plan {
+impl AssemblyPlan {
     /// Parses a plan for an index in `repository`. An image with a `suffix` has the tag `<tag>-<suffix>`.
     ///
     /// # Errors
     /// When the plan is malformed, is for another repository, or an image is not named in exactly
     /// one way.
-    pub fn parse(bytes: &[u8], repository: &Repository, tag: Option<&Tag>) -> Result<Self, HandoverError> {
-        let value = json::parse(bytes, &SHAPE).map_err(HandoverError::new)?;
-        let file: WirePlan = serde_json::from_value(value).map_err(HandoverError::new)?;
+    pub fn parse(
+        bytes: &[u8],
+        repository: &Repository,
+        tag: Option<&Tag>,
+    ) -> Result<Self, HandoverFileError> {
+        let value = json::parse_strict(bytes, &PLAN_SHAPE).map_err(HandoverFileError::new)?;
+        let file: RawAssemblyPlan = serde_json::from_value(value).map_err(HandoverFileError::new)?;
         if file.version != 1 {
-            return Err(HandoverError::new(format!(
+            return Err(HandoverFileError::new(format!(
                 "version {} is not supported; use version 1",
                 file.version
             )));
         }
-        let of: Repository = file.repository.parse().map_err(HandoverError::new)?;
-        if of != *repository {
-            return Err(HandoverError::new(format!("it is for `{of}`, not for `{repository}`")));
+        let planned_repository: Repository = file.repository.parse().map_err(HandoverFileError::new)?;
+        if planned_repository != *repository {
+            return Err(HandoverFileError::new(format!(
+                "it is for `{planned_repository}`, not for `{repository}`"
+            )));
         }
-        let named = |tag: &str| -> Result<_, HandoverError> {
-            Ok(repository.at_tag(tag.parse().map_err(|error: ReferenceError| HandoverError::new(error))?))
+        let tag_reference = |tag: &str| -> Result<_, HandoverFileError> {
+            Ok(repository.at_tag(tag.parse().map_err(|error: ReferenceError| HandoverFileError::new(error))?))
         };
-        let place = |image: &PlannedImage| match (&image.suffix, &image.tag, image.digest) {
+        let image_reference = |image: &RawPlannedImage| match (&image.suffix, &image.tag, image.digest) {
             (Some(suffix), None, None) => {
                 let tag = tag.ok_or_else(|| {
-                    HandoverError::new(format!("the suffix `{suffix}` needs a TARGET with a tag"))
+                    HandoverFileError::new(format!("the suffix `{suffix}` needs a TARGET with a tag"))
                 })?;
-                named(&format!("{tag}-{suffix}"))
+                tag_reference(&format!("{tag}-{suffix}"))
             }
-            (None, Some(tag), None) => named(tag),
+            (None, Some(tag), None) => tag_reference(tag),
             (None, None, Some(digest)) => Ok(repository.at_digest(digest)),
-            _ => Err(HandoverError::new(format!(
+            _ => Err(HandoverFileError::new(format!(
                 "the image for {} needs one of `suffix`, `tag` and `digest`",
                 image.system
             ))),
@@ -90,13 +96,16 @@ impl Plan {
             .images
             .iter()
             .map(|image| {
-                let system: System = image.system.parse().map_err(HandoverError::new)?;
-                let stated = Stated { platform: Some(system.platform()), ..Stated::default() };
-                Ok(Source { place: Place::Registry(place(image)?), stated })
+                let system: NixSystem = image.system.parse().map_err(HandoverFileError::new)?;
+                let stated = StatedImageProperties {
+                    platform: Some(system.platform()),
+                    ..StatedImageProperties::default()
+                };
+                Ok(ImageSource { place: ImageLocation::Registry(image_reference(image)?), stated })
             })
-            .collect::<Result<Vec<_>, HandoverError>>()?;
+            .collect::<Result<Vec<_>, HandoverFileError>>()?;
         if sources.is_empty() {
-            return Err(HandoverError::new("it has no images"));
+            return Err(HandoverFileError::new("it has no images"));
         }
         Ok(Self { sources, annotations: file.annotations })
     }
@@ -108,14 +117,14 @@ mod tests {
 
     const PLAN: &str = r#"{"version":1,"repository":"r.example/app","images":[{"system":"x86_64-linux","suffix":"amd64"},{"system":"aarch64-linux","tag":"arm"}],"annotations":{"a":"b"}}"#;
 
-    fn read(text: &str, tag: Option<&str>) -> Result<Plan, HandoverError> {
+    fn parse_plan(text: &str, tag: Option<&str>) -> Result<AssemblyPlan, HandoverFileError> {
         let tag = tag.map(|tag| tag.parse::<Tag>().unwrap());
-        Plan::parse(text.as_bytes(), &"r.example/app".parse().unwrap(), tag.as_ref())
+        AssemblyPlan::parse(text.as_bytes(), &"r.example/app".parse().unwrap(), tag.as_ref())
     }
 
     #[test]
     fn a_plan_names_images_and_their_systems() {
-        let plan = read(PLAN, Some("git-1")).unwrap();
+        let plan = parse_plan(PLAN, Some("git-1")).unwrap();
         let shown: Vec<String> = plan
             .sources
             .iter()
@@ -127,7 +136,7 @@ mod tests {
 
     #[test]
     fn an_incomplete_or_ambiguous_plan_is_refused() {
-        assert!(read(PLAN, None).unwrap_err().to_string().contains("TARGET with a tag"));
+        assert!(parse_plan(PLAN, None).unwrap_err().to_string().contains("TARGET with a tag"));
         for (from, to) in [
             ("\"version\":1", "\"version\":2"),
             ("\"version\":1,", ""),
@@ -144,9 +153,9 @@ mod tests {
         ] {
             let bad = PLAN.replacen(from, to, 1);
             assert_ne!(bad, PLAN, "{from}");
-            assert!(read(&bad, Some("git-1")).is_err(), "{bad}");
+            assert!(parse_plan(&bad, Some("git-1")).is_err(), "{bad}");
         }
         let none = r#"{"version":1,"repository":"r.example/app","images":[]}"#;
-        assert!(read(none, Some("git-1")).is_err());
+        assert!(parse_plan(none, Some("git-1")).is_err());
     }
 }

@@ -90,5 +90,5 @@ impl RepositoryScope {
 }
 
 fn patterns_overlap(images: &RepositoryPattern, rule: &RepositoryPattern) -> bool {
-    images == rule || images.is_above(rule) || rule.is_above(images)
+    images == rule || images.is_broader_than(rule) || rule.is_broader_than(images)
 }

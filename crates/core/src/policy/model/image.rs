@@ -9,7 +9,7 @@ use serde::Deserialize;
 use crate::attestation::{BuildContent, CommitHash};
 use crate::nix::NarHash;
 use crate::oci::pattern::RepositoryPattern;
-use crate::oci::{Config, Digest, Platform, Repository, System, Tag};
+use crate::oci::{Digest, ImageConfig, NixSystem, Platform, Repository, Tag};
 use crate::policy::builder::IndependenceDomains;
 use crate::policy::question::VerdictPurpose;
 use crate::policy::tag::ReleaseOrder;
@@ -48,9 +48,9 @@ pub struct ImageRule {
     pub(in crate::policy) pattern: RepositoryPattern,
     pub(in crate::policy) accepted_names: BTreeSet<Repository>,
     /// The platforms that every release must have.
-    pub required: BTreeMap<Platform, System>,
+    pub required: BTreeMap<Platform, NixSystem>,
     /// The platforms that a release may have in addition.
-    pub optional: BTreeMap<Platform, System>,
+    pub optional: BTreeMap<Platform, NixSystem>,
     /// Optional platforms that are required from a sequence on, with this sequence.
     pub since: BTreeMap<Platform, u64>,
     /// Whether one image without an index is accepted.
@@ -167,7 +167,7 @@ impl ImageRule {
     }
 
     /// The required and optional platforms.
-    pub fn platforms(&self) -> impl Iterator<Item = (&Platform, System)> {
+    pub fn platforms(&self) -> impl Iterator<Item = (&Platform, NixSystem)> {
         self.required.iter().chain(&self.optional).map(|(platform, system)| (platform, *system))
     }
 
@@ -176,8 +176,12 @@ impl ImageRule {
     ///
     /// # Errors
     /// Two platforms of the rule that the configuration matches, if it does not state the variant.
-    pub(in crate::policy) fn platform_for_config(&self, config: &Config) -> Result<Platform, [&Platform; 2]> {
-        let mut matching = self.platforms().map(|(platform, _)| platform).filter(|p| config.fits(p));
+    pub(in crate::policy) fn platform_for_config(
+        &self,
+        config: &ImageConfig,
+    ) -> Result<Platform, [&Platform; 2]> {
+        let mut matching =
+            self.platforms().map(|(platform, _)| platform).filter(|p| config.matches_platform(p));
         match (matching.next(), matching.next()) {
             (Some(one), Some(other)) => Err([one, other]),
             (Some(one), None) => Ok(one.clone()),

@@ -73,11 +73,12 @@ impl Policy {
     /// repository have different targets.
     pub fn rules_for_repository(&self, repository: &Repository) -> Vec<&ImageRule> {
         let is_matching = |rule: &&ImageRule| rule.pattern.covers(repository);
-        let longest = self.image_rules.iter().filter(is_matching).map(|rule| rule.pattern.weight()).max();
+        let longest =
+            self.image_rules.iter().filter(is_matching).map(|rule| rule.pattern.specificity()).max();
         self.image_rules
             .iter()
             .filter(is_matching)
-            .filter(|rule| Some(rule.pattern.weight()) == longest)
+            .filter(|rule| Some(rule.pattern.specificity()) == longest)
             .collect()
     }
 

@@ -129,7 +129,7 @@ fn read_log_policy(
             ))
         })?;
     let storage_reference = |suffix| {
-        let tag = format!("sha256-{}.q-{suffix}", Digest::of(name.as_bytes()).hex());
+        let tag = format!("sha256-{}.q-{suffix}", Digest::of(name.as_bytes()).to_hex());
         Ok::<_, PolicyError>(repository.at_tag(tag.parse().map_err(|error| to_error(format!("{error}")))?))
     };
     let (key, references) = (key.clone(), [storage_reference("log")?, storage_reference("next")?]);

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::error::{PolicyError, check_name, check_text, table_error};
 use crate::attestation::signer::SanPattern;
 use crate::attestation::{AcceptedSigner, CertificateClaim, CertificateMatcher, NamedTrusts, PublicKey};
-use crate::oci::{Slot, System};
+use crate::oci::{NixSystem, Slot};
 use crate::policy::builder::{
     Builder, BuilderCredential, CommitClaimSource, IndependenceDomain, Revocation, ValidityPeriod,
 };
@@ -179,7 +179,9 @@ impl RawBuilder {
                 ));
             }
             systems => systems
-                .map(|systems| systems.iter().map(|system| System::called(system)).collect::<Result<_, _>>())
+                .map(|systems| {
+                    systems.iter().map(|system| NixSystem::from_any_name(system)).collect::<Result<_, _>>()
+                })
                 .transpose()
                 .map_err(|e: crate::oci::platform::PlatformError| {
                     table_error(table, format!("systems: {e}"))

@@ -11,7 +11,7 @@ use super::tag::{self, RawTagRule, RawWithdrawal};
 use crate::attestation::Provenance;
 use crate::attestation::source::normalize_source;
 use crate::oci::pattern::RepositoryPattern;
-use crate::oci::{Platform, System};
+use crate::oci::{NixSystem, Platform};
 use crate::policy::builder::{Builder, IndependenceDomain, IndependenceDomains};
 use crate::policy::distinct_builders::{MAX_BUILDERS_COMPARED, count_distinct_builders};
 use crate::policy::model::{AgreementLevel, ImageRule, OptionalVoteField};
@@ -67,7 +67,7 @@ pub(super) struct RawImageRule {
 fn count_possible_votes(
     table: &str,
     platform: &Platform,
-    system: System,
+    system: NixSystem,
     distinct_by: &IndependenceDomains,
     quorum: NonZeroU32,
     builders: &[Builder],
@@ -115,13 +115,13 @@ fn parse_platforms(
     field: &str,
     list: &[String],
     seen: &mut BTreeSet<Platform>,
-) -> Result<BTreeMap<Platform, System>, PolicyError> {
+) -> Result<BTreeMap<Platform, NixSystem>, PolicyError> {
     let mut map = BTreeMap::new();
     let mut spellings = BTreeSet::new();
     for text in list {
         let platform =
-            Platform::called(text).map_err(|error| table_error(table, format!("{field}: {error}")))?;
-        let system = System::for_platform(&platform)
+            Platform::from_any_name(text).map_err(|error| table_error(table, format!("{field}: {error}")))?;
+        let system = NixSystem::for_platform(&platform)
             .ok_or_else(|| table_error(table, format!("{field}: no Nix system builds for {platform}")))?;
         // Two names of a platform in one list are one entry. A repeated name is a copy that was not edited.
         let is_other_name = spellings.insert(text) && map.contains_key(&platform);

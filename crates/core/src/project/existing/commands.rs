@@ -4,7 +4,7 @@ use super::job::{DockerfileOptions, JobReader, is_constant};
 use super::old_build::OldBuild;
 use super::shell::{ShellWord, ToolArguments, split_commands};
 use super::variables::{UNKNOWN, measure_name};
-use crate::oci::System;
+use crate::oci::NixSystem;
 
 /// Words before a command.
 const KEYWORDS: [&str; 12] =
@@ -341,7 +341,7 @@ fn split_assignment(word: &str) -> Option<(&str, &str)> {
 /// The system in `packages.aarch64-linux.image` or `image-aarch64-linux`. Images for macOS do not exist.
 fn find_system_in_attribute(attribute: &str) -> Option<String> {
     let named =
-        attribute.split('.').find_map(|part| part.parse().ok().or_else(|| System::from_tag_suffix(part)));
+        attribute.split('.').find_map(|part| part.parse().ok().or_else(|| NixSystem::from_tag_suffix(part)));
     let unknown = || attribute.contains(UNKNOWN).then(|| UNKNOWN.to_owned());
     named.map(|system| system.as_str().to_owned()).or_else(unknown)
 }

@@ -5,7 +5,7 @@ use super::old_build::{DockerfileBuild, OldBuild};
 use super::shell::ShellWord;
 use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_VERSION, UNKNOWN};
 use super::yaml::contains_any;
-use crate::oci::{Platform, Repository, System, Tag};
+use crate::oci::{NixSystem, Platform, Repository, Tag};
 
 /// Further pushes, builds and platforms of a job are ignored.
 const MAX_FINDINGS: usize = 200;
@@ -145,7 +145,7 @@ impl<'a> JobReader<'a> {
         for list in lists {
             let names = self.variables.expand_list(&list.text);
             for name in names.iter().take(MAX_FINDINGS.saturating_sub(self.job.platforms.len())) {
-                self.job.platforms.push((self.locate(list.line), Platform::called(name).ok()));
+                self.job.platforms.push((self.locate(list.line), Platform::from_any_name(name).ok()));
             }
         }
     }
@@ -226,7 +226,7 @@ fn find_runner_platforms(labels: &[String]) -> Vec<Option<Platform>> {
             contains_any(&label, &["arm64", "aarch64"]) || label.split('-').any(|part| part == "arm");
         let is_amd = contains_any(&label, &["amd64", "x86_64", "x64"]) || label.starts_with("ubuntu-");
         let name = if is_arm { "arm64" } else { is_amd.then_some("amd64")? };
-        System::called(name).ok().map(|system| system.platform())
+        NixSystem::from_any_name(name).ok().map(|system| system.platform())
     };
     let mut platforms: Vec<Option<Platform>> = labels.iter().filter_map(find_system).map(Some).collect();
     if platforms.is_empty() || labels.iter().any(|label| label.contains(UNKNOWN)) {
