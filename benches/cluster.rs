@@ -17,11 +17,11 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use hyper::{Method, StatusCode};
 use quorate::attestation::SigstoreTrust;
-use quorate::edge::kept::Folder;
+use quorate::edge::kept::Folder as VoteFolder;
 use quorate::edge::registry::{Options, Registry};
-use quorate::edge::server::Asked;
-use quorate::ops::admit::{Guard, Rules};
-use quorate::webhook::Webhook;
+use quorate::edge::server::Asked as ServerRequest;
+use quorate::ops::admit::{Guard as AdmissionGuard, Rules as AdmissionRules};
+use quorate::webhook::Webhook as AdmissionWebhook;
 use quorate_bed::{Fault, depth};
 use quorate_support::TestEnv;
 use quorate_support::peers::vote_store::VoteStore;
@@ -90,15 +90,16 @@ fn known(env: &TestEnv, image: &str) {
         let policy = quorate::edge::files::policy(&path).unwrap();
         let trust = SigstoreTrust::from_json(&fs::read(env.path("root.json")).unwrap()).unwrap();
         let trusts = [("default".to_owned(), trust)].into_iter().collect();
-        let rules = Rules { policy, cluster: None, trusts, evidence_from: Vec::new() };
-        let folder = Folder::open(&env.path("known")).unwrap();
-        let guard = Guard::new(rules, Registry::new(Options::default()).unwrap(), folder);
-        let webhook = Webhook::new(guard, Box::new(|line| drop(line.to_string())));
+        let rules = AdmissionRules { policy, cluster: None, trusts, evidence_from: Vec::new() };
+        let folder = VoteFolder::open(&env.path("known")).unwrap();
+        let guard = AdmissionGuard::new(rules, Registry::new(Options::default()).unwrap(), folder);
+        let webhook = AdmissionWebhook::new(guard, Box::new(|line| drop(line.to_string())));
         let body = Bytes::from(review(image));
         let ask = async || {
             let (path, query) = ("/validate".to_owned(), "timeout=10s".to_owned());
-            let asked = Asked { method: Method::POST, path, query, body: body.clone(), by_twin: false };
-            webhook.clone().admission(asked).await
+            let asked =
+                ServerRequest { method: Method::POST, path, query, body: body.clone(), by_twin: false };
+            webhook.clone().handle_admission_request(asked).await
         };
         assert_eq!(ask().await.status, StatusCode::OK);
         let mut times = Vec::new();

@@ -12,6 +12,7 @@ mod http;
 mod kept_votes;
 #[cfg(feature = "cli")]
 pub(crate) mod ops;
+pub(crate) mod renamed;
 pub(crate) mod report;
 #[cfg(feature = "cli")]
 pub mod webhook;

@@ -11,14 +11,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::log_cache::{InCluster, LogCache};
-use super::rules::Rules;
-use super::vote_cache::{Completeness, Generation, ImageVotes, VoteCache};
-use super::vote_import::{SharedVotes, import_votes};
-use super::vote_store::Folder;
+use super::log_cache::{ClusterLogSource, ReleaseLogCache};
+use super::rules::AdmissionRules;
+use super::vote_cache::{ImageVotes, ReadCompleteness, RulesGeneration, VoteCache};
+use super::vote_import::{SharedVotes, import_replica_votes};
+use super::vote_store::VoteFolder;
 use crate::clock;
-use crate::cluster::review::Answered;
-use crate::cluster::{Answer, Pulled, Use, Workload, standing};
+use crate::cluster::review::DecidedImage;
+use crate::cluster::{AdmissionDecision, ImagePull, ImageUse, Workload, find_image_coverage};
 use crate::error::{Error, Kind};
 use crate::oci::{Reference, TagOrDigest};
 use crate::ops::answer::{failed, judged, unjudged};
@@ -30,189 +30,202 @@ use crate::registry::Registry;
 use crate::report::verdict::Note;
 
 /// The size limit of a page of cached votes for another replica, in bytes.
-pub const MAX_SHARED: usize = 32 << 20;
+pub const MAX_SHARED_PAGE_BYTES: usize = 32 << 20;
 
 /// The answer for one image.
-pub(crate) struct ImageAnswer {
-    pub(crate) answer: Answer,
+pub(crate) struct ImageDecision {
+    pub(crate) decision: AdmissionDecision,
     /// The reason for the answer, in one line. Empty for a plain approval.
-    pub(crate) why: String,
+    pub(crate) reason: String,
     /// Whether the registry is down, so that kept votes decided.
-    pub(crate) is_late: bool,
+    pub(crate) uses_kept_votes: bool,
 }
 
-impl ImageAnswer {
+impl ImageDecision {
     /// The answer for an image that could not be judged.
     pub(crate) fn from_error(error: &Error) -> Self {
-        let (answer, why) = failed(error);
-        Self { answer, why, is_late: false }
+        let (decision, reason) = failed(error);
+        Self { decision, reason, uses_kept_votes: false }
     }
 }
 
 /// Decides for a cluster which images may run.
-pub struct Guard {
-    generation: RwLock<Arc<Generation>>,
+pub struct AdmissionGuard {
+    generation: RwLock<Arc<RulesGeneration>>,
     pub(super) votes: Arc<VoteCache>,
-    logs: LogCache,
+    logs: ReleaseLogCache,
     /// Contracts that have counted the votes on an image.
     #[cfg(feature = "anchor-evm")]
-    counted: Mutex<BTreeSet<(ContractRule, Reference)>>,
+    counted_by_contract: Mutex<BTreeSet<(ContractRule, Reference)>>,
 }
 
-impl Guard {
+impl AdmissionGuard {
     /// A guard that reads votes from `registry` and keeps them in `folder`.
-    pub fn new(rules: Rules, registry: Registry, folder: Folder) -> Arc<Self> {
+    pub fn new(rules: AdmissionRules, registry: Registry, folder: VoteFolder) -> Arc<Self> {
         Arc::new(Self {
-            generation: RwLock::new(Generation::new(rules)),
+            generation: RwLock::new(RulesGeneration::new(rules)),
             votes: VoteCache::new(registry, folder),
-            logs: LogCache::default(),
+            logs: ReleaseLogCache::default(),
             #[cfg(feature = "anchor-evm")]
-            counted: Mutex::default(),
+            counted_by_contract: Mutex::default(),
         })
     }
 
-    fn generation(&self) -> Arc<Generation> {
+    fn generation(&self) -> Arc<RulesGeneration> {
         self.generation.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// The current rules.
-    pub fn rules(&self) -> Arc<Rules> {
+    pub fn rules(&self) -> Arc<AdmissionRules> {
         self.generation().rules.clone()
     }
 
-    /// A page of the kept votes, for another replica: the images that were used last first, up to [`MAX_SHARED`] bytes.
-    pub(crate) fn kept_votes(&self, page: usize) -> Vec<u8> {
-        self.votes.folder.page(MAX_SHARED, page)
+    /// A page of the kept votes, for another replica: the images that were used last first, up to [`MAX_SHARED_PAGE_BYTES`] bytes.
+    pub(crate) fn read_kept_votes_page(&self, page: usize) -> Vec<u8> {
+        self.votes.folder.read_page(MAX_SHARED_PAGE_BYTES, page)
     }
 
     /// Keeps the votes of another replica, and returns the number of images for which that worked.
-    pub(crate) fn import_all(&self, images: impl Iterator<Item = SharedVotes>) -> usize {
+    pub(crate) fn import_shared_votes(&self, images: impl Iterator<Item = SharedVotes>) -> usize {
         let rules = self.rules();
-        let results = images.map(|votes| import_votes(&self.votes.folder, &rules, votes));
-        results.filter_map(|result| result.map_err(|error| self.votes.report_trouble(error)).ok()).count()
+        let results = images.map(|votes| import_replica_votes(&self.votes.folder, &rules, votes));
+        results
+            .filter_map(|result| result.map_err(|error| self.votes.report_storage_error(error)).ok())
+            .count()
     }
 
     /// Why votes could not be kept since the last call.
-    pub fn trouble(&self) -> Option<Error> {
-        self.votes.trouble()
+    pub fn take_storage_error(&self) -> Option<Error> {
+        self.votes.take_storage_error()
     }
 
     /// Replaces the rules from the next request on. All votes are verified again.
-    pub fn replace(&self, rules: Rules) {
-        *self.generation.write().unwrap_or_else(PoisonError::into_inner) = Generation::new(rules);
+    pub fn replace_rules(&self, rules: AdmissionRules) {
+        *self.generation.write().unwrap_or_else(PoisonError::into_inner) = RulesGeneration::new(rules);
     }
 
     /// Reloads logins, and forgets the detected features of registries.
-    pub fn renew(&self) {
-        self.votes.renew();
+    pub fn reset_registry_state(&self) {
+        self.votes.reset_registry_state();
     }
 
-    /// The answer for each image of an object, within `time`.
-    pub async fn answers<'a>(
+    /// The answer for each image of an object, within `time_limit`.
+    pub async fn decide_workload<'a>(
         self: &Arc<Self>,
         workload: &'a Workload,
         namespace: &str,
-        time: Duration,
-    ) -> (Arc<Rules>, Vec<Answered<'a>>) {
+        time_limit: Duration,
+    ) -> (Arc<AdmissionRules>, Vec<DecidedImage<'a>>) {
         let generation = self.generation();
-        let until = tokio::time::Instant::now() + time;
-        let one = async |one: &'a Use| match &one.image {
+        let deadline = tokio::time::Instant::now() + time_limit;
+        let one = async |one: &'a ImageUse| match &one.image {
             Ok(image) => {
-                let request = ImageRequest { image, name: image, namespace, until };
-                let ImageAnswer { answer, why, is_late } = self.answer(&generation, request).await;
-                Answered { one, answer, why, late: is_late }
+                let request = ImageAdmissionRequest { image, requested_name: image, namespace, deadline };
+                let ImageDecision { decision, reason, uses_kept_votes } =
+                    self.decide_image(&generation, request).await;
+                DecidedImage { one, answer: decision, why: reason, late: uses_kept_votes }
             }
-            Err(error) => Answered {
+            Err(error) => DecidedImage {
                 one,
-                answer: Answer::Undecided(Kind::Request),
+                answer: AdmissionDecision::Undecided(Kind::Request),
                 why: error.to_string(),
                 late: false,
             },
         };
-        let answers = join_all(workload.uses.iter().map(one)).await;
-        (generation.rules.clone(), answers)
+        let decisions = join_all(workload.uses.iter().map(one)).await;
+        (generation.rules.clone(), decisions)
     }
 
-    /// The answer for an image that a node is about to pull, within `time`.
-    pub(crate) async fn answer_pull(&self, pulled: &Pulled, time: Duration) -> ImageAnswer {
-        let until = tokio::time::Instant::now() + time;
-        let Pulled { image, tag } = pulled;
+    /// The answer for an image that a node is about to pull, within `time_limit`.
+    pub(crate) async fn decide_pull(&self, pull: &ImagePull, time_limit: Duration) -> ImageDecision {
+        let deadline = tokio::time::Instant::now() + time_limit;
+        let ImagePull { image, tag } = pull;
         let by_tag = tag.as_ref().map(|tag| image.repository.at_tag(tag.clone()));
-        let request = ImageRequest { image, name: by_tag.as_ref().unwrap_or(image), namespace: "", until };
-        self.answer(&self.generation(), request).await
+        let request = ImageAdmissionRequest {
+            image,
+            requested_name: by_tag.as_ref().unwrap_or(image),
+            namespace: "",
+            deadline,
+        };
+        self.decide_image(&self.generation(), request).await
     }
 
-    async fn answer(&self, generation: &Arc<Generation>, request: ImageRequest<'_>) -> ImageAnswer {
-        let ImageRequest { image, namespace, until, .. } = request;
-        let standing = |digest| {
-            let Rules { policy, cluster, .. } = &*generation.rules;
-            standing(policy, cluster.as_ref(), &image.repository, digest, clock::now())
+    async fn decide_image(
+        &self,
+        generation: &Arc<RulesGeneration>,
+        request: ImageAdmissionRequest<'_>,
+    ) -> ImageDecision {
+        let ImageAdmissionRequest { image, namespace, deadline, .. } = request;
+        let find_coverage = |digest| {
+            let AdmissionRules { policy, cluster, .. } = &*generation.rules;
+            find_image_coverage(policy, cluster.as_ref(), &image.repository, digest, clock::now())
         };
         let digest = match image.target {
             TagOrDigest::Digest(digest) => Some(digest),
             TagOrDigest::Tag(_) => None,
         };
-        if let Some((answer, why)) = unjudged(standing(digest)) {
-            return ImageAnswer { answer, why, is_late: false };
+        if let Some((decision, reason)) = unjudged(find_coverage(digest)) {
+            return ImageDecision { decision, reason, uses_kept_votes: false };
         }
-        let found = match self.votes.find(generation, image, namespace, until).await {
+        let votes = match self.votes.get_or_fetch_votes(generation, image, namespace, deadline).await {
             Ok(found) => found,
-            Err(error) => return ImageAnswer::from_error(&error),
+            Err(error) => return ImageDecision::from_error(&error),
         };
-        let (answer, why) = match self.verdict(generation, request, &found).await {
+        let (decision, reason) = match self.judge_with_logs(generation, request, &votes).await {
             Err(error) => failed(&error),
             Ok(verdict) => {
                 let mut judged = judged(&verdict);
-                if judged.0.is_yes() && found.image.completeness == Completeness::WithoutOrigin {
+                if judged.0.is_allowed() && votes.image.completeness == ReadCompleteness::WithoutOrigin {
                     Note::OriginUnread.text().clone_into(&mut judged.1);
                 }
                 // An exemption may be for the digest that the tag names.
-                let exempt = || unjudged(standing(Some(verdict.digest)));
-                if judged.0.is_yes() { judged } else { exempt().unwrap_or(judged) }
+                let exempt = || unjudged(find_coverage(Some(verdict.digest)));
+                if judged.0.is_allowed() { judged } else { exempt().unwrap_or(judged) }
             }
         };
-        ImageAnswer { answer, why, is_late: found.is_late }
+        ImageDecision { decision, reason, uses_kept_votes: votes.uses_kept_votes }
     }
 
     /// The verdict on an image, with the checks of the release logs.
-    async fn verdict(
+    async fn judge_with_logs(
         &self,
-        generation: &Arc<Generation>,
-        request: ImageRequest<'_>,
-        found: &ImageVotes,
+        generation: &Arc<RulesGeneration>,
+        request: ImageAdmissionRequest<'_>,
+        votes: &ImageVotes,
     ) -> Result<Verdict, Error> {
-        let ImageRequest { name, namespace, until, .. } = request;
-        let ImageVotes { image, is_late } = found;
+        let ImageAdmissionRequest { requested_name, namespace, deadline, .. } = request;
+        let ImageVotes { image, uses_kept_votes } = votes;
         let policy = &generation.rules.policy;
-        let verdict = image.verdict(&generation.rules, name)?;
-        if !policy.requires_log_or_contract(&name.repository) {
+        let verdict = image.judge_as(&generation.rules, requested_name)?;
+        if !policy.requires_log_or_contract(&requested_name.repository) {
             return Ok(verdict);
         }
-        let tag = match &name.target {
+        let tag = match &requested_name.target {
             TagOrDigest::Tag(tag) => Some(tag),
             TagOrDigest::Digest(_) => None,
         };
         // While the registry is down, a tag keeps the digest that the logs allowed before.
-        let is_known = *is_late && self.votes.named(generation, name) == Some(verdict.digest);
-        let kept = is_late.then_some(&image.proofs);
-        let logs = InCluster {
+        let was_tag_allowed = *uses_kept_votes
+            && self.votes.find_kept_tag_digest(generation, requested_name) == Some(verdict.digest);
+        let kept_proofs = uses_kept_votes.then_some(&image.proofs);
+        let logs = ClusterLogSource {
             votes: &self.votes,
             logs: &self.logs,
             #[cfg(feature = "anchor-evm")]
-            counted: &self.counted,
+            counted_by_contract: &self.counted_by_contract,
             generation,
             namespace,
-            until,
-            kept,
+            deadline,
+            kept_proofs,
         };
-        let check = check_logs(&logs, policy, tag.filter(|_| !is_known), verdict);
+        let check = check_logs(&logs, policy, tag.filter(|_| !was_tag_allowed), verdict);
         let too_late = "the checks of `[[anchor]]` in the policy took too long; the next request may succeed";
-        let Ok(checked) = tokio::time::timeout_at(until, check).await else {
+        let Ok(checked) = tokio::time::timeout_at(deadline, check).await else {
             return Err(Error::undecided(too_late));
         };
         let verdict = checked?.verdict;
-        if let Some(tag) = tag.filter(|_| !is_late && verdict.approval().is_some()) {
-            self.votes.remember_tag(name, tag, image).await;
+        if let Some(tag) = tag.filter(|_| !uses_kept_votes && verdict.approval().is_some()) {
+            self.votes.keep_tag_digest(requested_name, tag, image).await;
         }
         Ok(verdict)
     }
@@ -220,11 +233,11 @@ impl Guard {
 
 /// A request to check one image.
 #[derive(Clone, Copy)]
-struct ImageRequest<'a> {
+struct ImageAdmissionRequest<'a> {
     image: &'a Reference,
     /// The name in the request, which can have a tag where `image` has a digest.
-    name: &'a Reference,
+    requested_name: &'a Reference,
     /// Empty if it is not known.
     namespace: &'a str,
-    until: tokio::time::Instant,
+    deadline: tokio::time::Instant,
 }

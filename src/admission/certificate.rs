@@ -27,86 +27,90 @@ const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_hours(1);
 
 /// The certificate that was written.
 #[derive(Debug)]
-pub struct Written {
+pub struct IssuedCertificate {
     /// Whether `ca.crt` is new. Then it must be installed in the cluster.
     pub new_authority: bool,
     /// When the certificate expires.
     pub until: Timestamp,
     /// When the previous authority expires, if it was renewed for that reason.
-    pub(crate) authority_ended: Option<Timestamp>,
+    pub(crate) previous_authority_expiry: Option<Timestamp>,
 }
 
 /// A folder with an authority, and a certificate that it signed.
-pub struct Folder(PathBuf);
+pub struct CertificateFolder(PathBuf);
 
-impl Folder {
+impl CertificateFolder {
     /// The files in `folder`.
     pub fn new(folder: &Path) -> Self {
         Self(folder.to_owned())
     }
 
     /// The path of a file in the folder: `ca.crt`, `ca.key`, `tls.crt` or `tls.key`.
-    pub fn file(&self, name: &str) -> PathBuf {
+    pub fn file_path(&self, name: &str) -> PathBuf {
         self.0.join(name)
     }
 
-    /// Creates a certificate for the server `name`, signed by the authority in the folder.
+    /// Creates a certificate for the server `server_name`, signed by the authority in the folder.
     ///
     /// The authority is created if it is missing. If it expires before the new certificate, it is renewed
     /// with the same key.
     ///
     /// # Errors
     /// If a file cannot be read or written, or is malformed.
-    pub fn issue(&self, name: &str) -> Result<Written, Error> {
-        std::fs::create_dir_all(&self.0).map_err(|error| cannot("make", &self.0, error))?;
+    pub fn issue_certificate(&self, server_name: &str) -> Result<IssuedCertificate, Error> {
+        std::fs::create_dir_all(&self.0).map_err(|error| file_error("make", &self.0, error))?;
         let now = clock::now();
-        let until = now + CERTIFICATE_VALIDITY;
-        let (key, known) = self.authority()?;
-        let ends = known.as_deref().and_then(end_of);
-        let authority_ended = ends.filter(|end| *end < until);
-        let new_authority = ends.is_none() || authority_ended.is_some();
-        let params = authority(now)?;
-        let authority = match known.filter(|_| !new_authority) {
+        let expiry = now + CERTIFICATE_VALIDITY;
+        let (authority_key, existing_authority) = self.load_or_create_authority()?;
+        let authority_expiry = existing_authority.as_deref().and_then(certificate_expiry);
+        let previous_authority_expiry = authority_expiry.filter(|end| *end < expiry);
+        let new_authority = authority_expiry.is_none() || previous_authority_expiry.is_some();
+        let params = authority_params(now)?;
+        let authority = match existing_authority.filter(|_| !new_authority) {
             Some(known) => known,
-            None => params.self_signed(&key).map_err(failed)?.pem().into_bytes(),
+            None => params.self_signed(&authority_key).map_err(generation_error)?.pem().into_bytes(),
         };
 
-        let own = KeyPair::generate().map_err(failed)?;
-        let mut wanted = self::params("quorate webhook", now, until)?;
-        let dns = Ia5String::try_from(name)
-            .map_err(|error| Error::request(format!("`{name}` is not a valid server name")).because(error))?;
-        wanted.subject_alt_names = vec![SanType::DnsName(dns)];
-        wanted.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        wanted.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-        wanted.use_authority_key_identifier_extension = true;
-        let certificate = wanted.signed_by(&own, &Issuer::new(params, &key)).map_err(failed)?.pem();
-        if !is_by(certificate.as_bytes(), &authority) {
+        let server_key = KeyPair::generate().map_err(generation_error)?;
+        let mut server_params = self::certificate_params("quorate webhook", now, expiry)?;
+        let dns = Ia5String::try_from(server_name).map_err(|error| {
+            Error::request(format!("`{server_name}` is not a valid server name")).because(error)
+        })?;
+        server_params.subject_alt_names = vec![SanType::DnsName(dns)];
+        server_params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        server_params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+        server_params.use_authority_key_identifier_extension = true;
+        let certificate = server_params
+            .signed_by(&server_key, &Issuer::new(params, &authority_key))
+            .map_err(generation_error)?
+            .pem();
+        if !is_issued_by(certificate.as_bytes(), &authority) {
             let why = format!("`ca.crt` in `{}` is not the authority of `ca.key`", self.0.display());
             return Err(
                 Error::request(why).hint("use another folder: `quorate` creates a new authority there")
             );
         }
         if new_authority {
-            self.write("ca.crt", &authority, false)?;
+            self.write_file("ca.crt", &authority, false)?;
         }
-        self.write("tls.key", own.serialize_pem().as_bytes(), true)?;
+        self.write_file("tls.key", server_key.serialize_pem().as_bytes(), true)?;
         // Replicas need the authority to recognise each other.
-        self.write("tls.crt", &[certificate.as_bytes(), &authority].concat(), false)?;
-        Ok(Written { new_authority, until, authority_ended })
+        self.write_file("tls.crt", &[certificate.as_bytes(), &authority].concat(), false)?;
+        Ok(IssuedCertificate { new_authority, until: expiry, previous_authority_expiry })
     }
 
     /// The key of the authority and its certificate. A missing key is created if there is no certificate
     /// either.
-    fn authority(&self) -> Result<(KeyPair, Option<Vec<u8>>), Error> {
+    fn load_or_create_authority(&self) -> Result<(KeyPair, Option<Vec<u8>>), Error> {
         let read = |name: &str| {
-            let path = self.file(name);
+            let path = self.file_path(name);
             let bytes = path.exists().then(|| files::read(&path)).transpose();
-            bytes.map_err(|error| cannot("read", &path, error))
+            bytes.map_err(|error| file_error("read", &path, error))
         };
         let invalid =
-            |name: &str, what| Error::request(format!("`{}` is not {what}", self.file(name).display()));
+            |name: &str, what| Error::request(format!("`{}` is not {what}", self.file_path(name).display()));
         let certificate = read("ca.crt")?;
-        if certificate.as_deref().is_some_and(|certificate| end_of(certificate).is_none()) {
+        if certificate.as_deref().is_some_and(|certificate| certificate_expiry(certificate).is_none()) {
             return Err(invalid("ca.crt", "a certificate"));
         }
         let key = match read("ca.key")? {
@@ -119,8 +123,8 @@ impl Folder {
                 ));
             }
             None => {
-                let key = KeyPair::generate().map_err(failed)?;
-                self.write("ca.key", key.serialize_pem().as_bytes(), true)?;
+                let key = KeyPair::generate().map_err(generation_error)?;
+                self.write_file("ca.key", key.serialize_pem().as_bytes(), true)?;
                 key
             }
         };
@@ -128,24 +132,27 @@ impl Folder {
     }
 
     /// Writes a file, or replaces it.
-    fn write(&self, name: &str, bytes: &[u8], secret: bool) -> Result<(), Error> {
-        let path = self.file(name);
-        let done =
-            if path.exists() { files::write(&path, bytes) } else { files::write_new(&path, bytes, secret) };
-        done.map_err(|error| cannot("write", &path, error))
+    fn write_file(&self, name: &str, bytes: &[u8], is_secret: bool) -> Result<(), Error> {
+        let path = self.file_path(name);
+        let done = if path.exists() {
+            files::write(&path, bytes)
+        } else {
+            files::write_new(&path, bytes, is_secret)
+        };
+        done.map_err(|error| file_error("write", &path, error))
     }
 }
 
 /// When the first certificate of a PEM file expires.
-pub fn end_of(certificate: &[u8]) -> Option<Timestamp> {
+pub fn certificate_expiry(certificate: &[u8]) -> Option<Timestamp> {
     let first = CertificateDer::from_pem_slice(certificate).ok()?;
-    let ends = Certificate::from_der(&first).ok()?.tbs_certificate.validity.not_after;
-    Timestamp::from_second(i64::try_from(ends.to_unix_duration().as_secs()).ok()?).ok()
+    let not_after = Certificate::from_der(&first).ok()?.tbs_certificate.validity.not_after;
+    Timestamp::from_second(i64::try_from(not_after.to_unix_duration().as_secs()).ok()?).ok()
 }
 
 /// Whether `authority` signed a server certificate that is valid now. Both are PEM files; the first
 /// certificate counts.
-pub(crate) fn is_by(certificate: &[u8], authority: &[u8]) -> bool {
+pub(crate) fn is_issued_by(certificate: &[u8], authority: &[u8]) -> bool {
     let verified = || {
         let authority = CertificateDer::from_pem_slice(authority).ok()?;
         let anchors = [anchor_from_trusted_cert(&authority).ok()?];
@@ -161,31 +168,35 @@ pub(crate) fn is_by(certificate: &[u8], authority: &[u8]) -> bool {
 }
 
 /// All authorities have the same name, so that a renewed authority verifies older certificates.
-fn authority(now: Timestamp) -> Result<CertificateParams, Error> {
-    let mut params = params("quorate webhook authority", now, now + AUTHORITY_VALIDITY)?;
+fn authority_params(now: Timestamp) -> Result<CertificateParams, Error> {
+    let mut params = certificate_params("quorate webhook authority", now, now + AUTHORITY_VALIDITY)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params)
 }
 
-fn params(name: &str, now: Timestamp, until: Timestamp) -> Result<CertificateParams, Error> {
+fn certificate_params(
+    common_name: &str,
+    now: Timestamp,
+    expiry: Timestamp,
+) -> Result<CertificateParams, Error> {
     let date = |at: Timestamp| {
         (std::time::UNIX_EPOCH + std::time::Duration::from_secs(at.as_second().unsigned_abs())).into()
     };
-    let mut params = CertificateParams::new(Vec::new()).map_err(failed)?;
+    let mut params = CertificateParams::new(Vec::new()).map_err(generation_error)?;
     params.distinguished_name = DistinguishedName::new();
-    params.distinguished_name.push(DnType::CommonName, name);
+    params.distinguished_name.push(DnType::CommonName, common_name);
     params.not_before = date(now - CLOCK_TOLERANCE);
-    params.not_after = date(until);
+    params.not_after = date(expiry);
     Ok(params)
 }
 
-fn failed(error: rcgen::Error) -> Error {
+fn generation_error(error: rcgen::Error) -> Error {
     Error::undecided("cannot make the certificate").because(error)
 }
 
-fn cannot(what: &str, path: &Path, error: std::io::Error) -> Error {
-    Error::request(format!("cannot {what} `{}`", path.display())).because(error)
+fn file_error(action: &str, path: &Path, error: std::io::Error) -> Error {
+    Error::request(format!("cannot {action} `{}`", path.display())).because(error)
 }
 
 #[cfg(test)]
@@ -194,43 +205,49 @@ mod tests {
 
     #[test]
     fn an_authority_is_kept_and_certificates_are_renewed() {
-        let at = tempfile::tempdir().unwrap();
-        let folder = Folder::new(&at.path().join("webhook"));
-        let read = |name: &str| std::fs::read(folder.file(name)).unwrap();
-        let first = folder.issue("quorate.quorate.svc").unwrap();
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = CertificateFolder::new(&temporary.path().join("webhook"));
+        let read = |name: &str| std::fs::read(folder.file_path(name)).unwrap();
+        let first = folder.issue_certificate("quorate.quorate.svc").unwrap();
         let (authority, certificate) = (read("ca.crt"), read("tls.crt"));
-        assert_eq!(end_of(&certificate).map(Timestamp::as_second), Some(first.until.as_second()));
-        assert!(first.new_authority && !folder.issue("quorate.quorate.svc").unwrap().new_authority);
+        assert_eq!(certificate_expiry(&certificate).map(Timestamp::as_second), Some(first.until.as_second()));
+        assert!(
+            first.new_authority && !folder.issue_certificate("quorate.quorate.svc").unwrap().new_authority
+        );
         assert_eq!(read("ca.crt"), authority);
         assert_ne!(read("tls.crt"), certificate);
-        std::fs::write(folder.file("ca.key"), KeyPair::generate().unwrap().serialize_pem()).unwrap();
-        let why = folder.issue("quorate.quorate.svc").unwrap_err().to_string();
+        std::fs::write(folder.file_path("ca.key"), KeyPair::generate().unwrap().serialize_pem()).unwrap();
+        let why = folder.issue_certificate("quorate.quorate.svc").unwrap_err().to_string();
         assert!(why.contains("not the authority of `ca.key`"), "{why}");
-        std::fs::remove_file(folder.file("ca.key")).unwrap();
+        std::fs::remove_file(folder.file_path("ca.key")).unwrap();
         assert!(
-            folder.issue("quorate.quorate.svc").unwrap_err().to_string().contains("without its `ca.key`")
+            folder
+                .issue_certificate("quorate.quorate.svc")
+                .unwrap_err()
+                .to_string()
+                .contains("without its `ca.key`")
         );
-        assert!(end_of(b"nothing").is_none());
+        assert!(certificate_expiry(b"nothing").is_none());
     }
 
     #[test]
     fn an_authority_that_expires_too_early_is_renewed() {
-        let at = tempfile::tempdir().unwrap();
-        let folder = Folder::new(at.path());
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = CertificateFolder::new(temporary.path());
         let key = KeyPair::generate().unwrap();
-        std::fs::write(folder.file("ca.key"), key.serialize_pem()).unwrap();
+        std::fs::write(folder.file_path("ca.key"), key.serialize_pem()).unwrap();
         for days in [-1, 30] {
             let end = clock::now() + SignedDuration::from_hours(24 * days);
-            let old = authority(end - AUTHORITY_VALIDITY).unwrap().self_signed(&key).unwrap().pem();
-            std::fs::write(folder.file("ca.crt"), &old).unwrap();
-            let written = folder.issue("quorate.quorate.svc").unwrap();
-            assert_eq!(written.authority_ended.map(Timestamp::as_second), Some(end.as_second()));
+            let old = authority_params(end - AUTHORITY_VALIDITY).unwrap().self_signed(&key).unwrap().pem();
+            std::fs::write(folder.file_path("ca.crt"), &old).unwrap();
+            let written = folder.issue_certificate("quorate.quorate.svc").unwrap();
+            assert_eq!(written.previous_authority_expiry.map(Timestamp::as_second), Some(end.as_second()));
             let [authority, certificate] =
-                ["ca.crt", "tls.crt"].map(|name| std::fs::read(folder.file(name)).unwrap());
-            assert!(written.new_authority && end_of(&authority).unwrap() > written.until);
+                ["ca.crt", "tls.crt"].map(|name| std::fs::read(folder.file_path(name)).unwrap());
+            assert!(written.new_authority && certificate_expiry(&authority).unwrap() > written.until);
             // The cluster may still use the old authority.
-            assert!(is_by(&certificate, &authority) && is_by(&certificate, old.as_bytes()));
-            assert!(!folder.issue("quorate.quorate.svc").unwrap().new_authority);
+            assert!(is_issued_by(&certificate, &authority) && is_issued_by(&certificate, old.as_bytes()));
+            assert!(!folder.issue_certificate("quorate.quorate.svc").unwrap().new_authority);
         }
     }
 }

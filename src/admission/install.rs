@@ -5,25 +5,25 @@ use std::path::Path;
 
 use url::Url;
 
-use super::certificate::end_of;
-use super::read_file;
+use super::certificate::certificate_expiry;
+use super::read_option_file;
 use crate::clock;
-use crate::cluster::install::{Installation, list_unchecked_namespaces};
-use crate::cluster::{Cluster, Mode, Standing, standing};
+use crate::cluster::install::{WebhookInstallation, list_unchecked_namespaces};
+use crate::cluster::{ClusterSettings, EnforcementMode, ImageCoverage, find_image_coverage};
 use crate::error::Error;
 use crate::files;
-use crate::kubernetes::check_namespace;
+use crate::kubernetes::check_namespace_name;
 use crate::oci::{Reference, Repository, TagOrDigest};
 use crate::policy::Policy;
 use crate::registry::{Options, Registry};
 
 /// The default port of the webhook's Pods.
-pub(crate) const DEFAULT_PORT: u16 = 8443;
+pub(crate) const DEFAULT_WEBHOOK_PORT: u16 = 8443;
 /// The size limit of a `ConfigMap`, in bytes.
 const MAX_CONFIG_MAP_BYTES: usize = 1 << 20;
 
 /// The options of `webhook manifests`.
-pub(crate) struct InstallRequest<'a> {
+pub(crate) struct WebhookInstallRequest<'a> {
     pub(crate) image: &'a Reference,
     pub(crate) policy: &'a Path,
     pub(crate) cluster: Option<&'a Path>,
@@ -33,68 +33,80 @@ pub(crate) struct InstallRequest<'a> {
     /// Further repositories with votes.
     pub(crate) evidence_from: &'a [Repository],
     /// The certificate of the webhook's own authority.
-    pub(crate) authority: Option<&'a Path>,
+    pub(crate) authority_file: Option<&'a Path>,
     pub(crate) namespace: &'a str,
     /// The namespaces without checks.
-    pub(crate) left_out: Vec<String>,
+    pub(crate) excluded_namespaces: Vec<String>,
     pub(crate) port: u16,
     pub(crate) has_monitor: bool,
     pub(crate) has_audit: bool,
     pub(crate) refuses_only_pods: bool,
     /// Further certificate authorities of registries.
     pub(crate) ca_file: Option<&'a Path>,
-    pub(crate) plain_http: &'a [String],
-    pub(crate) tls: &'a [String],
-    pub(crate) token_realm: &'a [String],
+    pub(crate) plain_http_hosts: &'a [String],
+    pub(crate) tls_hosts: &'a [String],
+    pub(crate) token_realms: &'a [String],
 }
 
 /// An installation, and a reason why it may fail later.
-pub(crate) struct InstallPlan {
-    pub(crate) installation: Installation,
+pub(crate) struct WebhookInstallPlan {
+    pub(crate) installation: WebhookInstallation,
     pub(crate) warning: Option<String>,
 }
 
 /// Reads the files of a request, and returns the settings of the installation.
-pub(crate) fn plan_install(request: InstallRequest<'_>) -> Result<InstallPlan, Error> {
+pub(crate) fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result<WebhookInstallPlan, Error> {
     request.check_names()?;
     let mut config_map = ConfigMapFiles::default();
     let policy = files::policy_and(request.policy, |path, bytes| {
         config_map.0.insert(path.to_owned(), bytes.to_vec());
     })?;
     let cluster = request.cluster.map(|path| files::cluster(path, &policy)).transpose()?;
-    let common =
+    let common_options =
         [request.vote_options(&mut config_map)?, request.registry_options(&mut config_map)?].concat();
-    let cluster_option = config_map.add_option("--cluster", "cluster.toml", request.cluster)?;
+    let cluster_option = config_map.add_file_option("--cluster", "cluster.toml", request.cluster)?;
     config_map.check_size()?;
 
-    let webhook =
-        [to_strings(["webhook", "serve"]), common.clone(), cluster_option.clone(), request.server_options()?];
-    let state = format!("{}/state.json", Installation::MONITOR_FOLDER);
-    let monitor = [to_strings(["monitor"]), common.clone(), to_strings(["--state", &state])];
-    let unchecked = list_unchecked_namespaces(request.namespace, &request.left_out).join(",");
-    let audit =
-        [to_strings(["audit"]), common, cluster_option, to_strings(["--events", "--leave-out", &unchecked])];
-    let installation = Installation {
+    let webhook = [
+        to_strings(["webhook", "serve"]),
+        common_options.clone(),
+        cluster_option.clone(),
+        request.server_options()?,
+    ];
+    let state = format!("{}/state.json", WebhookInstallation::MONITOR_FOLDER);
+    let monitor = [to_strings(["monitor"]), common_options.clone(), to_strings(["--state", &state])];
+    let unchecked = list_unchecked_namespaces(request.namespace, &request.excluded_namespaces).join(",");
+    let audit = [
+        to_strings(["audit"]),
+        common_options,
+        cluster_option,
+        to_strings(["--events", "--leave-out", &unchecked]),
+    ];
+    let installation = WebhookInstallation {
         image: request.image.clone(),
         namespace: request.namespace.to_owned(),
         files: config_map.0,
-        authority: request.authority.map(read_authority).transpose()?,
-        left_out: request.left_out,
-        fails_closed: cluster.as_ref().is_some_and(Cluster::refuses),
+        ca_bundle: request.authority_file.map(read_authority_certificate).transpose()?,
+        excluded_namespaces: request.excluded_namespaces,
+        fails_closed: cluster.as_ref().is_some_and(ClusterSettings::enforces_any_namespace),
         port: request.port,
         webhook_arguments: webhook.concat(),
         monitor_arguments: request.has_monitor.then(|| monitor.concat()),
         audit_arguments: request.has_audit.then(|| audit.concat()),
     };
-    let warning = cluster.and_then(|cluster| warn_if_nodes_refuse(request.image, &policy, &cluster));
-    Ok(InstallPlan { installation, warning })
+    let warning = cluster.and_then(|cluster| describe_refusal_by_nodes(request.image, &policy, &cluster));
+    Ok(WebhookInstallPlan { installation, warning })
 }
 
 /// The warning that new nodes would not pull the image of the webhook.
-fn warn_if_nodes_refuse(image: &Reference, policy: &Policy, cluster: &Cluster) -> Option<String> {
+fn describe_refusal_by_nodes(
+    image: &Reference,
+    policy: &Policy,
+    cluster: &ClusterSettings,
+) -> Option<String> {
     let Reference { repository, target: TagOrDigest::Digest(digest) } = image else { return None };
-    let standing = standing(policy, Some(cluster), repository, Some(*digest), clock::now());
-    (cluster.on_nodes() == Mode::Enforce && matches!(standing, Standing::Uncovered)).then(|| {
+    let standing = find_image_coverage(policy, Some(cluster), repository, Some(*digest), clock::now());
+    (cluster.mode_on_nodes() == EnforcementMode::Enforce && matches!(standing, ImageCoverage::Uncovered)).then(|| {
         format!(
             "nodes refuse the image of the webhook, because it has no rule and no exemption. A new node cannot run the \
              webhook. Add `[[exempt]]` with `repository = \"{repository}\"` to the cluster file"
@@ -106,12 +118,12 @@ fn to_strings<const N: usize>(words: [&str; N]) -> Vec<String> {
     words.map(str::to_owned).into()
 }
 
-impl InstallRequest<'_> {
+impl WebhookInstallRequest<'_> {
     /// Checks the names of the namespaces and of the image.
     fn check_names(&self) -> Result<(), Error> {
         // An empty name comes from a variable that was not set.
-        let left_out = self.left_out.iter().map(String::as_str).filter(|name| !name.is_empty());
-        left_out.chain([self.namespace]).try_for_each(check_namespace)?;
+        let excluded = self.excluded_namespaces.iter().map(String::as_str).filter(|name| !name.is_empty());
+        excluded.chain([self.namespace]).try_for_each(check_namespace_name)?;
         if !matches!(self.image.target, TagOrDigest::Digest(_)) {
             return Err(Error::request(format!(
                 "`--image` needs a digest, because tags can move: `{}`",
@@ -124,11 +136,15 @@ impl InstallRequest<'_> {
 
     /// The options for finding and judging votes.
     fn vote_options(&self, config_map: &mut ConfigMapFiles) -> Result<Vec<String>, Error> {
-        let mut options = config_map.add_option("--policy", "quorate.toml", Some(self.policy))?;
-        options.extend(config_map.add_option("--trusted-root", "trusted_root.json", self.trusted_root)?);
+        let mut options = config_map.add_file_option("--policy", "quorate.toml", Some(self.policy))?;
+        options.extend(config_map.add_file_option(
+            "--trusted-root",
+            "trusted_root.json",
+            self.trusted_root,
+        )?);
         if let Some((url, root)) = self.tuf {
             options.extend(to_strings(["--tuf-url", url.as_str()]));
-            options.extend(config_map.add_option("--tuf-root", "tuf_root.json", Some(root))?);
+            options.extend(config_map.add_file_option("--tuf-root", "tuf_root.json", Some(root))?);
         }
         for repository in self.evidence_from {
             options.extend(to_strings(["--evidence-from", &repository.to_string()]));
@@ -147,10 +163,13 @@ impl InstallRequest<'_> {
                     .because(error)
             })?;
         }
-        let mut options = config_map.add_option("--ca-file", Installation::CA_FILE, self.ca_file)?;
-        for (option, hosts) in
-            [("--plain-http", self.plain_http), ("--tls", self.tls), ("--token-realm", self.token_realm)]
-        {
+        let mut options =
+            config_map.add_file_option("--ca-file", WebhookInstallation::CA_FILE, self.ca_file)?;
+        for (option, hosts) in [
+            ("--plain-http", self.plain_http_hosts),
+            ("--tls", self.tls_hosts),
+            ("--token-realm", self.token_realms),
+        ] {
             options.extend(hosts.iter().flat_map(|host| [option.to_owned(), host.clone()]));
         }
         Ok(options)
@@ -158,18 +177,21 @@ impl InstallRequest<'_> {
 
     /// The options that only `webhook serve` has.
     fn server_options(&self) -> Result<Vec<String>, Error> {
-        if self.port == Installation::STATUS_PORT {
+        if self.port == WebhookInstallation::STATUS_PORT {
             return Err(Error::request(format!("the webhook needs the port {} for its status", self.port))
                 .hint("give `--port` another one, such as 10250"));
         }
         let mut options = vec![
-            ("--certificate", format!("{}/tls.crt", Installation::CERTIFICATE_FOLDER)),
-            ("--certificate-key", format!("{}/tls.key", Installation::CERTIFICATE_FOLDER)),
-            ("--keep", Installation::VOTES_FOLDER.to_owned()),
+            ("--certificate", format!("{}/tls.crt", WebhookInstallation::CERTIFICATE_FOLDER)),
+            ("--certificate-key", format!("{}/tls.key", WebhookInstallation::CERTIFICATE_FOLDER)),
+            ("--keep", WebhookInstallation::VOTES_FOLDER.to_owned()),
             ("--vote-store", self.namespace.to_owned()),
-            ("--twins", format!("{}.{}.svc:{}", Installation::REPLICAS_SERVICE, self.namespace, self.port)),
+            (
+                "--twins",
+                format!("{}.{}.svc:{}", WebhookInstallation::REPLICAS_SERVICE, self.namespace, self.port),
+            ),
         ];
-        if self.port != DEFAULT_PORT {
+        if self.port != DEFAULT_WEBHOOK_PORT {
             options.push(("--listen", format!("[::]:{}", self.port)));
         }
         let options = options.into_iter().flat_map(|(option, value)| [option.to_owned(), value]);
@@ -183,16 +205,21 @@ struct ConfigMapFiles(BTreeMap<String, Vec<u8>>);
 
 impl ConfigMapFiles {
     /// Adds the file at `path` as `name`, and returns `option` with the path of the file in a Pod.
-    fn add_option(&mut self, option: &str, name: &str, path: Option<&Path>) -> Result<Vec<String>, Error> {
+    fn add_file_option(
+        &mut self,
+        option: &str,
+        name: &str,
+        path: Option<&Path>,
+    ) -> Result<Vec<String>, Error> {
         let Some(path) = path else { return Ok(Vec::new()) };
-        let bytes = read_file(path)?;
+        let bytes = read_option_file(path)?;
         if self.0.get(name).is_some_and(|other| *other != bytes) {
             let message =
                 format!("the policy names a file `{name}`, which differs from `{}`", path.display());
             return Err(Error::request(message).hint("rename the file that the policy names"));
         }
         self.0.insert(name.to_owned(), bytes);
-        Ok(vec![option.to_owned(), format!("{}/{name}", Installation::SETTINGS_FOLDER)])
+        Ok(vec![option.to_owned(), format!("{}/{name}", WebhookInstallation::SETTINGS_FOLDER)])
     }
 
     fn check_size(&self) -> Result<(), Error> {
@@ -205,10 +232,10 @@ impl ConfigMapFiles {
 }
 
 /// Reads the certificate of the webhook's own authority.
-fn read_authority(path: &Path) -> Result<String, Error> {
+fn read_authority_certificate(path: &Path) -> Result<String, Error> {
     refuse_private_key(path)?;
-    let text = String::from_utf8(read_file(path)?).unwrap_or_default();
-    if end_of(text.as_bytes()).is_none() {
+    let text = String::from_utf8(read_option_file(path)?).unwrap_or_default();
+    if certificate_expiry(text.as_bytes()).is_none() {
         return Err(Error::request(format!("`{}` is not a certificate", path.display()))
             .hint("use the `ca.crt` of `quorate webhook certificate`"));
     }
@@ -217,7 +244,7 @@ fn read_authority(path: &Path) -> Result<String, Error> {
 
 /// Refuses a file with a private key: everyone who can read the objects could read it.
 fn refuse_private_key(path: &Path) -> Result<(), Error> {
-    if String::from_utf8_lossy(&read_file(path)?).contains("PRIVATE KEY") {
+    if String::from_utf8_lossy(&read_option_file(path)?).contains("PRIVATE KEY") {
         return Err(Error::request(format!("`{}` is not a certificate, but a private key", path.display()))
             .hint("give a file that only has certificates, such as `ca.crt`"));
     }

@@ -9,7 +9,7 @@ use crate::registry::Registry;
 use crate::tlog::InclusionProof;
 
 /// The log proofs among the parts of an image.
-pub(super) fn proofs(parts: &ImageParts) -> impl Iterator<Item = &ImagePart> {
+pub(super) fn log_proof_parts(parts: &ImageParts) -> impl Iterator<Item = &ImagePart> {
     parts.children.values().filter(|part| part.media_type == LOG_PROOF)
 }
 
@@ -18,19 +18,19 @@ pub(super) fn proofs(parts: &ImageParts) -> impl Iterator<Item = &ImagePart> {
 ///
 /// Nothing is read if the parts already prove the image for each log of the policy. Only valid proofs
 /// are added, because they are kept and never expire.
-pub(super) async fn add_proofs(
+pub(super) async fn add_log_proofs(
     registry: &Registry,
     policy: &Policy,
     verdict: &Verdict,
     parts: &mut ImageParts,
 ) {
     let repository = &verdict.repository;
-    let (names, known) = (collect_repository_names(policy, verdict), log_proofs(parts));
+    let (names, known_proofs) = (collect_repository_names(policy, verdict), log_proofs(parts));
     let proves = |proof: &InclusionProof, anchor: &ReleaseLogRule| {
         verify_release_proof(proof, verdict.digest, &names, anchor).is_ok()
     };
     let mut anchors = policy.release_logs_for(repository);
-    anchors.retain(|anchor| !known.iter().any(|proof| proves(proof, anchor)));
+    anchors.retain(|anchor| !known_proofs.iter().any(|proof| proves(proof, anchor)));
     if anchors.is_empty() {
         return;
     }

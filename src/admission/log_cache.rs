@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use super::shared_read::SharedRead;
-use super::vote_cache::{Generation, READ_TIMEOUT, REGISTRY_RETRY_AFTER, VoteCache};
+use super::vote_cache::{READ_TIMEOUT, REGISTRY_RETRY_AFTER, RulesGeneration, VoteCache};
 use crate::anchor::ReleaseLog;
-use crate::cluster::Cluster;
-use crate::cluster::file::STALE;
+use crate::cluster::ClusterSettings;
+use crate::cluster::file::DEFAULT_STALE_PERIOD;
 use crate::error::{Error, Kind};
 use crate::oci::{Reference, Tag};
 #[cfg(feature = "anchor-evm")]
@@ -29,50 +29,50 @@ const LOG_MAX_AGE: Duration = Duration::from_secs(60);
 const LOG_MAX_AGE_IF_MISSING: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
-struct Cached {
+struct CachedLog {
     log: Option<(Arc<ReleaseLog>, Instant)>,
-    read: Option<SharedRead<ReleaseLog, ReleaseLogProblem>>,
+    pending_read: Option<SharedRead<ReleaseLog, ReleaseLogProblem>>,
     /// When its registry was last down, if it has not answered since.
-    outage: Option<Instant>,
+    last_outage: Option<Instant>,
 }
 
 /// How old a log may be, and how long a request waits for it.
-struct Limits {
+struct LogCacheLimits {
     max_age: Duration,
     max_age_in_outage: Duration,
-    wait: Duration,
+    max_wait: Duration,
 }
 
 /// The logs that were read, by their verifier keys.
 #[derive(Default)]
-pub(super) struct LogCache(Mutex<HashMap<String, Arc<Mutex<Cached>>>>);
+pub(super) struct ReleaseLogCache(Mutex<HashMap<String, Arc<Mutex<CachedLog>>>>);
 
-impl LogCache {
+impl ReleaseLogCache {
     /// The log of an anchor. An old copy is used only if its registry is down.
     ///
     /// Any other failure may hide a release.
-    async fn log(
+    async fn get_or_fetch(
         &self,
         registry: Registry,
         anchor: &ReleaseLogRule,
-        limits: Limits,
+        limits: LogCacheLimits,
     ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
         let cached = lock(&self.0).entry(anchor.key().to_verifier_key()).or_default().clone();
         let (old, read) = {
-            let mut cached_now = lock(&cached);
-            let old = cached_now.log.clone().filter(|(_, at)| at.elapsed() < limits.max_age_in_outage);
-            let is_down = cached_now.outage.is_some_and(|at| at.elapsed() < REGISTRY_RETRY_AFTER);
+            let mut entry = lock(&cached);
+            let old = entry.log.clone().filter(|(_, at)| at.elapsed() < limits.max_age_in_outage);
+            let is_down = entry.last_outage.is_some_and(|at| at.elapsed() < REGISTRY_RETRY_AFTER);
             if let Some((log, at)) = &old
                 && (is_down || at.elapsed() < limits.max_age)
             {
                 return Ok(log.clone());
             }
-            let under_way = cached_now.read.clone().filter(SharedRead::is_pending);
-            let read = under_way.unwrap_or_else(|| begin(registry, anchor, cached.clone()));
-            cached_now.read = Some(read.clone());
+            let pending = entry.pending_read.clone().filter(SharedRead::is_pending);
+            let read = pending.unwrap_or_else(|| start_log_read(registry, anchor, cached.clone()));
+            entry.pending_read = Some(read.clone());
             (old.map(|(log, _)| log), read)
         };
-        let unread = match read.result_by(tokio::time::Instant::now() + limits.wait).await {
+        let problem = match read.wait_until(tokio::time::Instant::now() + limits.max_wait).await {
             Some(Ok(log)) => return Ok(log),
             Some(Err(unread)) => unread,
             None => {
@@ -82,7 +82,7 @@ impl LogCache {
                 ))
             }
         };
-        match (&*unread, old) {
+        match (&*problem, old) {
             (ReleaseLogProblem::Unavailable(error), Some(log)) if error.is_outage() => Ok(log),
             (ReleaseLogProblem::Unavailable(error), _) => {
                 Err(ReleaseLogProblem::Unavailable(error.repeated()))
@@ -93,17 +93,17 @@ impl LogCache {
 }
 
 /// Begins to read a log into the cache.
-fn begin(
+fn start_log_read(
     registry: Registry,
     anchor: &ReleaseLogRule,
-    cached: Arc<Mutex<Cached>>,
+    cached: Arc<Mutex<CachedLog>>,
 ) -> SharedRead<ReleaseLog, ReleaseLogProblem> {
     let anchor = anchor.clone();
     let task = async move {
         let found = read(&registry, &anchor).await.map(Arc::new);
         let mut cached = lock(&cached);
         let is_outage = matches!(&found, Err(ReleaseLogProblem::Unavailable(error)) if error.is_outage());
-        cached.outage = is_outage.then(Instant::now);
+        cached.last_outage = is_outage.then(Instant::now);
         let found = found.map(|log| match &cached.log {
             // A log never becomes shorter: the registry returned an old one.
             Some((before, _)) if !log.begins_with(before) => before.clone(),
@@ -120,26 +120,26 @@ fn begin(
 }
 
 /// Data for the release log check of a request from a cluster.
-pub(super) struct InCluster<'a> {
+pub(super) struct ClusterLogSource<'a> {
     pub(super) votes: &'a Arc<VoteCache>,
-    pub(super) logs: &'a LogCache,
+    pub(super) logs: &'a ReleaseLogCache,
     /// Contracts that have counted the votes on an image.
     #[cfg(feature = "anchor-evm")]
-    pub(super) counted: &'a Mutex<BTreeSet<(ContractRule, Reference)>>,
-    pub(super) generation: &'a Arc<Generation>,
+    pub(super) counted_by_contract: &'a Mutex<BTreeSet<(ContractRule, Reference)>>,
+    pub(super) generation: &'a Arc<RulesGeneration>,
     pub(super) namespace: &'a str,
-    pub(super) until: tokio::time::Instant,
+    pub(super) deadline: tokio::time::Instant,
     /// While the registry of the image is down: the log proofs that were kept.
-    pub(super) kept: Option<&'a Vec<InclusionProof>>,
+    pub(super) kept_proofs: Option<&'a Vec<InclusionProof>>,
 }
 
-impl ReleaseLogSource for InCluster<'_> {
-    async fn log(
+impl ReleaseLogSource for ClusterLogSource<'_> {
+    async fn fetch_log(
         &self,
         anchor: &ReleaseLogRule,
         lacks_release: bool,
     ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
-        if self.kept.is_some() {
+        if self.kept_proofs.is_some() {
             let key = anchor.key();
             let why = format!("the registry is down, and no kept proof shows what the log `{key}` has");
             return Err(ReleaseLogProblem::Unavailable(
@@ -147,27 +147,33 @@ impl ReleaseLogSource for InCluster<'_> {
             ));
         }
         let registry = self.votes.registry().with_deadline(READ_TIMEOUT);
-        let stale = self.generation.rules.cluster.as_ref().map_or(STALE, Cluster::stale);
-        let limits = Limits {
+        let stale = self
+            .generation
+            .rules
+            .cluster
+            .as_ref()
+            .map_or(DEFAULT_STALE_PERIOD, ClusterSettings::stale_period);
+        let limits = LogCacheLimits {
             max_age: if lacks_release { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
             max_age_in_outage: stale.unsigned_abs(),
             // Afterwards there is time to read the proofs that are attached to the image.
-            wait: self.until.saturating_duration_since(tokio::time::Instant::now()) / 2,
+            max_wait: self.deadline.saturating_duration_since(tokio::time::Instant::now()) / 2,
         };
-        self.logs.log(registry, anchor, limits).await
+        self.logs.get_or_fetch(registry, anchor, limits).await
     }
 
-    async fn proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
-        if let Some(kept) = self.kept {
+    async fn fetch_proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
+        if let Some(kept) = self.kept_proofs {
             return Ok(kept.clone());
         }
-        let found = self.votes.find(self.generation, image, self.namespace, self.until).await;
+        let found =
+            self.votes.get_or_fetch_votes(self.generation, image, self.namespace, self.deadline).await;
         Ok(found.map(|found| found.image.proofs.clone()).unwrap_or_default())
     }
 
-    async fn verdict_on_leaving(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
-        match self.votes.find(self.generation, image, self.namespace, self.until).await {
-            Ok(found) => Ok(Some(found.image.verdict_on_leaving(&self.generation.rules, tag))),
+    async fn judge_previous_release(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
+        match self.votes.get_or_fetch_votes(self.generation, image, self.namespace, self.deadline).await {
+            Ok(found) => Ok(Some(found.image.judge_as_leaving(&self.generation.rules, tag))),
             // The registry has no such image.
             Err(error) if error.kind() == Kind::Request => Ok(None),
             Err(error) => Err(error.repeated()),
@@ -175,22 +181,22 @@ impl ReleaseLogSource for InCluster<'_> {
     }
 
     #[cfg(feature = "anchor-evm")]
-    async fn has_counted(
+    async fn ask_contract(
         &self,
         policy: &Policy,
         contract: &ContractRule,
         verdict: &Verdict,
     ) -> Result<ContractAnswer, Error> {
-        let known = (contract.clone(), verdict.repository.at_digest(verdict.digest));
-        if lock(self.counted).contains(&known) {
+        let cache_key = (contract.clone(), verdict.repository.at_digest(verdict.digest));
+        if lock(self.counted_by_contract).contains(&cache_key) {
             return Ok(ContractAnswer::Counted);
         }
-        let time = self.until.saturating_duration_since(tokio::time::Instant::now());
-        let registry = self.votes.registry().with_deadline(time);
+        let time_limit = self.deadline.saturating_duration_since(tokio::time::Instant::now());
+        let registry = self.votes.registry().with_deadline(time_limit);
         let has = crate::ops::contract_votes::has(&registry, policy, contract, verdict).await?;
         if matches!(has, ContractAnswer::Counted) {
             // A contract never removes a release.
-            lock(self.counted).insert(known);
+            lock(self.counted_by_contract).insert(cache_key);
         }
         Ok(has)
     }
@@ -208,7 +214,7 @@ mod tests {
     use crate::registry::Options;
 
     /// A verifier key (C2SP signed-note) of this name.
-    fn key(name: &str, kind: u8) -> String {
+    fn verifier_key(name: &str, kind: u8) -> String {
         // The base point of Ed25519 is a valid public key.
         let key = [&[kind, 0x58][..], &[0x66; 31]].concat();
         let hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat()).to_hex();
@@ -222,8 +228,8 @@ mod tests {
         let name = format!("{}/app", bed.host());
         let log = format!(
             "log {}\nwitness one {} http://127.0.0.1:9/\nquorum one\n",
-            key(&name, 1),
-            key("one.test", 4)
+            verifier_key(&name, 1),
+            verifier_key("one.test", 4)
         );
         let builder = "[[builder]]\nname = \"a\"\noperator = \"a\"\nkey = \"a.pub\"\n";
         let public = crate::sigstore::signer::KeyPair::generate().unwrap().0.public().to_pem();
@@ -234,27 +240,27 @@ mod tests {
         let read = |file: &str| Ok(if file == "log" { log.clone() } else { public.clone() }.into_bytes());
         let policy = Policy::parse(&policy, read).unwrap();
         let anchor = &policy.release_logs()[0];
-        let limits = || Limits {
+        let limits = || LogCacheLimits {
             max_age: Duration::ZERO,
             max_age_in_outage: Duration::from_secs(3_600),
-            wait: READ_TIMEOUT,
+            max_wait: READ_TIMEOUT,
         };
         let registry = Registry::new(Options::default()).unwrap();
-        for (fault, serves) in [
+        for (fault, is_served) in [
             (Fault::status(503), true),
             (Fault::new(FaultAction::Reset), true),
             (Fault::new(FaultAction::Html), false),
             (Fault::status(403), false),
             (Fault::status(404), false),
         ] {
-            let logs = LogCache::default();
-            let known = Cached { log: Some((Arc::default(), Instant::now())), ..Cached::default() };
+            let logs = ReleaseLogCache::default();
+            let known = CachedLog { log: Some((Arc::default(), Instant::now())), ..CachedLog::default() };
             lock(&logs.0).insert(anchor.key().to_verifier_key(), Arc::new(Mutex::new(known)));
             bed.fault(fault.clone());
             // The first answer has no influence on the second.
             for _ in 0..2 {
-                let found = logs.log(registry.clone(), anchor, limits()).await;
-                assert_eq!(found.is_ok(), serves, "{fault:?}");
+                let found = logs.get_or_fetch(registry.clone(), anchor, limits()).await;
+                assert_eq!(found.is_ok(), is_served, "{fault:?}");
             }
             bed.clear_faults();
         }

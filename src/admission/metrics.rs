@@ -12,11 +12,11 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
-/// The media type of [`Metrics::text`].
-pub const MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+/// The media type of [`WebhookMetrics::to_openmetrics_text`].
+pub const OPENMETRICS_MEDIA_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// The kinds that have a label of their own.
-const KINDS: [&str; 8] = [
+const LABELED_KINDS: [&str; 8] = [
     "CronJob",
     "DaemonSet",
     "Deployment",
@@ -28,30 +28,30 @@ const KINDS: [&str; 8] = [
 ];
 
 /// The histogram buckets in seconds, from a cache hit to the maximum timeout of the API server.
-const BUCKETS: [f64; 11] = [0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 5.0, 10.0, 30.0];
+const DURATION_BUCKETS: [f64; 11] = [0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 5.0, 10.0, 30.0];
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Labels {
+struct ReviewLabels {
     path: &'static str,
     kind: &'static str,
     answer: String,
 }
 
 /// The counters of one server.
-pub struct Metrics {
+pub struct WebhookMetrics {
     registry: Registry,
-    reviews: Family<Labels, Counter>,
+    reviews: Family<ReviewLabels, Counter>,
     denials: Counter,
     duration: Histogram,
-    certificate: Gauge<i64, AtomicI64>,
-    current: Gauge<i64, AtomicI64>,
-    pub(super) kept: KeptVotesMetrics,
+    certificate_expiry: Gauge<i64, AtomicI64>,
+    rules_current: Gauge<i64, AtomicI64>,
+    pub(super) kept_votes: KeptVotesMetrics,
 }
 
 /// The metrics of kept votes.
 #[derive(Default)]
 pub(super) struct KeptVotesMetrics {
-    pub(super) used: Counter,
+    pub(super) decisions: Counter,
     pub(super) images: Gauge,
     pub(super) store_is_current: Gauge,
 }
@@ -60,45 +60,45 @@ impl KeptVotesMetrics {
     fn register(registry: &mut Registry) -> Self {
         let metrics = Self::default();
         metrics.store_is_current.set(1);
-        let about = "Answers for an image that rely on kept votes, because its registry is down";
-        registry.register("kept_votes_used", about, metrics.used.clone());
+        let help = "Answers for an image that rely on kept votes, because its registry is down";
+        registry.register("kept_votes_used", help, metrics.decisions.clone());
         registry.register("kept_images", "Images whose votes this replica keeps", metrics.images.clone());
-        let about = "0 if kept votes cannot be read from or written to the Kubernetes API; otherwise 1";
-        registry.register("vote_store_current", about, metrics.store_is_current.clone());
+        let help = "0 if kept votes cannot be read from or written to the Kubernetes API; otherwise 1";
+        registry.register("vote_store_current", help, metrics.store_is_current.clone());
         metrics
     }
 }
 
-impl Default for Metrics {
+impl Default for WebhookMetrics {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("quorate");
-        let (reviews, certificate) = (Family::default(), Gauge::default());
-        let current = Gauge::<i64, AtomicI64>::default();
-        current.set(1);
-        let duration = Histogram::new(BUCKETS);
+        let (reviews, certificate_expiry) = (Family::default(), Gauge::default());
+        let rules_current = Gauge::<i64, AtomicI64>::default();
+        rules_current.set(1);
+        let duration = Histogram::new(DURATION_BUCKETS);
         registry.register("admission_reviews", "Reviews, by their most severe answer", reviews.clone());
         let denials = Counter::default();
         registry.register("admission_denials", "Objects that were refused", denials.clone());
         registry.register("admission_duration_seconds", "How long an answer took", duration.clone());
-        let about = "When the certificate of the server expires";
-        registry.register("certificate_expiry_timestamp_seconds", about, certificate.clone());
-        let about = "1 if the current settings are loaded; 0 if changed files cannot be loaded";
-        registry.register("rules_current", about, current.clone());
-        let kept = KeptVotesMetrics::register(&mut registry);
-        Self { registry, reviews, denials, duration, certificate, current, kept }
+        let help = "When the certificate of the server expires";
+        registry.register("certificate_expiry_timestamp_seconds", help, certificate_expiry.clone());
+        let help = "1 if the current settings are loaded; 0 if changed files cannot be loaded";
+        registry.register("rules_current", help, rules_current.clone());
+        let kept_votes = KeptVotesMetrics::register(&mut registry);
+        Self { registry, reviews, denials, duration, certificate_expiry, rules_current, kept_votes }
     }
 }
 
-impl Metrics {
+impl WebhookMetrics {
     /// Counts a review that was answered.
-    pub fn count(&self, path: &'static str, kind: &str, answer: &str, took: Duration) {
-        let labels = Labels {
+    pub fn count_review(&self, path: &'static str, kind: &str, answer: &str, duration: Duration) {
+        let labels = ReviewLabels {
             path,
-            kind: KINDS.into_iter().find(|known| *known == kind).unwrap_or("other"),
+            kind: LABELED_KINDS.into_iter().find(|known| *known == kind).unwrap_or("other"),
             answer: answer.to_owned(),
         };
         self.reviews.get_or_create(&labels).inc();
-        self.duration.observe(took.as_secs_f64());
+        self.duration.observe(duration.as_secs_f64());
     }
 
     /// Counts an object that was refused.
@@ -107,17 +107,17 @@ impl Metrics {
     }
 
     /// Records when the certificate expires, as Unix time.
-    pub fn certificate_ends(&self, at: i64) {
-        self.certificate.set(at);
+    pub fn set_certificate_expiry(&self, unix_time: i64) {
+        self.certificate_expiry.set(unix_time);
     }
 
     /// Records whether the current settings are loaded.
-    pub fn rules_are_current(&self, are_current: bool) {
-        self.current.set(i64::from(are_current));
+    pub fn set_rules_current(&self, are_current: bool) {
+        self.rules_current.set(i64::from(are_current));
     }
 
     /// All metrics in the `OpenMetrics` text format.
-    pub fn text(&self) -> String {
+    pub fn to_openmetrics_text(&self) -> String {
         let mut text = String::new();
         // Writing to a string cannot fail.
         let _ = encode(&mut text, &self.registry);

@@ -34,16 +34,16 @@ use hyper::{Method, StatusCode};
 use serde_json::Value;
 
 use crate::cluster::provider;
-use crate::cluster::review::Answered;
+use crate::cluster::review::DecidedImage;
 use crate::error::Error;
 use crate::files;
-use admit::Guard;
-use metrics::Metrics;
-use reviews::{Phase, TimedOutTags};
-use server::{Asked, Reply};
+use admit::AdmissionGuard;
+use metrics::WebhookMetrics;
+use reviews::{AdmissionPhase, TimedOutTags};
+use server::{ServerRequest, ServerResponse};
 
 /// The path of the kept votes, for other replicas: `?page=N`, until a page is empty.
-pub const HEARD: &str = "/heard";
+pub const KEPT_VOTES_PATH: &str = "/heard";
 /// The path for requests of Gatekeeper.
 const GATEKEEPER_PATH: &str = "/gatekeeper/validate";
 /// The time limit of the API server, if the request has no `timeout`.
@@ -54,120 +54,146 @@ const GATEKEEPER_TIMEOUT_SECONDS: u64 = 3;
 const DEADLINE_MARGIN: Duration = Duration::from_millis(1_250);
 
 /// Receives a log entry for each validated object that uses images.
-pub type Log = Box<dyn Fn(&Value) + Send + Sync>;
+pub type ReviewLogger = Box<dyn Fn(&Value) + Send + Sync>;
 
 /// The admission webhook.
-pub struct Webhook {
-    guard: Arc<Guard>,
+pub struct AdmissionWebhook {
+    guard: Arc<AdmissionGuard>,
     /// The Prometheus metrics.
-    pub metrics: Metrics,
-    ready: AtomicBool,
+    pub metrics: WebhookMetrics,
+    is_ready: AtomicBool,
     /// Why the changed settings cannot be loaded.
-    problem: RwLock<Option<String>>,
-    log: Log,
+    settings_problem: RwLock<Option<String>>,
+    log_review: ReviewLogger,
     /// Identifies this process to other replicas.
-    run: u64,
+    instance_id: u64,
     /// Whether the mode `enforce` only warns about objects that create Pods.
     refuses_only_pods: bool,
     timed_out_tags: TimedOutTags,
 }
 
-impl Webhook {
-    /// Like [`Webhook::new`]. With `refuses_only_pods`, objects that create Pods only get warnings.
-    pub(crate) fn with_scope(guard: Arc<Guard>, log: Log, refuses_only_pods: bool) -> Arc<Self> {
+impl AdmissionWebhook {
+    /// Like [`AdmissionWebhook::new`]. With `refuses_only_pods`, objects that create Pods only get warnings.
+    pub(crate) fn with_refusal_scope(
+        guard: Arc<AdmissionGuard>,
+        log_review: ReviewLogger,
+        refuses_only_pods: bool,
+    ) -> Arc<Self> {
         Arc::new(Self {
             guard,
-            metrics: Metrics::default(),
-            ready: AtomicBool::new(true),
-            problem: RwLock::default(),
-            log,
-            run: RandomState::new().hash_one(std::process::id()),
+            metrics: WebhookMetrics::default(),
+            is_ready: AtomicBool::new(true),
+            settings_problem: RwLock::default(),
+            log_review,
+            instance_id: RandomState::new().hash_one(std::process::id()),
             refuses_only_pods,
             timed_out_tags: TimedOutTags::default(),
         })
     }
 
     /// Makes the readiness probe fail before a shutdown.
-    pub fn retire(&self) {
-        self.ready.store(false, Ordering::Relaxed);
+    pub fn mark_not_ready(&self) {
+        self.is_ready.store(false, Ordering::Relaxed);
     }
 
     /// Sets why the changed settings cannot be loaded. Validation responses have this warning until `None`
     /// clears it.
-    pub fn troubled_by(&self, problem: Option<String>) {
-        self.metrics.rules_are_current(problem.is_none());
-        *self.problem.write().unwrap_or_else(PoisonError::into_inner) = problem;
+    pub fn set_settings_problem(&self, problem: Option<String>) {
+        self.metrics.set_rules_current(problem.is_none());
+        *self.settings_problem.write().unwrap_or_else(PoisonError::into_inner) = problem;
     }
 
     /// Handles a request of the API server, Gatekeeper or another replica.
-    pub async fn admission(self: Arc<Self>, request: Asked) -> Reply {
+    pub async fn handle_admission_request(self: Arc<Self>, request: ServerRequest) -> ServerResponse {
         let phase = match (request.method, request.path.as_str()) {
-            (Method::POST, "/validate") => Phase::Validate,
-            (Method::POST, "/mutate") => Phase::Mutate,
-            (Method::POST, GATEKEEPER_PATH) => return self.gatekeeper(&request.body, &request.query).await,
-            (Method::GET, HEARD) if request.by_twin => {
+            (Method::POST, "/validate") => AdmissionPhase::Validate,
+            (Method::POST, "/mutate") => AdmissionPhase::Mutate,
+            (Method::POST, GATEKEEPER_PATH) => {
+                return self.handle_gatekeeper_request(&request.body, &request.query).await;
+            }
+            (Method::GET, KEPT_VOTES_PATH) if request.by_twin => {
                 let page =
                     request.query.strip_prefix("page=").and_then(|page| page.parse().ok()).unwrap_or(0);
-                return reply_with_votes(move || self.guard.kept_votes(page)).await;
+                return reply_with_votes(move || self.guard.read_kept_votes_page(page)).await;
             }
             (Method::GET, twins::CHANGES_PATH) if request.by_twin => {
-                let render =
-                    move || twins::render_changes(&self.guard.votes.folder, self.run, &request.query);
+                let render = move || {
+                    twins::encode_vote_changes(&self.guard.votes.folder, self.instance_id, &request.query)
+                };
                 return reply_with_votes(render).await;
             }
             (Method::POST, _) => {
-                return Reply::text(
+                return ServerResponse::text(
                     StatusCode::NOT_FOUND,
                     "unknown path; the paths are `/validate`, `/mutate` and `/gatekeeper/validate`",
                 );
             }
             _ => {
-                return Reply::text(
+                return ServerResponse::text(
                     StatusCode::METHOD_NOT_ALLOWED,
                     "the admission webhook only accepts POST requests",
                 );
             }
         };
-        self.answer_review(phase, request.body, time_limit(&request.query, API_SERVER_TIMEOUT_SECONDS)).await
+        self.answer_review(
+            phase,
+            request.body,
+            response_time_limit(&request.query, API_SERVER_TIMEOUT_SECONDS),
+        )
+        .await
     }
 
     /// Handles a request of Gatekeeper, whose constraints decide whether to refuse an object.
-    async fn gatekeeper(&self, body: &[u8], query: &str) -> Reply {
-        let (begun, path) = (Instant::now(), "gatekeeper");
-        let request = match provider::Asked::parse(body) {
+    async fn handle_gatekeeper_request(&self, body: &[u8], query: &str) -> ServerResponse {
+        let (started, path) = (Instant::now(), "gatekeeper");
+        let request = match provider::ProviderRequest::parse(body) {
             Ok(request) => request,
             Err(error) => {
-                self.metrics.count(path, "", "malformed", begun.elapsed());
-                return Reply::text(StatusCode::BAD_REQUEST, error.to_string());
+                self.metrics.count_review(path, "", "malformed", started.elapsed());
+                return ServerResponse::text(StatusCode::BAD_REQUEST, error.to_string());
             }
         };
-        let (_, answers) =
-            self.guard.answers(&request.images, "", time_limit(query, GATEKEEPER_TIMEOUT_SECONDS)).await;
-        self.count_review(path, "", &answers, begun.elapsed());
-        Reply::json(&request.json(&answers))
+        let (_, decisions) = self
+            .guard
+            .decide_workload(&request.images, "", response_time_limit(query, GATEKEEPER_TIMEOUT_SECONDS))
+            .await;
+        self.count_review(path, "", &decisions, started.elapsed());
+        ServerResponse::json(&request.to_response_json(&decisions))
     }
 
-    fn count_review(&self, path: &'static str, kind: &str, answers: &[Answered<'_>], took: Duration) {
-        self.metrics.count(path, kind, most_severe(answers), took);
-        self.metrics.kept.used.inc_by(answers.iter().map(|one| u64::from(one.late)).sum());
+    fn count_review(
+        &self,
+        path: &'static str,
+        kind: &str,
+        decisions: &[DecidedImage<'_>],
+        duration: Duration,
+    ) {
+        self.metrics.count_review(path, kind, most_severe_label(decisions), duration);
+        self.metrics
+            .kept_votes
+            .decisions
+            .inc_by(decisions.iter().map(|decided| u64::from(decided.late)).sum());
     }
 
     /// Handles probes and requests for metrics.
-    pub fn status(&self, request: &Asked) -> Reply {
-        let ready = self.ready.load(Ordering::Relaxed);
+    pub fn handle_status_request(&self, request: &ServerRequest) -> ServerResponse {
+        let ready = self.is_ready.load(Ordering::Relaxed);
         match (&request.method, request.path.as_str()) {
-            (&Method::GET, "/healthz") => Reply::text(StatusCode::OK, "ok"),
-            (&Method::GET, "/readyz") if ready => Reply::text(StatusCode::OK, "ok"),
-            (&Method::GET, "/readyz") => Reply::text(StatusCode::SERVICE_UNAVAILABLE, "shutting down"),
+            (&Method::GET, "/healthz") => ServerResponse::text(StatusCode::OK, "ok"),
+            (&Method::GET, "/readyz") if ready => ServerResponse::text(StatusCode::OK, "ok"),
+            (&Method::GET, "/readyz") => {
+                ServerResponse::text(StatusCode::SERVICE_UNAVAILABLE, "shutting down")
+            }
             (&Method::GET, "/metrics") => {
                 self.metrics
-                    .kept
+                    .kept_votes
                     .images
                     .set(self.guard.votes.folder.count_images().try_into().unwrap_or(i64::MAX));
-                let (media_type, body) = (metrics::MEDIA_TYPE, self.metrics.text().into_bytes());
-                Reply { status: StatusCode::OK, media_type, body }
+                let (media_type, body) =
+                    (metrics::OPENMETRICS_MEDIA_TYPE, self.metrics.to_openmetrics_text().into_bytes());
+                ServerResponse { status: StatusCode::OK, media_type, body }
             }
-            _ => Reply::text(
+            _ => ServerResponse::text(
                 StatusCode::NOT_FOUND,
                 "unknown path; the paths are `/healthz`, `/readyz` and `/metrics`",
             ),
@@ -176,30 +202,30 @@ impl Webhook {
 }
 
 /// The response for another replica, with the kept votes that `read` returns.
-async fn reply_with_votes(read: impl FnOnce() -> Vec<u8> + Send + 'static) -> Reply {
+async fn reply_with_votes(read: impl FnOnce() -> Vec<u8> + Send + 'static) -> ServerResponse {
     let body = tokio::task::spawn_blocking(read).await.unwrap_or_default();
-    Reply { status: StatusCode::OK, media_type: "application/x-ndjson", body }
+    ServerResponse { status: StatusCode::OK, media_type: "application/x-ndjson", body }
 }
 
 /// Reads a file that an option names.
-fn read_file(path: &Path) -> Result<Vec<u8>, Error> {
+fn read_option_file(path: &Path) -> Result<Vec<u8>, Error> {
     files::read(path)
         .map_err(|error| Error::request(format!("cannot read `{}`", path.display())).because(error))
 }
 
 /// The name of the most severe answer.
-fn most_severe(answers: &[Answered<'_>]) -> &'static str {
-    let most_severe = answers.iter().max_by_key(|one| one.answer.gravity());
-    most_severe.map_or("met", |one| one.answer.as_str())
+fn most_severe_label(decisions: &[DecidedImage<'_>]) -> &'static str {
+    let most_severe = decisions.iter().max_by_key(|decided| decided.answer.severity());
+    most_severe.map_or("met", |decided| decided.answer.as_str())
 }
 
 /// The time available for a response. The caller's limit is in the query (`timeout=10s`), or is
 /// `default_seconds`.
-fn time_limit(query: &str, default_seconds: u64) -> Duration {
+fn response_time_limit(query: &str, default_seconds: u64) -> Duration {
     let stated = query.split('&').find_map(|pair| pair.strip_prefix("timeout="));
     let seconds = stated.and_then(|text| text.strip_suffix('s')?.parse::<u64>().ok());
-    let whole = Duration::from_secs(seconds.unwrap_or(default_seconds).min(30));
-    whole.saturating_sub(DEADLINE_MARGIN).max(Duration::from_millis(250))
+    let caller_limit = Duration::from_secs(seconds.unwrap_or(default_seconds).min(30));
+    caller_limit.saturating_sub(DEADLINE_MARGIN).max(Duration::from_millis(250))
 }
 
 #[cfg(test)]
@@ -208,7 +234,7 @@ mod tests {
 
     #[test]
     fn an_answer_comes_before_the_caller_gives_up() {
-        let milliseconds = |query| time_limit(query, API_SERVER_TIMEOUT_SECONDS).as_millis();
+        let milliseconds = |query| response_time_limit(query, API_SERVER_TIMEOUT_SECONDS).as_millis();
         assert_eq!(milliseconds("timeout=10s"), 8_750);
         assert_eq!(milliseconds("a=b&timeout=2s"), 750);
         assert_eq!(milliseconds("timeout=1s"), 250);

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
-use super::certificate::{self, end_of};
-use super::rules_loader::RulesLoader;
-use super::server::Identity;
-use super::{Webhook, read_file};
+use super::certificate::{self, certificate_expiry};
+use super::rules_loader::AdmissionRulesLoader;
+use super::server::ServerIdentity;
+use super::{AdmissionWebhook, read_option_file};
 use crate::error::Error;
 use crate::files;
 use crate::ops::failed;
@@ -17,13 +17,13 @@ use crate::report::webhook as report;
 use crate::terminal::Printer;
 
 /// How often the policy, the cluster's file and the certificate are read.
-const FILES_INTERVAL: Duration = Duration::from_secs(5);
+const FILE_RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 /// How often logins are reloaded and the features of registries are detected again.
-const LOGINS_INTERVAL: Duration = Duration::from_secs(60);
+const LOGIN_RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The files with the certificate of the server and its key.
 #[derive(Clone, Copy)]
-pub(crate) struct CertificateFiles<'a> {
+pub(crate) struct ServerCertificateFiles<'a> {
     pub(crate) certificate: &'a Path,
     pub(crate) key: &'a Path,
 }
@@ -35,12 +35,12 @@ pub(super) struct ServerCertificate {
     pub(super) key: Vec<u8>,
 }
 
-impl CertificateFiles<'_> {
+impl ServerCertificateFiles<'_> {
     /// Reads both files. cert-manager writes the authority into a third file.
     pub(super) fn read(self) -> Result<ServerCertificate, Error> {
-        let (mut chain, key) = (read_file(self.certificate)?, read_file(self.key)?);
+        let (mut chain, key) = (read_option_file(self.certificate)?, read_option_file(self.key)?);
         let authority = files::read(&self.certificate.with_file_name("ca.crt")).unwrap_or_default();
-        if certificate::is_by(&chain, &authority) && !chain.ends_with(&authority) {
+        if certificate::is_issued_by(&chain, &authority) && !chain.ends_with(&authority) {
             chain.extend([b"\n", &*authority].concat());
         }
         Ok(ServerCertificate { chain, key })
@@ -49,66 +49,70 @@ impl CertificateFiles<'_> {
 
 impl ServerCertificate {
     /// When the certificate expires, as Unix time.
-    pub(super) fn expiry(&self) -> i64 {
-        end_of(&self.chain).map_or(0, Timestamp::as_second)
+    pub(super) fn expiry_unix_time(&self) -> i64 {
+        certificate_expiry(&self.chain).map_or(0, Timestamp::as_second)
     }
 }
 
 /// Applies changed files to a running webhook.
-pub(super) struct Reloader<'a> {
-    pub(super) webhook: &'a Webhook,
-    pub(super) rules: RulesLoader<'a>,
-    pub(super) identity: &'a Identity,
-    pub(super) certificate_files: CertificateFiles<'a>,
+pub(super) struct WebhookReloader<'a> {
+    pub(super) webhook: &'a AdmissionWebhook,
+    pub(super) rules_loader: AdmissionRulesLoader<'a>,
+    pub(super) identity: &'a ServerIdentity,
+    pub(super) certificate_files: ServerCertificateFiles<'a>,
     /// The certificate that `identity` has.
     pub(super) certificate: ServerCertificate,
     pub(super) printer: Printer,
 }
 
-impl Reloader<'_> {
+impl WebhookReloader<'_> {
     /// Reloads rules, logins and the certificate until the future is dropped. Prints each new error once.
     pub(super) async fn run(mut self) -> Infallible {
         let mut logins_read_at = Instant::now();
-        let [mut of_rules, mut of_votes, mut of_certificate] = [(); 3].map(|()| RepeatedError::default());
+        let [mut rules_errors, mut vote_errors, mut certificate_errors] =
+            [(); 3].map(|()| RepeatedErrorFilter::default());
         loop {
-            tokio::time::sleep(FILES_INTERVAL).await;
-            if logins_read_at.elapsed() > LOGINS_INTERVAL {
-                self.webhook.guard.renew();
+            tokio::time::sleep(FILE_RELOAD_INTERVAL).await;
+            if logins_read_at.elapsed() > LOGIN_RELOAD_INTERVAL {
+                self.webhook.guard.reset_registry_state();
                 logins_read_at = Instant::now();
             }
             let rules_error = self.reload_rules().await.err();
-            self.webhook.troubled_by(rules_error.as_ref().map(report::trouble));
+            self.webhook.set_settings_problem(rules_error.as_ref().map(report::trouble));
             let new_errors = [
-                of_rules.on_occurrence(1, rules_error),
-                self.webhook.guard.trouble().and_then(|error| of_votes.on_occurrence(1, Some(error))),
+                rules_errors.pass_on_nth_occurrence(1, rules_error),
+                self.webhook
+                    .guard
+                    .take_storage_error()
+                    .and_then(|error| vote_errors.pass_on_nth_occurrence(1, Some(error))),
                 // Certificate and key are written separately, so a single mismatch is not reported.
-                of_certificate.on_occurrence(2, self.reload_certificate().err()),
+                certificate_errors.pass_on_nth_occurrence(2, self.reload_certificate().err()),
             ];
             new_errors.iter().flatten().for_each(|error| self.printer.error(error));
         }
     }
 
     async fn reload_rules(&mut self) -> Result<(), Error> {
-        if let Some(rules) = self.rules.load_changed().await? {
+        if let Some(rules) = self.rules_loader.load_rules_if_changed().await? {
             self.printer.talk(&format!("now using policy {}", rules.policy.digest()));
-            self.webhook.guard.replace(rules);
+            self.webhook.guard.replace_rules(rules);
         }
         Ok(())
     }
 
     fn reload_certificate(&mut self) -> Result<(), Error> {
         let path = self.certificate_files.certificate;
-        let unused = |error: Error| {
+        let not_used_error = |error: Error| {
             Error::request(format!("the new certificate `{}` is not used", path.display()))
                 .because(error)
                 .hint(
                     "replace the certificate and its key together; until then, the webhook uses the old ones",
                 )
         };
-        let new = self.certificate_files.read().map_err(unused)?;
+        let new = self.certificate_files.read().map_err(not_used_error)?;
         if new != self.certificate {
-            self.identity.replace(&new.chain, &new.key).map_err(unused)?;
-            self.webhook.metrics.certificate_ends(new.expiry());
+            self.identity.replace_certificate(&new.chain, &new.key).map_err(not_used_error)?;
+            self.webhook.metrics.set_certificate_expiry(new.expiry_unix_time());
             self.certificate = new;
         }
         Ok(())
@@ -117,18 +121,18 @@ impl Reloader<'_> {
 
 /// Tracks an error across reloads, so that it is printed only once.
 #[derive(Default)]
-struct RepeatedError {
+struct RepeatedErrorFilter {
     message: Option<String>,
     occurrences: usize,
 }
 
-impl RepeatedError {
-    /// Records the result of a reload. Returns the error when it has occurred exactly `at` times in a row.
-    fn on_occurrence(&mut self, at: usize, error: Option<Error>) -> Option<Error> {
+impl RepeatedErrorFilter {
+    /// Records the result of a reload. Returns the error when it has occurred exactly `nth` times in a row.
+    fn pass_on_nth_occurrence(&mut self, nth: usize, error: Option<Error>) -> Option<Error> {
         let message = error.as_ref().map(|error| failed(error).1);
         self.occurrences = if message == self.message { self.occurrences.saturating_add(1) } else { 1 };
         self.message = message;
-        error.filter(|_| self.occurrences == at)
+        error.filter(|_| self.occurrences == nth)
     }
 }
 
@@ -138,9 +142,9 @@ mod tests {
 
     #[test]
     fn an_error_is_printed_once_until_it_changes() {
-        let mut trouble = RepeatedError::default();
-        let mut printed = |at: usize, text: Option<&str>| {
-            trouble.on_occurrence(at, text.map(Error::request)).map(|error| error.to_string())
+        let mut filter = RepeatedErrorFilter::default();
+        let mut printed = |nth: usize, text: Option<&str>| {
+            filter.pass_on_nth_occurrence(nth, text.map(Error::request)).map(|error| error.to_string())
         };
         assert_eq!(printed(1, Some("a")).as_deref(), Some("a"));
         assert_eq!(printed(1, Some("a")), None);

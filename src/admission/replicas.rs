@@ -23,8 +23,8 @@ const MAX_REPLICAS: usize = 8;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The addresses of the replicas at `name` (`HOST:PORT`). A Service without Pods has no DNS entry.
-pub(crate) async fn find_replicas(name: &str, until: Instant) -> BTreeSet<SocketAddr> {
-    let found = timeout_at(until, tokio::net::lookup_host(name)).await;
+pub(crate) async fn resolve_replica_addresses(name: &str, deadline: Instant) -> BTreeSet<SocketAddr> {
+    let found = timeout_at(deadline, tokio::net::lookup_host(name)).await;
     let addresses: BTreeSet<SocketAddr> = found.into_iter().flatten().flatten().collect();
     addresses.into_iter().take(MAX_REPLICAS).collect()
 }
@@ -41,34 +41,37 @@ pub(crate) enum ReplicaError {
 /// A client that proves that it is a replica, and only connects to replicas.
 pub(crate) struct ReplicaClient {
     http: reqwest::Client,
-    pub(crate) key: Arc<ReplicaKey>,
+    pub(crate) replica_key: Arc<ReplicaKey>,
 }
 
 impl ReplicaClient {
-    pub(crate) fn new(key: Arc<ReplicaKey>) -> Result<Self, Error> {
+    pub(crate) fn new(replica_key: Arc<ReplicaKey>) -> Result<Self, Error> {
         let failed = || Error::request("cannot create a client for the other replicas");
         let provider = Arc::new(ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
             .map_err(|error| failed().because(error))?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(OnlyReplicas { key: key.clone(), provider }))
-            .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key.key.clone())));
+            .with_custom_certificate_verifier(Arc::new(ReplicaServerVerifier {
+                key: replica_key.clone(),
+                provider,
+            }))
+            .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(replica_key.certified_key.clone())));
         let http = http::client_builder(config, CONNECT_TIMEOUT).no_proxy().build();
         let http = http.map_err(|error| failed().because(error))?;
-        Ok(Self { http, key })
+        Ok(Self { http, replica_key })
     }
 
     /// Sends a GET request, and returns the body of the response.
-    pub(crate) async fn get(
+    pub(crate) async fn fetch_path(
         &self,
         address: SocketAddr,
         path: &str,
         max_bytes: usize,
-        until: Instant,
+        deadline: Instant,
     ) -> Result<Vec<u8>, ReplicaError> {
         let request = self.http.get(format!("https://{address}{path}"));
-        let request = request.timeout(until.saturating_duration_since(Instant::now()));
+        let request = request.timeout(deadline.saturating_duration_since(Instant::now()));
         let mut response = request.send().await.map_err(|_| ReplicaError::NoAnswer)?;
         match response.status().as_u16() {
             200 => http::read_body(&mut response, max_bytes).await.map_err(|_| ReplicaError::NoAnswer),
@@ -80,12 +83,12 @@ impl ReplicaClient {
 
 /// Accepts only servers that are replicas, whatever their address is.
 #[derive(Debug)]
-struct OnlyReplicas {
+struct ReplicaServerVerifier {
     key: Arc<ReplicaKey>,
     provider: Arc<CryptoProvider>,
 }
 
-impl ServerCertVerifier for OnlyReplicas {
+impl ServerCertVerifier for ReplicaServerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -95,7 +98,7 @@ impl ServerCertVerifier for OnlyReplicas {
         _: UnixTime,
     ) -> Result<ServerCertVerified, TlsError> {
         let chain: Vec<_> = [end_entity].into_iter().chain(intermediates).cloned().collect();
-        if self.key.replicas.include(&chain) {
+        if self.key.recognizer.is_replica_chain(&chain) {
             Ok(ServerCertVerified::assertion())
         } else {
             Err(CertificateError::ApplicationVerificationFailure.into())

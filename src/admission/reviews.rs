@@ -8,29 +8,34 @@ use bytes::Bytes;
 use hyper::StatusCode;
 use serde_json::json;
 
-use super::Webhook;
-use super::rules::Rules;
-use super::server::Reply;
+use super::AdmissionWebhook;
+use super::rules::AdmissionRules;
+use super::server::ServerResponse;
 use crate::clock;
-use crate::cluster::review::{AdmissionRequest, Answered, Effect, Response, Subject};
-use crate::cluster::{Answer, Cluster, Mode, Standing, Use, Workload, standing};
+use crate::cluster::review::{
+    AdmissionEffect, AdmissionRequest, AdmissionResponse, AdmissionSubject, DecidedImage,
+};
+use crate::cluster::{
+    AdmissionDecision, ClusterSettings, EnforcementMode, ImageCoverage, ImageUse, Workload,
+    find_image_coverage,
+};
 use crate::sync::lock;
 
 /// For this long after `/mutate` ran out of time for a tag, `/validate` does not wait for that tag again.
 const TIMEOUT_REMEMBERED_FOR: Duration = Duration::from_secs(5);
 /// The time limit of `/validate` for a Pod with such a tag.
-const TIME_AFTER_TIMEOUT: Duration = Duration::from_millis(250);
+const VALIDATION_LIMIT_AFTER_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The two calls of the API server for one object, in their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(super) enum AdmissionPhase {
     Mutate,
     Validate,
 }
 
-impl Phase {
+impl AdmissionPhase {
     /// The value of the label `path` in metrics.
-    fn label(self) -> &'static str {
+    fn metrics_label(self) -> &'static str {
         match self {
             Self::Mutate => "mutate",
             Self::Validate => "validate",
@@ -43,89 +48,123 @@ impl Phase {
 pub(super) struct TimedOutTags(Mutex<HashMap<String, Instant>>);
 
 impl TimedOutTags {
-    fn record(&self, answers: &[Answered<'_>]) {
+    fn record_undecided(&self, decisions: &[DecidedImage<'_>]) {
         let mut tags = lock(&self.0);
         tags.retain(|_, at| at.elapsed() < TIMEOUT_REMEMBERED_FOR);
-        let undecided = answers.iter().filter(|one| matches!(one.answer, Answer::Undecided(_)));
-        tags.extend(undecided.map(|one| (one.one.written.clone(), Instant::now())));
+        let undecided =
+            decisions.iter().filter(|decided| matches!(decided.answer, AdmissionDecision::Undecided(_)));
+        tags.extend(undecided.map(|decided| (decided.one.written.clone(), Instant::now())));
     }
 
-    /// How long `/validate` waits for registries, if the API server allows `time`.
+    /// How long `/validate` waits for registries, if the API server allows `time_limit`.
     ///
     /// If a Pod still has a tag that needs votes, `/mutate` has already waited for that tag. No answer approves such a
     /// Pod, so waiting again only improves the message.
-    fn limit_validation(&self, unpinned_tags: &[String], time: Duration) -> Duration {
+    fn validation_time_limit(&self, unpinned_tags: &[String], time_limit: Duration) -> Duration {
         let has_timed_out =
             |tag: &String| lock(&self.0).get(tag).is_some_and(|at| at.elapsed() < TIMEOUT_REMEMBERED_FOR);
         if unpinned_tags.is_empty() {
-            time
+            time_limit
         } else if unpinned_tags.iter().any(has_timed_out) {
-            TIME_AFTER_TIMEOUT
+            VALIDATION_LIMIT_AFTER_TIMEOUT
         } else {
             // Another replica may have answered `/mutate`.
-            time / 3
+            time_limit / 3
         }
     }
 }
 
-impl Webhook {
-    /// Answers an `AdmissionReview` within `time`.
-    pub(super) async fn answer_review(&self, phase: Phase, body: Bytes, time: Duration) -> Reply {
-        let begun = Instant::now();
+impl AdmissionWebhook {
+    /// Answers an `AdmissionReview` within `time_limit`.
+    pub(super) async fn answer_review(
+        &self,
+        phase: AdmissionPhase,
+        body: Bytes,
+        time_limit: Duration,
+    ) -> ServerResponse {
+        let started = Instant::now();
         let mut request = match AdmissionRequest::parse(&body) {
             Ok(request) => request,
             Err(error) => {
-                self.metrics.count(phase.label(), "", "malformed", begun.elapsed());
-                return Reply::text(StatusCode::BAD_REQUEST, error.to_string());
+                self.metrics.count_review(phase.metrics_label(), "", "malformed", started.elapsed());
+                return ServerResponse::text(StatusCode::BAD_REQUEST, error.to_string());
             }
         };
         drop(body);
         if self.refuses_only_pods {
-            request.effect = request.effect.of_pods_only();
+            request.effect = request.effect.restrict_to_pods();
         }
         let response = match (&request.subject, phase) {
-            (Subject::Nothing(why), _) => {
-                self.metrics.count(phase.label(), "", "passed", begun.elapsed());
-                Response::pass(why)
+            (AdmissionSubject::Nothing(why), _) => {
+                self.metrics.count_review(phase.metrics_label(), "", "passed", started.elapsed());
+                AdmissionResponse::admit_with_reason(why)
             }
-            (Subject::Images(workload), Phase::Mutate) => self.mutate(&request, &workload.kind, time).await,
-            (Subject::Images(workload), Phase::Validate) => self.validate(&request, workload, time).await,
+            (AdmissionSubject::Images(workload), AdmissionPhase::Mutate) => {
+                self.mutate_pod(&request, &workload.kind, time_limit).await
+            }
+            (AdmissionSubject::Images(workload), AdmissionPhase::Validate) => {
+                self.validate_workload(&request, workload, time_limit).await
+            }
         };
-        Reply::json(&response.json(&request.uid))
+        ServerResponse::json(&response.to_review_json(&request.uid))
     }
 
     /// Pins the tags of a Pod to approved digests.
-    async fn mutate(&self, request: &AdmissionRequest, kind: &str, time: Duration) -> Response {
-        let begun = Instant::now();
+    async fn mutate_pod(
+        &self,
+        request: &AdmissionRequest,
+        kind: &str,
+        time_limit: Duration,
+    ) -> AdmissionResponse {
+        let started = Instant::now();
         let Some(pod) = images_to_pin(request, &self.guard.rules()) else {
-            self.metrics.count(Phase::Mutate.label(), kind, "passed", begun.elapsed());
-            return Response::default();
+            self.metrics.count_review(
+                AdmissionPhase::Mutate.metrics_label(),
+                kind,
+                "passed",
+                started.elapsed(),
+            );
+            return AdmissionResponse::default();
         };
-        let (_, answers) = self.guard.answers(&pod, &request.namespace, time).await;
-        if begun.elapsed() >= time {
-            self.timed_out_tags.record(&answers);
+        let (_, decisions) = self.guard.decide_workload(&pod, &request.namespace, time_limit).await;
+        if started.elapsed() >= time_limit {
+            self.timed_out_tags.record_undecided(&decisions);
         }
-        self.count_review(Phase::Mutate.label(), kind, &answers, begun.elapsed());
-        Response::mutate(&answers)
+        self.count_review(AdmissionPhase::Mutate.metrics_label(), kind, &decisions, started.elapsed());
+        AdmissionResponse::for_mutation(&decisions)
     }
 
     /// Admits or refuses an object, and logs the result.
-    async fn validate(&self, request: &AdmissionRequest, workload: &Workload, time: Duration) -> Response {
-        let begun = Instant::now();
-        let time =
-            self.timed_out_tags.limit_validation(&list_unpinned_tags(request, &self.guard.rules()), time);
-        let (rules, answers) = self.guard.answers(workload, &request.namespace, time).await;
-        let mode = mode_of(&request.namespace, &rules);
-        let mut response = Response::of_validation(mode, &request.effect, rules.policy.digest(), &answers);
-        response.warnings.extend(self.problem.read().unwrap_or_else(PoisonError::into_inner).clone());
-        self.count_review(Phase::Validate.label(), &workload.kind, &answers, begun.elapsed());
+    async fn validate_workload(
+        &self,
+        request: &AdmissionRequest,
+        workload: &Workload,
+        time_limit: Duration,
+    ) -> AdmissionResponse {
+        let started = Instant::now();
+        let time_limit = self
+            .timed_out_tags
+            .validation_time_limit(&list_unpinned_tags(request, &self.guard.rules()), time_limit);
+        let (rules, decisions) = self.guard.decide_workload(workload, &request.namespace, time_limit).await;
+        let mode = enforcement_mode(&request.namespace, &rules);
+        let mut response =
+            AdmissionResponse::for_validation(mode, &request.effect, rules.policy.digest(), &decisions);
+        response
+            .warnings
+            .extend(self.settings_problem.read().unwrap_or_else(PoisonError::into_inner).clone());
+        self.count_review(
+            AdmissionPhase::Validate.metrics_label(),
+            &workload.kind,
+            &decisions,
+            started.elapsed(),
+        );
         if response.refused.is_some() {
             self.metrics.count_denial();
         }
-        let images = answers
+        let images = decisions
             .iter()
-            .map(|one| json!({ "image": one.one.written, "answer": one.answer.as_str(), "detail": one.why }));
-        (self.log)(&json!({
+            .map(|decided| json!({ "image": decided.one.written, "answer": decided.answer.as_str(), "detail": decided.why }));
+        (self.log_review)(&json!({
             "time": clock::now().to_string(),
             "uid": request.uid,
             "namespace": request.namespace,
@@ -133,58 +172,69 @@ impl Webhook {
             "name": workload.name,
             "allowed": response.refused.is_none(),
             "images": images.collect::<Vec<_>>(),
-            "cluster": rules.cluster.as_ref().map(Cluster::digest),
-            "milliseconds": u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX),
+            "cluster": rules.cluster.as_ref().map(ClusterSettings::digest),
+            "milliseconds": u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
         }));
         response
     }
 }
 
 /// The images that `/mutate` looks up: the tags in a Pod that is about to start. The mode `audit` never changes objects.
-fn images_to_pin(request: &AdmissionRequest, rules: &Rules) -> Option<Workload> {
-    let (Subject::Images(pod), Effect::StartsContainers) = (&request.subject, &request.effect) else {
+fn images_to_pin(request: &AdmissionRequest, rules: &AdmissionRules) -> Option<Workload> {
+    let (AdmissionSubject::Images(pod), AdmissionEffect::StartsContainers) =
+        (&request.subject, &request.effect)
+    else {
         return None;
     };
-    let tags: Vec<Use> = pod.uses.iter().filter(|one| one.names_tag()).cloned().collect();
-    let is_changed = !tags.is_empty() && mode_of(&request.namespace, rules) != Mode::Audit;
-    is_changed.then(|| Workload { uses: tags, ..Workload::default() })
+    let tags: Vec<ImageUse> =
+        pod.uses.iter().filter(|image_use| image_use.is_named_by_tag()).cloned().collect();
+    let should_pin =
+        !tags.is_empty() && enforcement_mode(&request.namespace, rules) != EnforcementMode::Audit;
+    should_pin.then(|| Workload { uses: tags, ..Workload::default() })
 }
 
 /// The images of a Pod that need votes, and that `/mutate` has not pinned.
-fn list_unpinned_tags(request: &AdmissionRequest, rules: &Rules) -> Vec<String> {
-    let needs_votes = |one: &Use| {
-        one.image.as_ref().is_ok_and(|image| {
-            let standing =
-                standing(&rules.policy, rules.cluster.as_ref(), &image.repository, None, clock::now());
-            matches!(standing, Standing::Judged)
+fn list_unpinned_tags(request: &AdmissionRequest, rules: &AdmissionRules) -> Vec<String> {
+    let needs_votes = |image_use: &ImageUse| {
+        image_use.image.as_ref().is_ok_and(|image| {
+            let standing = find_image_coverage(
+                &rules.policy,
+                rules.cluster.as_ref(),
+                &image.repository,
+                None,
+                clock::now(),
+            );
+            matches!(standing, ImageCoverage::Judged)
         })
     };
     let tags = images_to_pin(request, rules).into_iter().flat_map(|pod| pod.uses);
-    tags.filter(needs_votes).map(|one| one.written).collect()
+    tags.filter(needs_votes).map(|image_use| image_use.written).collect()
 }
 
-fn mode_of(namespace: &str, rules: &Rules) -> Mode {
-    rules.cluster.as_ref().map_or_else(Mode::default, |cluster| cluster.mode(namespace))
+fn enforcement_mode(namespace: &str, rules: &AdmissionRules) -> EnforcementMode {
+    rules.cluster.as_ref().map_or_else(EnforcementMode::default, |cluster| cluster.namespace_mode(namespace))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::object::objects;
+    use crate::cluster::object::parse_objects;
     use crate::error::Kind;
 
     #[test]
     fn validation_does_not_repeat_the_wait_for_a_tag() {
-        let pod =
-            objects("{ kind: Pod, spec: { containers: [{ image: 'app:1' }] } }").unwrap().workloads.remove(0);
-        let answer = Answer::Undecided(Kind::Undecided);
+        let pod = parse_objects("{ kind: Pod, spec: { containers: [{ image: 'app:1' }] } }")
+            .unwrap()
+            .workloads
+            .remove(0);
+        let answer = AdmissionDecision::Undecided(Kind::Undecided);
         let (tags, time) = (TimedOutTags::default(), Duration::from_secs(9));
-        tags.record(&[Answered { one: &pod.uses[0], answer, why: String::new(), late: false }]);
+        tags.record_undecided(&[DecidedImage { one: &pod.uses[0], answer, why: String::new(), late: false }]);
         assert_eq!(
-            tags.limit_validation(&["app:2".to_owned(), "app:1".to_owned()], time),
-            TIME_AFTER_TIMEOUT
+            tags.validation_time_limit(&["app:2".to_owned(), "app:1".to_owned()], time),
+            VALIDATION_LIMIT_AFTER_TIMEOUT
         );
-        assert_eq!(tags.limit_validation(&["app:2".to_owned()], time), Duration::from_secs(3));
-        assert_eq!(tags.limit_validation(&[], time), time);
+        assert_eq!(tags.validation_time_limit(&["app:2".to_owned()], time), Duration::from_secs(3));
+        assert_eq!(tags.validation_time_limit(&[], time), time);
     }
 }

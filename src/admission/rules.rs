@@ -1,17 +1,17 @@
 //! The settings of a cluster, which the webhook and nodes share.
 
 use crate::attestation::NamedTrusts;
-use crate::cluster::Cluster;
+use crate::cluster::ClusterSettings;
 use crate::oci::Repository;
 use crate::policy::Policy;
 
 /// The settings by which a cluster judges images.
 #[derive(Debug)]
-pub struct Rules {
+pub struct AdmissionRules {
     /// The policy.
     pub policy: Policy,
     /// The `cluster.toml`, if there is one.
-    pub cluster: Option<Cluster>,
+    pub cluster: Option<ClusterSettings>,
     /// The trusted roots of the policy.
     pub trusts: NamedTrusts,
     /// Repositories in which votes are read, too.

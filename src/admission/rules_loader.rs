@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
-use super::rules::Rules;
-use super::tuf_archive::TufArchive;
-use crate::cluster::Cluster;
+use super::rules::AdmissionRules;
+use super::tuf_archive::TufCacheArchive;
+use crate::cluster::ClusterSettings;
 use crate::error::Error;
 use crate::oci::{Digest, Repository};
 use crate::policy::Policy;
@@ -28,13 +28,13 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 const FETCH_TIMEOUT_WITHOUT_CACHE: Duration = Duration::from_secs(60);
 
 /// The contents of the files that can change while the webhook runs.
-pub(crate) struct Settings {
+pub(crate) struct WebhookSettings {
     pub(crate) policy: Policy,
-    pub(crate) cluster: Option<Cluster>,
+    pub(crate) cluster: Option<ClusterSettings>,
     /// The source of each trust, in the order of the policy.
     pub(crate) trust_sources: Vec<TrustSource>,
     /// The digest of the file in `--trusted-root`.
-    pub(crate) trusted_root: Option<Digest>,
+    pub(crate) trusted_root_digest: Option<Digest>,
 }
 
 /// The digests of the settings, to detect changes.
@@ -45,19 +45,19 @@ struct SettingsDigests {
     trusted_root: Option<Digest>,
 }
 
-impl Settings {
+impl WebhookSettings {
     fn digests(&self) -> SettingsDigests {
         SettingsDigests {
             policy: self.policy.digest(),
-            cluster: self.cluster.as_ref().map(Cluster::digest),
-            trusted_root: self.trusted_root,
+            cluster: self.cluster.as_ref().map(ClusterSettings::digest),
+            trusted_root: self.trusted_root_digest,
         }
     }
 }
 
 /// Where the rules of the webhook come from.
-pub(crate) struct RulesSource<'a> {
-    pub(crate) read_settings: &'a dyn Fn() -> Result<Settings, Error>,
+pub(crate) struct AdmissionRulesSource<'a> {
+    pub(crate) read_settings: &'a dyn Fn() -> Result<WebhookSettings, Error>,
     /// Whether no TUF repository may be contacted.
     pub(crate) is_offline: bool,
     pub(crate) evidence_from: Vec<Repository>,
@@ -65,34 +65,48 @@ pub(crate) struct RulesSource<'a> {
 
 /// A trusted root from a TUF repository.
 #[derive(Clone, PartialEq, Eq)]
-struct TufRoot {
+struct LoadedTrustedRoot {
     source: TrustSource,
     json: Vec<u8>,
 }
 
 /// Loads the rules, and detects when they change.
-pub(super) struct RulesLoader<'a> {
-    source: RulesSource<'a>,
+pub(super) struct AdmissionRulesLoader<'a> {
+    source: AdmissionRulesSource<'a>,
     registry: Registry,
     /// The folder of the TUF cache.
-    cache: PathBuf,
+    tuf_cache: PathBuf,
     printer: Printer,
     /// The settings and trusted roots of the rules that were loaded last.
-    digests: Option<SettingsDigests>,
-    roots: Vec<TufRoot>,
+    loaded_digests: Option<SettingsDigests>,
+    roots: Vec<LoadedTrustedRoot>,
     roots_checked_at: Instant,
     /// The cached TUF repositories of `roots`.
-    pub(super) archive: watch::Sender<TufArchive>,
+    pub(super) tuf_archive: watch::Sender<TufCacheArchive>,
 }
 
-impl<'a> RulesLoader<'a> {
-    pub(super) fn new(source: RulesSource<'a>, registry: Registry, cache: PathBuf, printer: Printer) -> Self {
-        let (archive, roots_checked_at) = (watch::Sender::default(), Instant::now());
-        Self { source, registry, cache, printer, digests: None, roots: Vec::new(), roots_checked_at, archive }
+impl<'a> AdmissionRulesLoader<'a> {
+    pub(super) fn new(
+        source: AdmissionRulesSource<'a>,
+        registry: Registry,
+        tuf_cache: PathBuf,
+        printer: Printer,
+    ) -> Self {
+        let (tuf_archive, roots_checked_at) = (watch::Sender::default(), Instant::now());
+        Self {
+            source,
+            registry,
+            tuf_cache,
+            printer,
+            loaded_digests: None,
+            roots: Vec::new(),
+            roots_checked_at,
+            tuf_archive,
+        }
     }
 
     /// Loads the rules for a start, or after a file has changed. Only new TUF repositories are contacted.
-    pub(super) async fn load_rules(&mut self, settings: Settings) -> Result<Rules, Error> {
+    pub(super) async fn load_rules(&mut self, settings: WebhookSettings) -> Result<AdmissionRules, Error> {
         let mut roots = Vec::new();
         for source in settings.trust_sources.iter().filter(|source| source.tuf_url().is_some()) {
             let known = self.roots.iter().chain(&roots).find(|root| root.source == *source).cloned();
@@ -105,36 +119,36 @@ impl<'a> RulesLoader<'a> {
     }
 
     /// Loads the rules if a file or a trusted root has changed.
-    pub(super) async fn load_changed(&mut self) -> Result<Option<Rules>, Error> {
+    pub(super) async fn load_rules_if_changed(&mut self) -> Result<Option<AdmissionRules>, Error> {
         let settings = (self.source.read_settings)()?;
         let is_loaded = |source: &TrustSource| {
             source.tuf_url().is_none() || self.roots.iter().any(|root| root.source == *source)
         };
-        if self.digests != Some(settings.digests()) || !settings.trust_sources.iter().all(is_loaded) {
+        if self.loaded_digests != Some(settings.digests()) || !settings.trust_sources.iter().all(is_loaded) {
             return self.load_rules(settings).await.map(Some);
         }
         if self.roots_checked_at.elapsed() < ROOT_CHECK_INTERVAL {
             return Ok(None);
         }
         let mut roots = Vec::new();
-        for TufRoot { source, .. } in &self.roots {
+        for LoadedTrustedRoot { source, .. } in &self.roots {
             roots.push(self.fetch_root(source, ROOT_REFRESH_AFTER, FETCH_TIMEOUT).await?);
         }
         let rules =
             if roots == self.roots { None } else { Some(self.assemble_rules(settings, roots).await?) };
-        self.archive_roots();
+        self.publish_tuf_archive();
         self.roots_checked_at = Instant::now();
         Ok(rules)
     }
 
     /// Fetches a trusted root that is not loaded yet. If that fails, the cache is used.
-    async fn fetch_new_root(&self, source: &TrustSource) -> Result<TufRoot, Error> {
+    async fn fetch_new_root(&self, source: &TrustSource) -> Result<LoadedTrustedRoot, Error> {
         if let Some(url) = source.tuf_url().filter(|_| !self.source.is_offline) {
             self.printer.talk(&format!("fetching the trusted root from {url}"));
         }
-        let begun = Instant::now();
+        let started = Instant::now();
         match self.fetch_root(source, Duration::ZERO, FETCH_TIMEOUT).await {
-            Err(_) if begun.elapsed() >= FETCH_TIMEOUT / 2 => {
+            Err(_) if started.elapsed() >= FETCH_TIMEOUT / 2 => {
                 self.fetch_root(source, Duration::ZERO, FETCH_TIMEOUT_WITHOUT_CACHE).await
             }
             result => result,
@@ -146,38 +160,43 @@ impl<'a> RulesLoader<'a> {
         &self,
         source: &TrustSource,
         max_age: Duration,
-        limit: Duration,
-    ) -> Result<TufRoot, Error> {
-        let roots = Roots::with_client(self.registry.with_deadline(limit).http(), self.source.is_offline)
-            .kept(&self.cache, max_age);
-        let json = roots.load_json(source, |text| self.note(text)).await?;
-        Ok(TufRoot { source: source.clone(), json })
+        time_limit: Duration,
+    ) -> Result<LoadedTrustedRoot, Error> {
+        let roots =
+            Roots::with_client(self.registry.with_deadline(time_limit).http(), self.source.is_offline)
+                .kept(&self.tuf_cache, max_age);
+        let json = roots.load_json(source, |text| self.print_note(text)).await?;
+        Ok(LoadedTrustedRoot { source: source.clone(), json })
     }
 
     /// Creates the rules without a request, and remembers what they were made from.
-    async fn assemble_rules(&mut self, settings: Settings, roots: Vec<TufRoot>) -> Result<Rules, Error> {
+    async fn assemble_rules(
+        &mut self,
+        settings: WebhookSettings,
+        roots: Vec<LoadedTrustedRoot>,
+    ) -> Result<AdmissionRules, Error> {
         let mut trusts = Vec::new();
         for ((name, rule), source) in settings.policy.trusts().iter().zip(&settings.trust_sources) {
             let loaded = roots.iter().find(|root| root.source == *source);
             let source = loaded.map_or_else(|| source.clone(), |root| TrustSource::Json(root.json.clone()));
             let (trust, _) = Roots::with_client(self.registry.http(), true)
-                .load_for_rule(&source, rule, |text| self.note(text))
+                .load_for_rule(&source, rule, |text| self.print_note(text))
                 .await?;
             trusts.push((name.clone(), trust));
         }
-        (self.digests, self.roots) = (Some(settings.digests()), roots);
-        self.archive_roots();
-        let Settings { policy, cluster, .. } = settings;
+        (self.loaded_digests, self.roots) = (Some(settings.digests()), roots);
+        self.publish_tuf_archive();
+        let WebhookSettings { policy, cluster, .. } = settings;
         let evidence_from = self.source.evidence_from.clone();
-        Ok(Rules { policy, cluster, trusts: trusts.into_iter().collect(), evidence_from })
+        Ok(AdmissionRules { policy, cluster, trusts: trusts.into_iter().collect(), evidence_from })
     }
 
-    fn archive_roots(&self) {
+    fn publish_tuf_archive(&self) {
         let folders = self.roots.iter().filter_map(|root| root.source.cache_folder());
-        self.archive.send_replace(TufArchive::read(&self.cache, folders));
+        self.tuf_archive.send_replace(TufCacheArchive::read_from_cache(&self.tuf_cache, folders));
     }
 
-    fn note(&self, text: &str) {
+    fn print_note(&self, text: &str) {
         self.printer.talk(&format!("note: {text}"));
     }
 }

@@ -10,14 +10,14 @@ use futures_util::future::join;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use super::admit::Guard;
-use super::api_store::{ApiStore, StoreSync};
-use super::reload::{CertificateFiles, Reloader};
-use super::rules_loader::{RulesLoader, RulesSource};
-use super::server::{Answers, Identity, Server};
-use super::twins::Twins;
-use super::vote_store::Folder;
-use super::{Log, Webhook};
+use super::admit::AdmissionGuard;
+use super::api_store::{KubernetesVoteStore, VoteStoreSync};
+use super::reload::{ServerCertificateFiles, WebhookReloader};
+use super::rules_loader::{AdmissionRulesLoader, AdmissionRulesSource};
+use super::server::{HttpServer, RequestHandler, ServerIdentity};
+use super::twins::ReplicaSync;
+use super::vote_store::VoteFolder;
+use super::{AdmissionWebhook, ReviewLogger};
 use crate::error::Error;
 use crate::files;
 use crate::interrupt::Interrupt;
@@ -32,68 +32,81 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 const LAST_WRITES_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The options of `webhook serve`.
-pub(crate) struct ServeRequest<'a> {
+pub(crate) struct WebhookServeRequest<'a> {
     pub(crate) registry: Registry,
-    pub(crate) certificate_files: CertificateFiles<'a>,
+    pub(crate) certificate_files: ServerCertificateFiles<'a>,
     /// The address for admission reviews.
-    pub(crate) listen: SocketAddr,
+    pub(crate) review_address: SocketAddr,
     /// The address for probes and metrics.
-    pub(crate) status: SocketAddr,
+    pub(crate) status_address: SocketAddr,
     /// The folder for kept votes. The default is in the cache folder of the user.
-    pub(crate) keep: Option<&'a Path>,
+    pub(crate) votes_folder: Option<&'a Path>,
     /// The DNS name and port of the other replicas.
-    pub(crate) twins: Option<&'a str>,
+    pub(crate) replicas_address: Option<&'a str>,
     /// The namespace in which the Kubernetes API keeps votes.
-    pub(crate) vote_store: Option<&'a str>,
+    pub(crate) vote_store_namespace: Option<&'a str>,
     /// Whether the mode `enforce` only warns about objects that create Pods.
     pub(crate) refuses_only_pods: bool,
 }
 
 /// Runs the webhook until a signal arrives.
 pub(crate) async fn serve_webhook(
-    request: ServeRequest<'_>,
-    source: RulesSource<'_>,
+    request: WebhookServeRequest<'_>,
+    source: AdmissionRulesSource<'_>,
     printer: Printer,
     interrupt: &Interrupt,
 ) -> Result<(), Error> {
     let settings = (source.read_settings)()?;
-    let (keep, certificate_files) = (request.keep_folder()?, request.certificate_files);
+    let (votes_folder, certificate_files) = (request.resolve_votes_folder()?, request.certificate_files);
     let certificate = certificate_files.read()?;
-    let identity = Arc::new(Identity::new(&certificate.chain, &certificate.key)?);
-    let store = match request.vote_store {
-        Some(namespace) => Some(ApiStore::new(namespace, identity.clone()).await?),
+    let identity = Arc::new(ServerIdentity::new(&certificate.chain, &certificate.key)?);
+    let store = match request.vote_store_namespace {
+        Some(namespace) => Some(KubernetesVoteStore::new(namespace, identity.clone()).await?),
         None => None,
     };
 
-    let tuf_cache = files::cache("tuf").unwrap_or_else(|| keep.join("tuf"));
+    let tuf_cache = files::cache("tuf").unwrap_or_else(|| votes_folder.join("tuf"));
     if let Some(store) = &store
         && let Err(error) = store.restore_trusted_roots(&tuf_cache).await
     {
         printer.error(&error);
     }
-    let mut rules = RulesLoader::new(source, request.registry.clone(), tuf_cache, printer);
-    let guard = Guard::new(rules.load_rules(settings).await?, request.registry.clone(), Folder::open(&keep)?);
+    let mut rules_loader = AdmissionRulesLoader::new(source, request.registry.clone(), tuf_cache, printer);
+    let guard = AdmissionGuard::new(
+        rules_loader.load_rules(settings).await?,
+        request.registry.clone(),
+        VoteFolder::open(&votes_folder)?,
+    );
     // The webhook keeps running if stdout is closed.
-    let log: Log = Box::new(move |line| drop(printer.data(&line.to_string())));
-    let webhook = Webhook::with_scope(guard, log, request.refuses_only_pods);
-    webhook.metrics.certificate_ends(certificate.expiry());
+    let log: ReviewLogger = Box::new(move |line| drop(printer.data(&line.to_string())));
+    let webhook = AdmissionWebhook::with_refusal_scope(guard, log, request.refuses_only_pods);
+    webhook.metrics.set_certificate_expiry(certificate.expiry_unix_time());
 
     let store_task = match store {
         Some(store) => {
-            let sync = StoreSync::new(store, webhook.clone(), rules.archive.subscribe());
-            Some(StoreSyncTask::start(sync, printer).await)
+            let sync = VoteStoreSync::new(store, webhook.clone(), rules_loader.tuf_archive.subscribe());
+            Some(VoteStoreSyncHandle::start(sync, printer).await)
         }
         None => None,
     };
-    if let Some(name) = request.twins {
-        start_copying(Twins::new(name, webhook.guard.clone(), identity.clone(), webhook.run)?, printer)
-            .await?;
+    if let Some(name) = request.replicas_address {
+        start_replica_sync(
+            ReplicaSync::new(name, webhook.guard.clone(), identity.clone(), webhook.instance_id)?,
+            printer,
+        )
+        .await?;
     }
 
     let servers = WebhookServers::listen(&request, &identity, printer).await?;
     interrupt.hold();
-    let reloader =
-        Reloader { webhook: &webhook, rules, identity: &identity, certificate_files, certificate, printer };
+    let reloader = WebhookReloader {
+        webhook: &webhook,
+        rules_loader,
+        identity: &identity,
+        certificate_files,
+        certificate,
+        printer,
+    };
     tokio::select! {
         () = servers.serve(&webhook, interrupt) => {}
         never = reloader.run() => match never {},
@@ -104,86 +117,88 @@ pub(crate) async fn serve_webhook(
     Ok(())
 }
 
-impl ServeRequest<'_> {
-    fn keep_folder(&self) -> Result<PathBuf, Error> {
-        let folder = self.keep.map(Path::to_owned).or_else(|| files::cache("webhook"));
+impl WebhookServeRequest<'_> {
+    fn resolve_votes_folder(&self) -> Result<PathBuf, Error> {
+        let folder = self.votes_folder.map(Path::to_owned).or_else(|| files::cache("webhook"));
         folder.ok_or_else(|| Error::request("there is no cache folder for votes").hint("add `--keep FOLDER`"))
     }
 }
 
 /// Copies the votes of the other replicas once, and then in the background.
-async fn start_copying(mut twins: Twins, printer: Printer) -> Result<(), Error> {
-    printer.talk(&match twins.copy_votes().await? {
+async fn start_replica_sync(mut sync: ReplicaSync, printer: Printer) -> Result<(), Error> {
+    printer.talk(&match sync.copy_votes().await? {
         0 => "no votes copied: no other replica answered, or none has votes".to_owned(),
         images => format!("copied the votes for {images} images from other replicas"),
     });
-    tokio::spawn(twins.keep_copying());
+    tokio::spawn(sync.copy_votes_forever());
     Ok(())
 }
 
 /// The task that shares votes through the Kubernetes API.
-struct StoreSyncTask {
+struct VoteStoreSyncHandle {
     task: JoinHandle<()>,
     /// The task ends when this is dropped.
-    running: oneshot::Sender<()>,
+    stop_on_drop: oneshot::Sender<()>,
 }
 
-impl StoreSyncTask {
+impl VoteStoreSyncHandle {
     /// Imports the stored votes, and continues in the background. The webhook also starts if the API fails.
-    async fn start(mut sync: StoreSync, printer: Printer) -> Self {
+    async fn start(mut sync: VoteStoreSync, printer: Printer) -> Self {
         match sync.import_at_startup().await {
             Ok(images) => {
                 printer.talk(&format!("read the votes for {images} images from the Kubernetes API"));
             }
             Err(error) => printer.error(&error),
         }
-        let (running, ended) = oneshot::channel();
-        Self { task: tokio::spawn(sync.run(ended.map(|_| ()))), running }
+        let (stop_on_drop, ended) = oneshot::channel();
+        Self { task: tokio::spawn(sync.run(ended.map(|_| ()))), stop_on_drop }
     }
 
     async fn finish(self) {
-        drop(self.running);
+        drop(self.stop_on_drop);
         let _ = tokio::time::timeout(LAST_WRITES_TIMEOUT, self.task).await;
     }
 }
 
 /// The two servers of the webhook.
 struct WebhookServers {
-    reviews: Server,
-    status: Server,
+    reviews: HttpServer,
+    status: HttpServer,
 }
 
 impl WebhookServers {
     async fn listen(
-        request: &ServeRequest<'_>,
-        identity: &Arc<Identity>,
+        request: &WebhookServeRequest<'_>,
+        identity: &Arc<ServerIdentity>,
         printer: Printer,
     ) -> Result<Self, Error> {
-        let reviews = Server::listen(request.listen, Some(identity.clone())).await?;
-        let status = Server::listen(request.status, None).await?;
+        let reviews = HttpServer::listen(request.review_address, Some(identity.clone())).await?;
+        let status = HttpServer::listen(request.status_address, None).await?;
         for (server, purpose) in [(&reviews, "reviews"), (&status, "status")] {
-            let address =
-                server.address().map_err(|error| Error::undecided("the socket is gone").because(error))?;
+            let address = server
+                .local_address()
+                .map_err(|error| Error::undecided("the socket is gone").because(error))?;
             printer.talk(&format!("{purpose}: listening on {address}"));
         }
         Ok(Self { reviews, status })
     }
 
     /// Serves requests until a signal has arrived, and the reviews in progress are answered.
-    async fn serve(self, webhook: &Arc<Webhook>, interrupt: &Interrupt) {
+    async fn serve(self, webhook: &Arc<AdmissionWebhook>, interrupt: &Interrupt) {
         let handler = webhook.clone();
-        let answer_review: Answers = Arc::new(move |request| handler.clone().admission(request).boxed());
+        let answer_review: RequestHandler =
+            Arc::new(move |request| handler.clone().handle_admission_request(request).boxed());
         let handler = webhook.clone();
-        let answer_status: Answers =
-            Arc::new(move |request| std::future::ready(handler.status(&request)).boxed());
+        let answer_status: RequestHandler =
+            Arc::new(move |request| std::future::ready(handler.handle_status_request(&request)).boxed());
         let (reviews_running, reviews_ended) = oneshot::channel::<()>();
         let reviews = async {
-            let end = async {
+            let shutdown = async {
                 interrupt.coming().await;
-                webhook.retire();
+                webhook.mark_not_ready();
                 tokio::time::sleep(ACCEPT_AFTER_SIGTERM).await;
             };
-            self.reviews.serve(answer_review, end, DRAIN_TIMEOUT).await;
+            self.reviews.serve(answer_review, shutdown, DRAIN_TIMEOUT).await;
             drop(reviews_running);
         };
         let status = self.status.serve(answer_status, reviews_ended.map(|_| ()), Duration::from_secs(1));

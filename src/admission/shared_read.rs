@@ -16,13 +16,17 @@ impl<T, E> Clone for SharedRead<T, E> {
 }
 
 impl<T: Send + Sync + 'static, E: Send + Sync + 'static> SharedRead<T, E> {
-    /// Starts a read. `cancelled` makes the error for a read that the runtime ends.
+    /// Starts a read. `cancellation_error` makes the error for a read that the runtime ends.
     pub(super) fn start(
         read: impl Future<Output = Result<Arc<T>, Arc<E>>> + Send + 'static,
-        cancelled: fn() -> E,
+        cancellation_error: fn() -> E,
     ) -> Self {
         let task = tokio::spawn(read);
-        Self(task.map(move |done| done.unwrap_or_else(|_| Err(Arc::new(cancelled())))).boxed().shared())
+        Self(
+            task.map(move |done| done.unwrap_or_else(|_| Err(Arc::new(cancellation_error()))))
+                .boxed()
+                .shared(),
+        )
     }
 
     /// Whether no request has received the result yet.
@@ -30,8 +34,8 @@ impl<T: Send + Sync + 'static, E: Send + Sync + 'static> SharedRead<T, E> {
         self.0.peek().is_none()
     }
 
-    /// The result, or `None` if the read takes longer than `until`.
-    pub(super) async fn result_by(&self, until: Instant) -> Option<Result<Arc<T>, Arc<E>>> {
-        tokio::time::timeout_at(until, self.0.clone()).await.ok()
+    /// The result, or `None` if the read takes longer than `deadline`.
+    pub(super) async fn wait_until(&self, deadline: Instant) -> Option<Result<Arc<T>, Arc<E>>> {
+        tokio::time::timeout_at(deadline, self.0.clone()).await.ok()
     }
 }

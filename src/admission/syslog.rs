@@ -7,11 +7,11 @@ use std::process;
 use crate::text::in_line;
 
 /// `daemon.warning` (RFC 3164).
-const WARNING: u8 = 3 << 3 | 4;
+const DAEMON_WARNING_PRIORITY: u8 = 3 << 3 | 4;
 
 /// Writes a warning to the log. Errors are ignored, as when no log daemon runs.
-pub fn warn(socket: &Path, text: &str) {
-    let line = format!("<{WARNING}>quorate[{}]: {}", process::id(), in_line(text));
+pub fn send_syslog_warning(socket: &Path, text: &str) {
+    let line = format!("<{DAEMON_WARNING_PRIORITY}>quorate[{}]: {}", process::id(), in_line(text));
     if let Ok(log) = UnixDatagram::unbound() {
         let _ = log.set_nonblocking(true);
         let _ = log.send_to(line.as_bytes(), socket);

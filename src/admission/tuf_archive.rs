@@ -22,25 +22,25 @@ const MAX_DEPTH: usize = 2;
 
 /// The cached TUF repositories, by the name of their folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct TufArchive {
-    repositories: BTreeMap<String, CachedRepository>,
+pub(super) struct TufCacheArchive {
+    repositories: BTreeMap<String, CachedTufRepository>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct CachedRepository {
+struct CachedTufRepository {
     /// The Unix time of the last successful fetch.
     fetched: i64,
     /// The contents in base64, by relative path.
     files: BTreeMap<String, String>,
 }
 
-impl TufArchive {
+impl TufCacheArchive {
     /// Reads the named repositories from a cache. A repository that cannot be read is left out.
-    pub(super) fn read(cache: &Path, names: impl Iterator<Item = String>) -> Self {
+    pub(super) fn read_from_cache(cache: &Path, names: impl Iterator<Item = String>) -> Self {
         let read_repository = |name: String| {
             let folder = cache.join(&name);
             let mut repository =
-                CachedRepository { fetched: read_fetch_time(&folder)?, files: BTreeMap::new() };
+                CachedTufRepository { fetched: read_fetch_time(&folder)?, files: BTreeMap::new() };
             repository.add_files(&folder, "", MAX_DEPTH).ok()?;
             Some((name, repository))
         };
@@ -48,14 +48,14 @@ impl TufArchive {
     }
 
     /// Writes the repositories into a cache, except those that the cache has from a later fetch.
-    pub(super) fn restore(&self, cache: &Path) -> io::Result<()> {
+    pub(super) fn restore_to_cache(&self, cache: &Path) -> io::Result<()> {
         for (name, repository) in &self.repositories {
-            let folder = cache.join(check_relative(name)?);
+            let folder = cache.join(require_relative_path(name)?);
             if read_fetch_time(&folder).is_some_and(|own| own > repository.fetched) {
                 continue;
             }
             for (path, content) in &repository.files {
-                let path = folder.join(check_relative(path)?);
+                let path = folder.join(require_relative_path(path)?);
                 fs::create_dir_all(path.parent().unwrap_or(&folder))?;
                 fs::write(path, STANDARD.decode(content).map_err(io::Error::other)?)?;
             }
@@ -83,7 +83,7 @@ impl TufArchive {
     }
 }
 
-impl CachedRepository {
+impl CachedTufRepository {
     fn add_files(&mut self, folder: &Path, prefix: &str, depth: usize) -> io::Result<()> {
         for entry in fs::read_dir(folder)? {
             let entry = entry?;
@@ -104,7 +104,7 @@ fn read_fetch_time(repository: &Path) -> Option<i64> {
 }
 
 /// Refuses a path that could lead out of its folder.
-fn check_relative(path: &str) -> io::Result<&str> {
+fn require_relative_path(path: &str) -> io::Result<&str> {
     let is_inside = Path::new(path).components().all(|part| matches!(part, Component::Normal(_)));
     if is_inside { Ok(path) } else { Err(io::Error::other(format!("{path:?} is not a relative path"))) }
 }
@@ -113,22 +113,30 @@ fn check_relative(path: &str) -> io::Result<&str> {
 mod tests {
     use super::*;
 
-    fn archive(path: &str, fetched: i64) -> TufArchive {
+    fn sample_archive(path: &str, fetched_at: i64) -> TufCacheArchive {
         let files =
-            [(path.to_owned(), STANDARD.encode(fetched.to_string())), (FETCHED.to_owned(), String::new())];
-        TufArchive {
-            repositories: [("tuf".to_owned(), CachedRepository { fetched, files: files.into() })].into(),
+            [(path.to_owned(), STANDARD.encode(fetched_at.to_string())), (FETCHED.to_owned(), String::new())];
+        TufCacheArchive {
+            repositories: [(
+                "tuf".to_owned(),
+                CachedTufRepository { fetched: fetched_at, files: files.into() },
+            )]
+            .into(),
         }
     }
 
     #[test]
     fn the_later_fetch_wins() {
-        let (old, new) = (archive("targets/root.json", 1_000), archive("targets/root.json", 2_000));
+        let (old, new) =
+            (sample_archive("targets/root.json", 1_000), sample_archive("targets/root.json", 2_000));
         assert_eq!((&old.merged_with(&new), &new.merged_with(&old)), (&new, &new));
         let cache = tempfile::tempdir().unwrap();
         for (restored, expected) in [(&old, &old), (&new, &new), (&old, &new)] {
-            restored.restore(cache.path()).unwrap();
-            assert_eq!(&TufArchive::read(cache.path(), ["tuf".to_owned()].into_iter()), expected);
+            restored.restore_to_cache(cache.path()).unwrap();
+            assert_eq!(
+                &TufCacheArchive::read_from_cache(cache.path(), ["tuf".to_owned()].into_iter()),
+                expected
+            );
         }
     }
 
@@ -137,7 +145,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let outside = folder.path().join("outside");
         for path in ["../../outside", outside.to_str().unwrap()] {
-            assert!(archive(path, 1).restore(&folder.path().join("cache")).is_err());
+            assert!(sample_archive(path, 1).restore_to_cache(&folder.path().join("cache")).is_err());
         }
         assert!(!outside.exists());
     }

@@ -13,13 +13,13 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-use super::HEARD;
-use super::admit::{Guard, MAX_SHARED};
-use super::replicas::{ReplicaClient, ReplicaError, find_replicas};
-use super::server::Identity;
+use super::KEPT_VOTES_PATH;
+use super::admit::{AdmissionGuard, MAX_SHARED_PAGE_BYTES};
+use super::replicas::{ReplicaClient, ReplicaError, resolve_replica_addresses};
+use super::server::ServerIdentity;
 use super::vote_import::SharedVotes;
-use super::vote_store::Folder;
-use crate::cluster::kept::Kept;
+use super::vote_store::VoteFolder;
+use crate::cluster::kept::KeptVotes;
 use crate::error::Error;
 use crate::oci::Digest;
 
@@ -49,17 +49,23 @@ struct ChangesHeader {
     dissents: BTreeSet<Digest>,
 }
 
-/// The response to a request for [`CHANGES_PATH`]. `run` identifies this process. A file that cannot be read is
+/// The response to a request for [`CHANGES_PATH`]. `instance_id` identifies this process. A file that cannot be read is
 /// offered again in the next response.
-pub(super) fn render_changes(folder: &Folder, run: u64, query: &str) -> Vec<u8> {
-    let number = |name: &str| query.split('&').find_map(|pair| pair.strip_prefix(name)?.parse::<u64>().ok());
-    let change = number("after=").filter(|_| number("run=") == Some(run)).unwrap_or(0);
-    let mut header = ChangesHeader { cursor: ChangeCursor { run, change }, dissents: BTreeSet::new() };
+pub(super) fn encode_vote_changes(folder: &VoteFolder, instance_id: u64, query: &str) -> Vec<u8> {
+    let query_number =
+        |name: &str| query.split('&').find_map(|pair| pair.strip_prefix(name)?.parse::<u64>().ok());
+    let change = query_number("after=").filter(|_| query_number("run=") == Some(instance_id)).unwrap_or(0);
+    let mut header =
+        ChangesHeader { cursor: ChangeCursor { run: instance_id, change }, dissents: BTreeSet::new() };
     // The DNS name of the replicas also has the address of the reader.
-    let changes = if number("reader=") == Some(run) { Vec::new() } else { folder.list_changes_after(change) };
+    let changes = if query_number("reader=") == Some(instance_id) {
+        Vec::new()
+    } else {
+        folder.list_changes_after(change)
+    };
     let mut files = Vec::new();
     for (image, summary) in changes {
-        header.cursor.change = summary.change;
+        header.cursor.change = summary.last_change;
         let read = folder.peek_votes(&image).inspect_err(|_| folder.mark_as_changed(&image));
         let Ok(Some(kept)) = read else { continue };
         header.dissents.extend(summary.has_dissent.then_some(kept.about.digest));
@@ -73,95 +79,108 @@ pub(super) fn render_changes(folder: &Folder, run: u64, query: &str) -> Vec<u8> 
 }
 
 /// Copies the votes of the other replicas.
-pub(super) struct Twins {
+pub(super) struct ReplicaSync {
     /// The DNS name and port of the replicas.
-    name: String,
-    guard: Arc<Guard>,
-    identity: Arc<Identity>,
+    service_address: String,
+    guard: Arc<AdmissionGuard>,
+    identity: Arc<ServerIdentity>,
     client: ReplicaClient,
     /// Identifies this process.
-    run: u64,
+    instance_id: u64,
     /// The replicas of the last round. A terminating Pod leaves the DNS name, but stays here while it answers.
-    known: BTreeMap<SocketAddr, TwinState>,
+    replicas: BTreeMap<SocketAddr, ReplicaProgress>,
 }
 
 /// The progress of the copy from one replica.
 #[derive(Clone, Copy, Default)]
-struct TwinState {
+struct ReplicaProgress {
     cursor: ChangeCursor,
     /// For a replica of an older version: whether all of its pages were copied once.
     has_all_pages: bool,
     /// Whether the replica answered in the last round.
     has_answered: bool,
     /// The number of images that the last round copied.
-    copied: usize,
+    copied_images: usize,
 }
 
-impl Twins {
+impl ReplicaSync {
     pub(super) fn new(
-        name: &str,
-        guard: Arc<Guard>,
-        identity: Arc<Identity>,
-        run: u64,
+        service_address: &str,
+        guard: Arc<AdmissionGuard>,
+        identity: Arc<ServerIdentity>,
+        instance_id: u64,
     ) -> Result<Self, Error> {
-        let client = ReplicaClient::new(identity.current())?;
-        Ok(Self { name: name.to_owned(), guard, identity, client, run, known: BTreeMap::new() })
+        let client = ReplicaClient::new(identity.current_key())?;
+        Ok(Self {
+            service_address: service_address.to_owned(),
+            guard,
+            identity,
+            client,
+            instance_id,
+            replicas: BTreeMap::new(),
+        })
     }
 
     /// Copies new votes until the future is dropped.
-    pub(super) async fn keep_copying(mut self) {
+    pub(super) async fn copy_votes_forever(mut self) {
         loop {
             tokio::time::sleep(COPY_INTERVAL).await;
             if let Err(error) = self.copy_votes().await {
-                self.guard.votes.report_trouble(error);
+                self.guard.votes.report_storage_error(error);
             }
         }
     }
 
     /// Copies the new votes of all replicas once, and returns the number of images.
     pub(super) async fn copy_votes(&mut self) -> Result<usize, Error> {
-        let key = self.identity.current();
-        if !Arc::ptr_eq(&key, &self.client.key) {
+        let key = self.identity.current_key();
+        if !Arc::ptr_eq(&key, &self.client.replica_key) {
             self.client = ReplicaClient::new(key)?;
         }
-        let listed = find_replicas(&self.name, Instant::now() + COPY_INTERVAL).await;
-        let mut twins = std::mem::take(&mut self.known);
-        twins.retain(|address, twin| twin.has_answered || listed.contains(address));
+        let listed = resolve_replica_addresses(&self.service_address, Instant::now() + COPY_INTERVAL).await;
+        let mut replicas = std::mem::take(&mut self.replicas);
+        replicas.retain(|address, twin| twin.has_answered || listed.contains(address));
         for address in listed {
-            twins.entry(address).or_default();
+            replicas.entry(address).or_default();
         }
-        let until = Instant::now() + COPY_TIMEOUT;
-        join_all(twins.iter_mut().map(|(address, twin)| self.copy_from(*address, twin, until))).await;
-        self.known = twins;
-        Ok(self.known.values().map(|twin| twin.copied).sum())
+        let deadline = Instant::now() + COPY_TIMEOUT;
+        join_all(replicas.iter_mut().map(|(address, twin)| self.copy_from_replica(*address, twin, deadline)))
+            .await;
+        self.replicas = replicas;
+        Ok(self.replicas.values().map(|twin| twin.copied_images).sum())
     }
 
-    async fn copy_from(&self, address: SocketAddr, twin: &mut TwinState, until: Instant) {
-        twin.copied = 0;
-        let result = match self.copy_changes(address, twin, until).await {
-            Err(ReplicaError::UnknownPath) => self.copy_pages(address, twin, until).await,
+    async fn copy_from_replica(
+        &self,
+        address: SocketAddr,
+        progress: &mut ReplicaProgress,
+        deadline: Instant,
+    ) {
+        progress.copied_images = 0;
+        let result = match self.copy_changes(address, progress, deadline).await {
+            Err(ReplicaError::UnknownPath) => self.copy_pages(address, progress, deadline).await,
             result => result,
         };
-        twin.has_answered = result.is_ok() || twin.copied > 0;
+        progress.has_answered = result.is_ok() || progress.copied_images > 0;
     }
 
     async fn copy_changes(
         &self,
         address: SocketAddr,
-        twin: &mut TwinState,
-        until: Instant,
+        progress: &mut ReplicaProgress,
+        deadline: Instant,
     ) -> Result<(), ReplicaError> {
         loop {
-            let ChangeCursor { run, change } = twin.cursor;
-            let path = format!("{CHANGES_PATH}?reader={}&run={run}&after={change}", self.run);
-            let mut header = self.client.get(address, &path, MAX_SHARED, until).await?;
+            let ChangeCursor { run, change } = progress.cursor;
+            let path = format!("{CHANGES_PATH}?reader={}&run={run}&after={change}", self.instance_id);
+            let mut header = self.client.fetch_path(address, &path, MAX_SHARED_PAGE_BYTES, deadline).await?;
             let end = header.iter().position(|byte| *byte == b'\n').ok_or(ReplicaError::NoAnswer)?;
             let files = header.split_off(end + 1);
             let ChangesHeader { cursor, dissents } =
                 serde_json::from_slice(&header).map_err(|_| ReplicaError::NoAnswer)?;
             let is_last = files.len() < PAGE_BYTES;
-            twin.copied += self.import_files(files, dissents).await;
-            twin.cursor = cursor;
+            progress.copied_images += self.import_files(files, dissents).await;
+            progress.cursor = cursor;
             if is_last {
                 return Ok(());
             }
@@ -172,31 +191,39 @@ impl Twins {
     async fn copy_pages(
         &self,
         address: SocketAddr,
-        twin: &mut TwinState,
-        until: Instant,
+        progress: &mut ReplicaProgress,
+        deadline: Instant,
     ) -> Result<(), ReplicaError> {
         let mut previous = Digest::of(b"");
-        for page in 0..if twin.has_all_pages { 1 } else { usize::MAX } {
+        for page in 0..if progress.has_all_pages { 1 } else { usize::MAX } {
             // A file may have grown since its page was planned.
-            let files =
-                self.client.get(address, &format!("{HEARD}?page={page}"), 2 * MAX_SHARED, until).await?;
+            let files = self
+                .client
+                .fetch_path(
+                    address,
+                    &format!("{KEPT_VOTES_PATH}?page={page}"),
+                    2 * MAX_SHARED_PAGE_BYTES,
+                    deadline,
+                )
+                .await?;
             // The oldest version returns its only page again and again.
             let digest = Digest::of(&files);
             if files.is_empty() || digest == previous {
                 break;
             }
             previous = digest;
-            twin.copied += self.import_files(files, BTreeSet::new()).await;
+            progress.copied_images += self.import_files(files, BTreeSet::new()).await;
         }
-        twin.has_all_pages = true;
+        progress.has_all_pages = true;
         Ok(())
     }
 
     async fn import_files(&self, files: Vec<u8>, dissents: BTreeSet<Digest>) -> usize {
         let guard = self.guard.clone();
         let import = move || {
-            let share = |kept: Kept| SharedVotes { has_dissent: dissents.contains(&kept.about.digest), kept };
-            guard.import_all(Kept::several(&files).map(share))
+            let share =
+                |kept: KeptVotes| SharedVotes { has_dissent: dissents.contains(&kept.about.digest), kept };
+            guard.import_shared_votes(KeptVotes::parse_concatenated(&files).map(share))
         };
         spawn_blocking(import).await.unwrap_or_default()
     }
@@ -207,29 +234,29 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::cluster::kept::About;
+    use crate::cluster::kept::KeptVotesHeader;
     use crate::oci::media_type::INDEX;
     use crate::oci::pack::ImageParts;
 
     #[test]
     fn a_file_that_could_not_be_read_is_offered_again() {
         let temporary = tempfile::tempdir().unwrap();
-        let folder = Folder::open(temporary.path()).unwrap();
+        let folder = VoteFolder::open(temporary.path()).unwrap();
         let parts = ImageParts::from_root(INDEX, b"index".to_vec());
-        let about = About {
+        let about = KeptVotesHeader {
             repository: "ghcr.io/acme/app".parse().unwrap(),
             digest: parts.digest(),
             answered: jiff::Timestamp::UNIX_EPOCH,
             tags: [].into(),
         };
-        folder.put(Kept { about, parts }, &BTreeSet::new()).unwrap();
+        folder.put(KeptVotes { about, parts }, &BTreeSet::new()).unwrap();
         let mut cursor = 0;
         let mut count_next_files = || {
-            let response = render_changes(&folder, 1, &format!("reader=2&run=1&after={cursor}"));
+            let response = encode_vote_changes(&folder, 1, &format!("reader=2&run=1&after={cursor}"));
             let (header, files) =
                 response.split_at(response.iter().position(|byte| *byte == b'\n').unwrap() + 1);
             cursor = serde_json::from_slice::<ChangesHeader>(header).unwrap().cursor.change;
-            Kept::several(files).count()
+            KeptVotes::parse_concatenated(files).count()
         };
 
         let mut paths = fs::read_dir(temporary.path()).unwrap().map(|entry| entry.unwrap().path());

@@ -14,14 +14,14 @@ use jiff::{SignedDuration, Timestamp};
 use tokio::sync::Semaphore;
 
 use super::kept_proofs;
-use super::rules::Rules;
+use super::rules::AdmissionRules;
 use super::shared_read::SharedRead;
-use super::vote_store::{FileRevision, Folder, NewVotes, VoteOrigin};
-use super::votes_to_keep::{VoteSelection, has_dissent, to_keep};
+use super::vote_store::{NewVotes, VoteFileRevision, VoteFolder, VoteOrigin};
+use super::votes_to_keep::{VoteSelection, has_dissent_or_conflict, select_votes_to_keep};
 use crate::clock;
-use crate::cluster::Cluster;
-use crate::cluster::file::STALE;
-use crate::cluster::kept::{About, Kept, MAX_LENGTH};
+use crate::cluster::ClusterSettings;
+use crate::cluster::file::DEFAULT_STALE_PERIOD;
+use crate::cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
 use crate::error::Error;
 use crate::oci::pack::ImageParts;
 use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
@@ -51,7 +51,7 @@ const REGISTRY_SLOW_AFTER: Duration = Duration::from_secs(3);
 /// While a registry is down, cached votes are used for this long without waiting for it.
 pub(super) const REGISTRY_RETRY_AFTER: Duration = Duration::from_secs(30);
 /// Images that are read at the same time.
-const MAX_READS: usize = 8;
+const MAX_CONCURRENT_READS: usize = 8;
 /// Images that are read at the same time for one namespace.
 const MAX_READS_PER_NAMESPACE: usize = 2;
 /// Bytes of cached images.
@@ -65,19 +65,19 @@ pub(super) struct CachedImage {
     evidence: ImageEvidence,
     /// Proofs that the image is in the release logs of the policy.
     pub(super) proofs: Vec<InclusionProof>,
-    bytes: usize,
+    size_bytes: usize,
     /// When it was read from the registry. `None` if it comes from disk.
     read_at: Option<Instant>,
-    pub(super) completeness: Completeness,
+    pub(super) completeness: ReadCompleteness,
     /// When the registry last returned all votes.
-    answered: Timestamp,
+    last_complete_read: Timestamp,
     /// The revision of the image's file. All votes of that revision are in `evidence`.
     revision: u64,
 }
 
 /// Whether a read reached all repositories that have votes on an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Completeness {
+pub(super) enum ReadCompleteness {
     Complete,
     /// A mirror has a quorum of its own, and its origin cannot be reached.
     WithoutOrigin,
@@ -89,19 +89,19 @@ pub(super) enum Completeness {
 pub(super) struct ImageVotes {
     pub(super) image: Arc<CachedImage>,
     /// Whether the registry is down, so that these are the votes that it returned before.
-    pub(super) is_late: bool,
+    pub(super) uses_kept_votes: bool,
 }
 
 /// What to do with a cached image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Freshness {
+enum CacheFreshness {
     Fresh,
     RefreshInBackground,
     Expired,
 }
 
-impl Freshness {
-    fn of(is_approved: bool, age: Duration) -> Self {
+impl CacheFreshness {
+    fn from_age(is_approved: bool, age: Duration) -> Self {
         match is_approved {
             true if age < APPROVAL_REFRESH_AFTER => Self::Fresh,
             true if age < APPROVAL_MAX_AGE => Self::RefreshInBackground,
@@ -116,26 +116,27 @@ impl CachedImage {
         candidate: Candidate,
         evidence: ImageEvidence,
         parts: &ImageParts,
-        answered: Timestamp,
+        last_complete_read: Timestamp,
         revision: u64,
     ) -> Self {
         let children = parts.children.values().map(|part| part.bytes.len());
         let bundles = parts.bundles.values().map(|bundle| bundle.len());
-        let bytes = CACHED_IMAGE_OVERHEAD + parts.root.bytes.len() + children.chain(bundles).sum::<usize>();
+        let size_bytes =
+            CACHED_IMAGE_OVERHEAD + parts.root.bytes.len() + children.chain(bundles).sum::<usize>();
         Self {
             candidate,
             evidence,
             proofs: log_proofs(parts),
-            bytes,
+            size_bytes,
             read_at: None,
-            completeness: Completeness::Complete,
-            answered,
+            completeness: ReadCompleteness::Complete,
+            last_complete_read,
             revision,
         }
     }
 
     /// The verdict on the image for a request that named it as `image`, by the current time.
-    pub(super) fn verdict(&self, rules: &Rules, image: &Reference) -> Result<Verdict, Error> {
+    pub(super) fn judge_as(&self, rules: &AdmissionRules, image: &Reference) -> Result<Verdict, Error> {
         let mut expected = expected(&rules.policy, &image.repository, None, None, VerdictPurpose::Verify)?;
         if let TagOrDigest::Tag(tag) = &image.target {
             expected.tag = Some(tag.clone());
@@ -144,7 +145,7 @@ impl CachedImage {
     }
 
     /// The verdict on the image as the release that `tag` is to leave.
-    pub(super) fn verdict_on_leaving(&self, rules: &Rules, tag: &Tag) -> Verdict {
+    pub(super) fn judge_as_leaving(&self, rules: &AdmissionRules, tag: &Tag) -> Verdict {
         decide(
             &rules.policy,
             &self.candidate,
@@ -154,49 +155,50 @@ impl CachedImage {
         )
     }
 
-    fn freshness(&self, rules: &Rules, image: &Reference) -> Freshness {
-        let is_approved = self.verdict(rules, image).is_ok_and(|verdict| verdict.approval().is_some());
-        let read_at = self.read_at.filter(|_| !(is_approved && self.completeness == Completeness::Partial));
-        read_at.map_or(Freshness::Expired, |at| Freshness::of(is_approved, at.elapsed()))
+    fn freshness(&self, rules: &AdmissionRules, image: &Reference) -> CacheFreshness {
+        let is_approved = self.judge_as(rules, image).is_ok_and(|verdict| verdict.approval().is_some());
+        let read_at =
+            self.read_at.filter(|_| !(is_approved && self.completeness == ReadCompleteness::Partial));
+        read_at.map_or(CacheFreshness::Expired, |at| CacheFreshness::from_age(is_approved, at.elapsed()))
     }
 }
 
 /// The rules of a cluster, and the images that were verified under them.
 ///
 /// A request keeps the generation that it began with. So votes that old rules accepted never reach new rules.
-pub(super) struct Generation {
-    pub(super) rules: Arc<Rules>,
-    cache: Mutex<Cache>,
+pub(super) struct RulesGeneration {
+    pub(super) rules: Arc<AdmissionRules>,
+    cache: Mutex<ImageCache>,
 }
 
 /// A read of an image, shared by all requests that wait for it.
 #[derive(Clone)]
-struct Read {
+struct SharedImageRead {
     result: SharedRead<CachedImage, Error>,
     /// Whether the registry is being asked. Before that, the read waits for its turn.
     has_begun: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
-struct Cache {
+struct ImageCache {
     /// Images by digest, and when each was last used.
     images: HashMap<Reference, (Arc<CachedImage>, Instant)>,
     /// The digests that tags named, and when.
     tags: HashMap<Reference, (Digest, Instant)>,
-    reads: HashMap<Reference, Read>,
-    bytes: usize,
+    pending_reads: HashMap<Reference, SharedImageRead>,
+    total_bytes: usize,
 }
 
-impl Cache {
+impl ImageCache {
     fn insert(&mut self, image: Reference, cached: &Arc<CachedImage>) {
-        self.bytes += cached.bytes;
+        self.total_bytes += cached.size_bytes;
         if let Some((before, _)) = self.images.insert(image, (cached.clone(), Instant::now())) {
-            self.bytes -= before.bytes;
+            self.total_bytes -= before.size_bytes;
         }
-        while self.bytes > MAX_CACHED_BYTES {
+        while self.total_bytes > MAX_CACHED_BYTES {
             let oldest = self.images.iter().min_by_key(|(_, (_, used))| *used);
             let Some(oldest) = oldest.map(|(image, _)| image.clone()) else { break };
-            self.bytes -= self.images.remove(&oldest).map_or(0, |(gone, _)| gone.bytes);
+            self.total_bytes -= self.images.remove(&oldest).map_or(0, |(gone, _)| gone.size_bytes);
         }
         self.tags.retain(|_, (_, at)| at.elapsed() < TAG_MAX_AGE);
     }
@@ -215,30 +217,30 @@ impl Cache {
     }
 }
 
-impl Generation {
-    pub(super) fn new(rules: Rules) -> Arc<Self> {
+impl RulesGeneration {
+    pub(super) fn new(rules: AdmissionRules) -> Arc<Self> {
         Arc::new(Self { rules: Arc::new(rules), cache: Mutex::default() })
     }
 
-    fn cache(&self) -> MutexGuard<'_, Cache> {
+    fn lock_cache(&self) -> MutexGuard<'_, ImageCache> {
         lock(&self.cache)
     }
 
     /// Whether votes that a registry returned at this time may still be used while it is down.
-    fn may_use(&self, answered: Timestamp) -> bool {
-        let stale = self.rules.cluster.as_ref().map_or(STALE, Cluster::stale);
-        clock::now().duration_since(answered) <= stale
+    fn is_within_stale_period(&self, read_at: Timestamp) -> bool {
+        let stale = self.rules.cluster.as_ref().map_or(DEFAULT_STALE_PERIOD, ClusterSettings::stale_period);
+        clock::now().duration_since(read_at) <= stale
     }
 }
 
 /// Reads the votes on images, and keeps them.
 pub(super) struct VoteCache {
     registry: RwLock<Registry>,
-    pub(super) folder: Arc<Folder>,
+    pub(super) folder: Arc<VoteFolder>,
     /// Why votes could not be kept on disk, if that was not reported yet.
-    trouble: Mutex<Option<Error>>,
-    turns: Semaphore,
-    turns_of_namespaces: Mutex<HashMap<String, Weak<Semaphore>>>,
+    storage_error: Mutex<Option<Error>>,
+    read_permits: Semaphore,
+    namespace_permits: Mutex<HashMap<String, Weak<Semaphore>>>,
     /// Reads that take longer than `REGISTRY_SLOW_AFTER`.
     slow_reads: AtomicUsize,
     /// Repositories whose registry is down, and when that was last noticed.
@@ -246,13 +248,13 @@ pub(super) struct VoteCache {
 }
 
 impl VoteCache {
-    pub(super) fn new(registry: Registry, folder: Folder) -> Arc<Self> {
+    pub(super) fn new(registry: Registry, folder: VoteFolder) -> Arc<Self> {
         Arc::new(Self {
             registry: RwLock::new(registry),
             folder: Arc::new(folder),
-            trouble: Mutex::default(),
-            turns: Semaphore::new(MAX_READS),
-            turns_of_namespaces: Mutex::default(),
+            storage_error: Mutex::default(),
+            read_permits: Semaphore::new(MAX_CONCURRENT_READS),
+            namespace_permits: Mutex::default(),
             slow_reads: AtomicUsize::default(),
             outages: Mutex::default(),
         })
@@ -263,80 +265,85 @@ impl VoteCache {
     }
 
     /// Forgets logins and what is known of registries.
-    pub(super) fn renew(&self) {
+    pub(super) fn reset_registry_state(&self) {
         let mut registry = self.registry.write().unwrap_or_else(PoisonError::into_inner);
         *registry = registry.renewed();
     }
 
     /// Why votes could not be kept since the last call.
-    pub(super) fn trouble(&self) -> Option<Error> {
-        lock(&self.trouble).take()
+    pub(super) fn take_storage_error(&self) -> Option<Error> {
+        lock(&self.storage_error).take()
     }
 
     /// Reports that votes could not be kept. They count all the same until they leave the memory.
-    pub(super) fn report_trouble(&self, error: Error) {
-        *lock(&self.trouble) = Some(error);
+    pub(super) fn report_storage_error(&self, error: Error) {
+        *lock(&self.storage_error) = Some(error);
     }
 
     /// An image from memory, unless the folder has received other votes since.
-    fn cached(&self, generation: &Generation, image: &Reference) -> Option<Arc<CachedImage>> {
-        let cached = generation.cache().get(image);
+    fn find_in_memory(&self, generation: &RulesGeneration, image: &Reference) -> Option<Arc<CachedImage>> {
+        let cached = generation.lock_cache().get(image);
         cached.filter(|cached| self.has_all_kept_votes(&image.repository, cached))
     }
 
     fn has_all_kept_votes(&self, repository: &Repository, image: &CachedImage) -> bool {
-        self.folder.revision(&repository.at_digest(image.candidate.digest())) <= image.revision
+        self.folder.votes_revision(&repository.at_digest(image.candidate.digest())) <= image.revision
     }
 
-    /// The votes on an image, by `until`.
+    /// The votes on an image, by `deadline`.
     ///
     /// Old votes are used only if the registry is down. Any other failure is an answer: it may hide a dissent.
-    pub(super) async fn find(
+    pub(super) async fn get_or_fetch_votes(
         self: &Arc<Self>,
-        generation: &Arc<Generation>,
+        generation: &Arc<RulesGeneration>,
         image: &Reference,
         namespace: &str,
-        until: tokio::time::Instant,
+        deadline: tokio::time::Instant,
     ) -> Result<ImageVotes, Arc<Error>> {
-        let current = |image| Ok(ImageVotes { image, is_late: false });
-        let cached =
-            self.cached(generation, image).map(|cached| (cached.freshness(&generation.rules, image), cached));
-        if let Some((Freshness::Fresh, cached)) = cached {
-            return current(cached);
+        let current_votes = |image| Ok(ImageVotes { image, uses_kept_votes: false });
+        let cached = self
+            .find_in_memory(generation, image)
+            .map(|cached| (cached.freshness(&generation.rules, image), cached));
+        if let Some((CacheFreshness::Fresh, cached)) = cached {
+            return current_votes(cached);
         }
-        let mut read = self.begin_read(generation, image, namespace);
-        if let Some((Freshness::RefreshInBackground, cached)) = cached {
-            return current(cached);
+        let mut read = self.join_or_start_read(generation, image, namespace);
+        if let Some((CacheFreshness::RefreshInBackground, cached)) = cached {
+            return current_votes(cached);
         }
-        let late = || self.kept(generation, image).map(|image| ImageVotes { image, is_late: true });
-        if self.is_down(&image.repository)
-            && let Some(found) = late()
+        let kept_votes = || {
+            self.find_kept_votes(generation, image).map(|image| ImageVotes { image, uses_kept_votes: true })
+        };
+        if self.is_registry_down(&image.repository)
+            && let Some(found) = kept_votes()
         {
             return Ok(found);
         }
         let waiting_since = Instant::now();
         let error = loop {
-            match read.result.result_by(until).await {
+            match read.result.wait_until(deadline).await {
                 Some(Ok(found)) if self.has_all_kept_votes(&image.repository, &found) => {
-                    return current(found);
+                    return current_votes(found);
                 }
                 // Votes of another replica arrived during the read.
-                Some(Ok(_)) => read = self.begin_read(generation, image, namespace),
+                Some(Ok(_)) => read = self.join_or_start_read(generation, image, namespace),
                 Some(Err(error)) => break error,
-                None => break Arc::new(self.timed_out(&read, &image.repository, waiting_since.elapsed())),
+                None => {
+                    break Arc::new(self.record_timeout(&read, &image.repository, waiting_since.elapsed()));
+                }
             }
         };
-        error.is_outage().then(late).flatten().ok_or(error)
+        error.is_outage().then(kept_votes).flatten().ok_or(error)
     }
 
     /// The error for a request that ends before the read does.
-    fn timed_out(&self, read: &Read, repository: &Repository, waited: Duration) -> Error {
-        let is_read = read.has_begun.load(Ordering::Relaxed);
-        if is_read && waited >= REGISTRY_SLOW_AFTER {
+    fn record_timeout(&self, read: &SharedImageRead, repository: &Repository, waited: Duration) -> Error {
+        let has_begun = read.has_begun.load(Ordering::Relaxed);
+        if has_begun && waited >= REGISTRY_SLOW_AFTER {
             // The next request for the same Pod need not wait again. The end of the read corrects this.
             lock(&self.outages).insert(repository.clone(), Instant::now());
         }
-        if is_read || self.slow_reads.load(Ordering::Relaxed) > 0 {
+        if has_begun || self.slow_reads.load(Ordering::Relaxed) > 0 {
             return Error::outage(
                 "its registry has not answered in time; reading goes on, and the next request may succeed",
             );
@@ -345,92 +352,103 @@ impl VoteCache {
         Error::undecided("too many images are being read; the next request may succeed")
     }
 
-    fn is_down(&self, repository: &Repository) -> bool {
+    fn is_registry_down(&self, repository: &Repository) -> bool {
         lock(&self.outages).get(repository).is_some_and(|at| at.elapsed() < REGISTRY_RETRY_AFTER)
     }
 
     /// The digest that a tag named last, unless that is too long ago.
-    pub(super) fn named(&self, generation: &Generation, tag: &Reference) -> Option<Digest> {
-        self.folder.named(tag).filter(|(_, at)| generation.may_use(*at)).map(|(digest, _)| digest)
+    pub(super) fn find_kept_tag_digest(
+        &self,
+        generation: &RulesGeneration,
+        tag: &Reference,
+    ) -> Option<Digest> {
+        self.folder
+            .find_tag_digest(tag)
+            .filter(|(_, at)| generation.is_within_stale_period(*at))
+            .map(|(digest, _)| digest)
     }
 
     /// The votes that a registry returned before it went down, unless that is too long ago.
-    fn kept(&self, generation: &Generation, image: &Reference) -> Option<Arc<CachedImage>> {
+    fn find_kept_votes(&self, generation: &RulesGeneration, image: &Reference) -> Option<Arc<CachedImage>> {
         let by_digest = match &image.target {
             TagOrDigest::Digest(_) => image.clone(),
-            TagOrDigest::Tag(_) => image.repository.at_digest(self.named(generation, image)?),
+            TagOrDigest::Tag(_) => image.repository.at_digest(self.find_kept_tag_digest(generation, image)?),
         };
-        let summary = self.folder.summary(&by_digest);
-        let kept = self.cached(generation, &by_digest).or_else(|| {
-            let Kept { about, parts } = self.folder.get(&by_digest)?;
-            let Rules { policy, trusts, .. } = &*generation.rules;
+        let summary = self.folder.file_summary(&by_digest);
+        let kept = self.find_in_memory(generation, &by_digest).or_else(|| {
+            let KeptVotes { about: header, parts } = self.folder.get(&by_digest)?;
+            let AdmissionRules { policy, trusts, .. } = &*generation.rules;
             let gathered = assess(&image.repository, &parts, Vec::new(), policy, trusts);
             let revision = summary.map_or(0, |summary| summary.revision);
             let kept =
-                CachedImage::new(gathered.candidate, gathered.evidence, &parts, about.answered, revision);
+                CachedImage::new(gathered.candidate, gathered.evidence, &parts, header.answered, revision);
             let kept = Arc::new(kept);
-            generation.cache().insert(by_digest, &kept);
+            generation.lock_cache().insert(by_digest, &kept);
             Some(kept)
         });
         // Another replica may have read the same votes later.
-        let answered = summary.map_or(Timestamp::MIN, |summary| summary.answered);
-        kept.filter(|image| generation.may_use(image.answered.max(answered)))
+        let answered = summary.map_or(Timestamp::MIN, |summary| summary.last_complete_read);
+        kept.filter(|image| generation.is_within_stale_period(image.last_complete_read.max(answered)))
     }
 
     /// The read of an image that is under way, or a new one. It goes on if no request waits for it any more.
-    fn begin_read(
+    fn join_or_start_read(
         self: &Arc<Self>,
-        generation: &Arc<Generation>,
+        generation: &Arc<RulesGeneration>,
         image: &Reference,
         namespace: &str,
-    ) -> Read {
-        let mut cache = generation.cache();
-        if let Some(read) = cache.reads.get(image).filter(|read| read.result.is_pending()) {
+    ) -> SharedImageRead {
+        let mut cache = generation.lock_cache();
+        if let Some(read) = cache.pending_reads.get(image).filter(|read| read.result.is_pending()) {
             return read.clone();
         }
         let has_begun = Arc::new(AtomicBool::default());
         let (votes, generation, begun) = (self.clone(), generation.clone(), has_begun.clone());
-        let (of, namespace) = (image.clone(), namespace.to_owned());
+        let (owned_image, namespace) = (image.clone(), namespace.to_owned());
         let task = async move {
-            let _turn = votes.turn(&namespace).await;
+            let _permit = votes.acquire_read_permit(&namespace).await;
             begun.store(true, Ordering::Relaxed);
-            votes.read(&generation, &of).await
+            votes.fetch_into_cache(&generation, &owned_image).await
         };
         let result = SharedRead::start(task, || Error::undecided("reading the registry was interrupted"));
-        let read = Read { result, has_begun };
-        cache.reads.insert(image.clone(), read.clone());
+        let read = SharedImageRead { result, has_begun };
+        cache.pending_reads.insert(image.clone(), read.clone());
         read
     }
 
     /// Waits until another image may be read.
-    async fn turn(&self, namespace: &str) -> impl Sized {
+    async fn acquire_read_permit(&self, namespace: &str) -> impl Sized {
         // Nodes and Gatekeeper name no namespace.
-        let of_namespace = (!namespace.is_empty()).then(|| {
-            let mut all = lock(&self.turns_of_namespaces);
-            all.retain(|_, turns| turns.strong_count() > 0);
-            let turns = all.get(namespace).and_then(Weak::upgrade);
+        let namespace_semaphore = (!namespace.is_empty()).then(|| {
+            let mut by_namespace = lock(&self.namespace_permits);
+            by_namespace.retain(|_, turns| turns.strong_count() > 0);
+            let turns = by_namespace.get(namespace).and_then(Weak::upgrade);
             let turns = turns.unwrap_or_else(|| Arc::new(Semaphore::new(MAX_READS_PER_NAMESPACE)));
-            all.insert(namespace.to_owned(), Arc::downgrade(&turns));
+            by_namespace.insert(namespace.to_owned(), Arc::downgrade(&turns));
             turns
         });
         // Neither semaphore is ever closed.
-        let of_namespace = match of_namespace {
+        let namespace_permit = match namespace_semaphore {
             Some(turns) => turns.acquire_owned().await.ok(),
             None => None,
         };
-        (of_namespace, self.turns.acquire().await)
+        (namespace_permit, self.read_permits.acquire().await)
     }
 
     /// Reads an image into the cache, and notes whether its registry is down.
-    async fn read(&self, generation: &Generation, image: &Reference) -> Result<Arc<CachedImage>, Arc<Error>> {
+    async fn fetch_into_cache(
+        &self,
+        generation: &RulesGeneration,
+        image: &Reference,
+    ) -> Result<Arc<CachedImage>, Arc<Error>> {
         let repository = &image.repository;
-        let mut reading = Box::pin(self.read_registry(generation, image));
+        let mut reading = Box::pin(self.fetch_and_keep_votes(generation, image));
         let mut slow = None;
         let result = loop {
             if let Ok(result) = tokio::time::timeout(REGISTRY_SLOW_AFTER, &mut reading).await {
                 break result;
             }
-            slow.get_or_insert_with(|| SlowRead::new(&self.slow_reads));
+            slow.get_or_insert_with(|| SlowReadGuard::new(&self.slow_reads));
             // A registry that was down is down until it answers.
             if let Some(at) = lock(&self.outages).get_mut(repository) {
                 *at = Instant::now();
@@ -445,8 +463,8 @@ impl VoteCache {
             };
         }
         let result = result.map_err(Arc::new);
-        let mut cache = generation.cache();
-        cache.reads.remove(image);
+        let mut cache = generation.lock_cache();
+        cache.pending_reads.remove(image);
         if let Ok(read) = &result {
             let digest = read.candidate.digest();
             if matches!(image.target, TagOrDigest::Tag(_)) {
@@ -457,45 +475,47 @@ impl VoteCache {
         result
     }
 
-    async fn read_registry(
+    async fn fetch_and_keep_votes(
         &self,
-        generation: &Generation,
+        generation: &RulesGeneration,
         image: &Reference,
     ) -> Result<Arc<CachedImage>, Error> {
-        let registry = self.registry().with_deadline(READ_TIMEOUT).share(MAX_READS);
-        let Rules { policy, trusts, evidence_from, .. } = &*generation.rules;
+        let registry = self.registry().with_deadline(READ_TIMEOUT).share(MAX_CONCURRENT_READS);
+        let AdmissionRules { policy, trusts, evidence_from, .. } = &*generation.rules;
         let repository = &image.repository;
         let context = Context::new(&registry, policy, trusts, evidence_from);
         let raw = resolve(&registry, image).await?;
         let by_digest = repository.at_digest(raw.digest);
         if matches!(image.target, TagOrDigest::Tag(_)) {
             // Only the digest of the tag had to be read.
-            let cached = self.cached(generation, &by_digest);
-            let is_fresh =
-                |cached: &Arc<CachedImage>| cached.freshness(&generation.rules, image) == Freshness::Fresh;
+            let cached = self.find_in_memory(generation, &by_digest);
+            let is_fresh = |cached: &Arc<CachedImage>| {
+                cached.freshness(&generation.rules, image) == CacheFreshness::Fresh
+            };
             if let Some(cached) = cached.filter(is_fresh) {
                 return Ok(cached);
             }
         }
         let (mut parts, skipped) = context.fetch(repository.into(), raw).await?;
-        let (mut kept, mut answered_before) = (BTreeMap::new(), None);
-        let mut revision = self.folder.revision(&by_digest);
-        if let Some(Kept { about, parts: earlier }) = self.folder.votes(&by_digest)? {
-            kept_proofs::proofs(&earlier).for_each(|part| parts.add_child(part.clone()));
-            (kept, answered_before) = (earlier.bundles, Some(about.answered));
+        let (mut kept, mut previous_complete_read) = (BTreeMap::new(), None);
+        let mut revision = self.folder.votes_revision(&by_digest);
+        if let Some(KeptVotes { about: header, parts: earlier }) = self.folder.read_votes(&by_digest)? {
+            kept_proofs::log_proof_parts(&earlier).for_each(|part| parts.add_child(part.clone()));
+            (kept, previous_complete_read) = (earlier.bundles, Some(header.answered));
         }
-        let file: BTreeSet<Digest> = kept.keys().copied().collect();
+        let stored_bundles: BTreeSet<Digest> = kept.keys().copied().collect();
         let expected = expected(policy, repository, None, None, VerdictPurpose::Verify)?;
         let judged = context.judge_parts(repository.into(), &mut parts, &skipped, kept, &expected).await?;
         let completeness = match judged.unread {
-            None => Completeness::Complete,
-            Some(_) if judged.is_without_origin() => Completeness::WithoutOrigin,
-            Some(_) => Completeness::Partial,
+            None => ReadCompleteness::Complete,
+            Some(_) if judged.is_without_origin() => ReadCompleteness::WithoutOrigin,
+            Some(_) => ReadCompleteness::Partial,
         };
         let Judged { gathered, verdict, .. } = judged;
-        kept_proofs::add_proofs(&registry, policy, &verdict, &mut parts).await;
+        kept_proofs::add_log_proofs(&registry, policy, &verdict, &mut parts).await;
         let now = clock::now();
-        let answered = answered_before.filter(|_| completeness == Completeness::Partial).unwrap_or(now);
+        let last_complete_read =
+            previous_complete_read.filter(|_| completeness == ReadCompleteness::Partial).unwrap_or(now);
         let tags = match &image.target {
             // With a release log, the tag is kept once the log allows it: `remember_tag`.
             TagOrDigest::Tag(tag) if !policy.requires_log_or_contract(repository) => {
@@ -503,59 +523,73 @@ impl VoteCache {
             }
             _ => BTreeMap::new(),
         };
-        let about = About { repository: repository.clone(), digest: parts.digest(), answered, tags };
-        let VoteSelection { bundles_to_keep: bundles, bundles_to_remove: needless } =
-            to_keep(&parts, &file, &gathered.proven, MAX_LENGTH);
+        let header = KeptVotesHeader {
+            repository: repository.clone(),
+            digest: parts.digest(),
+            answered: last_complete_read,
+            tags,
+        };
+        let VoteSelection { bundles_to_keep: bundles, bundles_to_remove } =
+            select_votes_to_keep(&parts, &stored_bundles, &gathered.proven, MAX_ENTRY_BYTES);
         if !bundles.is_empty() {
-            let kept = Kept {
-                about,
+            let kept = KeptVotes {
+                about: header,
                 parts: ImageParts { root: parts.root.clone(), children: parts.children.clone(), bundles },
             };
-            let has_dissent = has_dissent(&verdict, &gathered.proven);
+            let has_dissent = has_dissent_or_conflict(&verdict, &gathered.proven);
             // Before any request learns of them.
-            let written =
-                self.write(NewVotes { kept, needless, has_dissent, origin: VoteOrigin::Registry }).await;
-            let was_judged =
-                |file: &FileRevision| file.bundles.iter().all(|one| parts.bundles.contains_key(one));
+            let written = self
+                .write_votes(NewVotes { kept, bundles_to_remove, has_dissent, origin: VoteOrigin::Registry })
+                .await;
+            let was_judged = |file: &VoteFileRevision| {
+                file.bundles.iter().all(|digest| parts.bundles.contains_key(digest))
+            };
             revision = written.filter(was_judged).map_or(revision, |file| file.number);
         }
-        let read = CachedImage::new(gathered.candidate, gathered.evidence, &parts, answered, revision);
+        let read =
+            CachedImage::new(gathered.candidate, gathered.evidence, &parts, last_complete_read, revision);
         Ok(Arc::new(CachedImage { read_at: Some(Instant::now()), completeness, ..read }))
     }
 
     /// Keeps the digest of a tag on disk, once the release logs allow it.
-    pub(super) async fn remember_tag(&self, asked: &Reference, tag: &Tag, image: &CachedImage) {
+    pub(super) async fn keep_tag_digest(&self, requested: &Reference, tag: &Tag, image: &CachedImage) {
         let (candidate, now) = (&image.candidate, clock::now());
-        let known = self.folder.named(asked).filter(|(digest, _)| *digest == candidate.digest());
+        let known =
+            self.folder.find_tag_digest(requested).filter(|(digest, _)| *digest == candidate.digest());
         if known.is_some_and(|(_, at)| now.duration_since(at) < TAG_WRITE_INTERVAL) {
             return;
         }
-        let (repository, answered) = (asked.repository.clone(), image.answered);
-        let about =
-            About { repository, digest: candidate.digest(), answered, tags: [(tag.clone(), now)].into() };
+        let (repository, answered) = (requested.repository.clone(), image.last_complete_read);
+        let header = KeptVotesHeader {
+            repository,
+            digest: candidate.digest(),
+            answered,
+            tags: [(tag.clone(), now)].into(),
+        };
         let parts = ImageParts::from_root(candidate.media_type(), candidate.bytes().to_vec());
-        let (kept, origin) = (Kept { about, parts }, VoteOrigin::Registry);
-        self.write(NewVotes { kept, needless: BTreeSet::new(), has_dissent: false, origin }).await;
+        let (kept, origin) = (KeptVotes { about: header, parts }, VoteOrigin::Registry);
+        self.write_votes(NewVotes { kept, bundles_to_remove: BTreeSet::new(), has_dissent: false, origin })
+            .await;
     }
 
-    async fn write(&self, votes: NewVotes) -> Option<FileRevision> {
+    async fn write_votes(&self, votes: NewVotes) -> Option<VoteFileRevision> {
         let folder = self.folder.clone();
         let written = tokio::task::spawn_blocking(move || folder.add_votes(votes)).await.ok()?;
-        written.map_err(|error| self.report_trouble(error)).ok()
+        written.map_err(|error| self.report_storage_error(error)).ok()
     }
 }
 
 /// Counts a slow read until it ends, however it ends.
-struct SlowRead<'a>(&'a AtomicUsize);
+struct SlowReadGuard<'a>(&'a AtomicUsize);
 
-impl<'a> SlowRead<'a> {
+impl<'a> SlowReadGuard<'a> {
     fn new(count: &'a AtomicUsize) -> Self {
         count.fetch_add(1, Ordering::Relaxed);
         Self(count)
     }
 }
 
-impl Drop for SlowRead<'_> {
+impl Drop for SlowReadGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }

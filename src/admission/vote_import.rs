@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::rules::Rules;
-use super::vote_store::{Folder, NewVotes, VoteOrigin};
-use super::votes_to_keep::{has_dissent, to_keep};
+use super::rules::AdmissionRules;
+use super::vote_store::{NewVotes, VoteFolder, VoteOrigin};
+use super::votes_to_keep::{has_dissent_or_conflict, select_votes_to_keep};
 use crate::clock;
-use crate::cluster::kept::{About, Kept, MAX_LENGTH};
+use crate::cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
 use crate::error::Error;
 use crate::oci::Digest;
 use crate::oci::pack::ImageParts;
@@ -22,7 +22,7 @@ const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
 /// The votes on an image that a replica shares.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SharedVotes {
-    pub(crate) kept: Kept,
+    pub(crate) kept: KeptVotes,
     /// Whether the replica found a dissent or conflicting votes among them.
     pub(crate) has_dissent: bool,
 }
@@ -31,53 +31,68 @@ pub(crate) struct SharedVotes {
 ///
 /// Like all kept votes, they are verified before use. They are verified here only if two different sets must fit
 /// into one file.
-pub(super) fn import_votes(folder: &Folder, rules: &Rules, votes: SharedVotes) -> Result<(), Error> {
+pub(super) fn import_replica_votes(
+    folder: &VoteFolder,
+    rules: &AdmissionRules,
+    votes: SharedVotes,
+) -> Result<(), Error> {
     let SharedVotes { mut kept, mut has_dissent } = votes;
     forget_future_times(&mut kept.about);
-    let mut needless = BTreeSet::new();
-    let lacks_votes = |own: &Kept| kept.parts.bundles.keys().any(|one| !own.parts.bundles.contains_key(one));
+    let mut bundles_to_remove = BTreeSet::new();
+    let lacks_votes =
+        |own: &KeptVotes| kept.parts.bundles.keys().any(|digest| !own.parts.bundles.contains_key(digest));
     if let Some(own) = folder.peek_votes(&kept.about.image())?.filter(lacks_votes) {
-        kept.join(own);
-        let verified = verify_votes(rules, &kept);
+        kept.merge(own);
+        let verified = verify_kept_votes(rules, &kept);
         has_dissent |= verified.has_dissent;
-        let file = kept.parts.bundles.keys().copied().collect();
-        needless = to_keep(&kept.parts, &file, &verified.proven, MAX_LENGTH).bundles_to_remove;
+        let stored_bundles = kept.parts.bundles.keys().copied().collect();
+        bundles_to_remove =
+            select_votes_to_keep(&kept.parts, &stored_bundles, &verified.proven, MAX_ENTRY_BYTES)
+                .bundles_to_remove;
     }
-    folder.add_votes(NewVotes { kept, needless, has_dissent, origin: VoteOrigin::Replica }).map(drop)
+    folder.add_votes(NewVotes { kept, bundles_to_remove, has_dissent, origin: VoteOrigin::Replica }).map(drop)
 }
 
 /// Adds votes of unknown origin, if they contain a verified dissent. Their times and tags are ignored.
-pub(super) fn import_foreign_dissent(folder: &Folder, rules: &Rules, kept: &Kept) -> Result<(), Error> {
-    let verified = verify_votes(rules, kept);
+pub(super) fn import_foreign_dissent(
+    folder: &VoteFolder,
+    rules: &AdmissionRules,
+    kept: &KeptVotes,
+) -> Result<(), Error> {
+    let verified = verify_kept_votes(rules, kept);
     if !verified.has_dissent {
         return Ok(());
     }
-    let mut kept = copy_index(kept);
+    let mut kept = copy_without_votes(kept);
     kept.parts.bundles =
-        verified.proven.into_iter().map(|one| (Digest::of(&one.bundle), one.bundle)).collect();
-    import_votes(folder, rules, SharedVotes { kept, has_dissent: true })
+        verified.proven.into_iter().map(|vote| (Digest::of(&vote.bundle), vote.bundle)).collect();
+    import_replica_votes(folder, rules, SharedVotes { kept, has_dissent: true })
 }
 
-/// The votes that fit into `max_length` bytes, with a share for each builder. They can block the image, but
+/// The votes that fit into `max_bytes` bytes, with a share for each builder. They can block the image, but
 /// cannot approve it during an outage.
-pub(super) fn reduce_votes(rules: &Rules, kept: &Kept, max_length: usize) -> Kept {
-    let mut reduced = copy_index(kept);
-    let proven = verify_votes(rules, kept).proven;
-    reduced.parts.bundles = to_keep(&reduced.parts, &BTreeSet::new(), &proven, max_length).bundles_to_keep;
+pub(super) fn reduce_votes_to_size(rules: &AdmissionRules, kept: &KeptVotes, max_bytes: usize) -> KeptVotes {
+    let mut reduced = copy_without_votes(kept);
+    let proven = verify_kept_votes(rules, kept).proven;
+    reduced.parts.bundles =
+        select_votes_to_keep(&reduced.parts, &BTreeSet::new(), &proven, max_bytes).bundles_to_keep;
     reduced
 }
 
 /// An entry with only the index of `kept`. Its time is too old for use in an outage.
-fn copy_index(kept: &Kept) -> Kept {
-    let about = About { answered: Timestamp::UNIX_EPOCH, tags: [].into(), ..kept.about.clone() };
-    Kept { about, parts: ImageParts::from_root(&kept.parts.root.media_type, kept.parts.root.bytes.clone()) }
+fn copy_without_votes(kept: &KeptVotes) -> KeptVotes {
+    let header = KeptVotesHeader { answered: Timestamp::UNIX_EPOCH, tags: [].into(), ..kept.about.clone() };
+    KeptVotes {
+        about: header,
+        parts: ImageParts::from_root(&kept.parts.root.media_type, kept.parts.root.bytes.clone()),
+    }
 }
 
-fn forget_future_times(about: &mut About) {
+fn forget_future_times(header: &mut KeptVotesHeader) {
     let is_past = |time: Timestamp| time.duration_since(clock::now()) <= MAX_CLOCK_SKEW;
-    about.tags.retain(|_, time| is_past(*time));
-    if !is_past(about.answered) {
-        about.answered = Timestamp::UNIX_EPOCH;
+    header.tags.retain(|_, time| is_past(*time));
+    if !is_past(header.answered) {
+        header.answered = Timestamp::UNIX_EPOCH;
     }
 }
 
@@ -86,13 +101,13 @@ struct VerifiedVotes {
     has_dissent: bool,
 }
 
-fn verify_votes(rules: &Rules, kept: &Kept) -> VerifiedVotes {
-    let (Rules { policy, trusts, .. }, repository) = (rules, &kept.about.repository);
+fn verify_kept_votes(rules: &AdmissionRules, kept: &KeptVotes) -> VerifiedVotes {
+    let (AdmissionRules { policy, trusts, .. }, repository) = (rules, &kept.about.repository);
     let Gathered { candidate, evidence, proven } =
         assess(repository, &kept.parts, Vec::new(), policy, trusts);
     let has_dissent =
         expected(policy, repository, None, None, VerdictPurpose::Verify).is_ok_and(|expected| {
-            has_dissent(&decide(policy, &candidate, &evidence, clock::now(), &expected), &proven)
+            has_dissent_or_conflict(&decide(policy, &candidate, &evidence, clock::now(), &expected), &proven)
         });
     VerifiedVotes { proven, has_dissent }
 }

@@ -10,68 +10,68 @@ use std::time::SystemTime;
 use jiff::{SignedDuration, Timestamp};
 use tokio::sync::Notify;
 
-use crate::cluster::kept::{About, Kept, MAX_HEAD, MAX_LENGTH};
+use crate::cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES, MAX_HEADER_BYTES};
 use crate::error::Error;
 use crate::files;
 use crate::oci::{Digest, Reference, TagOrDigest};
 
 /// The suffix of a file name. Before it is the digest of the image's reference.
-const SUFFIX: &str = ".kept";
+const VOTES_SUFFIX: &str = ".kept";
 /// The suffix of an empty file that marks an image with a dissent. Such images are removed last.
 const DISSENT_SUFFIX: &str = ".dissent";
 /// The total size of all files. When it is exceeded, the least recently used images are removed.
-pub(super) const MAX_BYTES: usize = 256 << 20;
+pub(super) const MAX_FOLDER_BYTES: usize = 256 << 20;
 /// A file is only rewritten for a new time if that is later by more than this.
 const TIME_UPDATE_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
 
 /// A folder of stored votes.
 #[derive(Debug)]
-pub struct Folder {
+pub struct VoteFolder {
     path: PathBuf,
-    index: Mutex<Index>,
+    index: Mutex<VoteFolderIndex>,
     /// Locked while votes are added to a file, so that none is lost between reading and writing.
-    adding: Mutex<()>,
+    write_lock: Mutex<()>,
     /// Notified after each change of a file.
     pub(super) changed: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Index {
-    images: HashMap<Reference, FileEntry>,
+struct VoteFolderIndex {
+    images: HashMap<Reference, IndexedVoteFile>,
     /// The image that each tag last named, and when.
     tags: HashMap<Reference, (Digest, Timestamp)>,
-    bytes: usize,
+    total_bytes: usize,
     /// The number of the latest change. Changes are numbered from 1 each time the folder is opened.
     last_change: u64,
 }
 
 #[derive(Debug)]
-struct FileEntry {
-    summary: KeptSummary,
-    used: SystemTime,
+struct IndexedVoteFile {
+    summary: VoteFileSummary,
+    last_used: SystemTime,
 }
 
 /// The facts about a file that are known without reading it.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct KeptSummary {
+pub(super) struct VoteFileSummary {
     /// The result of [`hash_reference`] for the image.
     pub(super) key: Digest,
     pub(super) bytes: usize,
     /// When a registry last returned all votes.
-    pub(super) answered: Timestamp,
+    pub(super) last_complete_read: Timestamp,
     /// Whether a builder dissents, or has conflicting votes.
     pub(super) has_dissent: bool,
     /// The number of the latest change of the file.
-    pub(super) change: u64,
+    pub(super) last_change: u64,
     /// The number of the latest change that added votes or proofs.
     pub(super) revision: u64,
 }
 
 /// Votes to add to the file of an image.
 pub(crate) struct NewVotes {
-    pub(crate) kept: Kept,
+    pub(crate) kept: KeptVotes,
     /// The bundles to remove from the file.
-    pub(crate) needless: BTreeSet<Digest>,
+    pub(crate) bundles_to_remove: BTreeSet<Digest>,
     pub(crate) has_dissent: bool,
     pub(crate) origin: VoteOrigin,
 }
@@ -85,45 +85,47 @@ pub(crate) enum VoteOrigin {
 }
 
 /// The votes in a file, at one revision.
-pub(crate) struct FileRevision {
+pub(crate) struct VoteFileRevision {
     pub(super) number: u64,
     pub(super) bundles: BTreeSet<Digest>,
 }
 
-impl Index {
+impl VoteFolderIndex {
     /// Records a change of a file, and returns its revision.
-    fn add(&mut self, about: &About, file: &FileChange) -> u64 {
-        for (tag, at) in &about.tags {
-            let named = self.tags.entry(about.repository.at_tag(tag.clone())).or_insert((about.digest, *at));
-            if named.1 <= *at {
-                *named = (about.digest, *at);
+    fn record_change(&mut self, header: &KeptVotesHeader, file: &VoteFileChange) -> u64 {
+        for (tag, at) in &header.tags {
+            let last_seen =
+                self.tags.entry(header.repository.at_tag(tag.clone())).or_insert((header.digest, *at));
+            if last_seen.1 <= *at {
+                *last_seen = (header.digest, *at);
             }
         }
         self.last_change += 1;
-        let (image, change) = (about.image(), self.last_change);
+        let (image, change) = (header.image(), self.last_change);
         let before = self.images.remove(&image);
-        let used = before.as_ref().map_or(file.used, |before| before.used.max(file.used));
+        let last_used = before.as_ref().map_or(file.last_used, |before| before.last_used.max(file.last_used));
         let before = before.map(|before| before.summary);
-        let summary = KeptSummary {
+        let summary = VoteFileSummary {
             key: hash_reference(&image),
             bytes: file.bytes,
-            answered: about.answered,
+            last_complete_read: header.answered,
             has_dissent: file.has_dissent || before.is_some_and(|before| before.has_dissent),
-            change,
+            last_change: change,
             revision: before.filter(|_| !file.has_new_parts).map_or(change, |before| before.revision),
         };
-        self.images.insert(image, FileEntry { summary, used });
-        self.bytes = self.bytes + file.bytes - before.map_or(0, |before| before.bytes);
+        self.images.insert(image, IndexedVoteFile { summary, last_used });
+        self.total_bytes = self.total_bytes + file.bytes - before.map_or(0, |before| before.bytes);
         summary.revision
     }
 
     /// Removes the least recently used image. Images with a dissent stay, unless they fill half of the folder.
     fn remove_oldest(&mut self) -> Option<Reference> {
         let dissents = self.images.values().filter(|entry| entry.summary.has_dissent);
-        let keeps_dissents = dissents.map(|entry| entry.summary.bytes).sum::<usize>() <= self.bytes / 2;
-        let priority = |entry: &FileEntry| (keeps_dissents && entry.summary.has_dissent, entry.used);
+        let keeps_dissents = dissents.map(|entry| entry.summary.bytes).sum::<usize>() <= self.total_bytes / 2;
+        let priority =
+            |entry: &IndexedVoteFile| (keeps_dissents && entry.summary.has_dissent, entry.last_used);
         let oldest = self.images.iter().min_by_key(|(_, entry)| priority(entry))?.0.clone();
-        self.bytes -= self.images.remove(&oldest).map_or(0, |gone| gone.summary.bytes);
+        self.total_bytes -= self.images.remove(&oldest).map_or(0, |gone| gone.summary.bytes);
         self.tags.retain(|tag, (digest, _)| {
             oldest.target != TagOrDigest::Digest(*digest) || tag.repository != oldest.repository
         });
@@ -132,220 +134,230 @@ impl Index {
 }
 
 /// A file that was found or written.
-struct FileChange {
+struct VoteFileChange {
     bytes: usize,
-    used: SystemTime,
+    last_used: SystemTime,
     has_dissent: bool,
     has_new_parts: bool,
 }
 
-impl Folder {
+impl VoteFolder {
     /// Opens or creates the folder at `path`, and reads the votes that an earlier run stored there.
     ///
     /// # Errors
     /// When the folder cannot be created, read or written.
     pub fn open(path: &Path) -> Result<Self, Error> {
-        let cannot = |error: std::io::Error| {
+        let storage_error = |error: std::io::Error| {
             Error::request(format!("cannot store votes in `{}`", path.display()))
                 .because(error)
                 .hint("name a writable folder with `--keep`")
         };
-        fs::create_dir_all(path).map_err(cannot)?;
-        let mut index = Index::default();
-        for entry in fs::read_dir(path).map_err(cannot)? {
-            let file = entry.map_err(cannot)?.path();
-            let is_ours = file.file_name().is_some_and(|name| name.to_string_lossy().ends_with(SUFFIX));
-            if !is_ours {
+        fs::create_dir_all(path).map_err(storage_error)?;
+        let mut index = VoteFolderIndex::default();
+        for entry in fs::read_dir(path).map_err(storage_error)? {
+            let file = entry.map_err(storage_error)?.path();
+            let is_vote_file =
+                file.file_name().is_some_and(|name| name.to_string_lossy().ends_with(VOTES_SUFFIX));
+            if !is_vote_file {
                 continue;
             }
-            match about(&file) {
+            match read_file_header(&file) {
                 Ok(VoteFileHeader { header, file_bytes, modified })
-                    if file.ends_with(name(&header.image(), SUFFIX)) =>
+                    if file.ends_with(vote_file_name(&header.image(), VOTES_SUFFIX)) =>
                 {
-                    let has_dissent = path.join(name(&header.image(), DISSENT_SUFFIX)).exists();
-                    let change =
-                        FileChange { bytes: file_bytes, used: modified, has_dissent, has_new_parts: true };
-                    index.add(&header, &change);
+                    let has_dissent = path.join(vote_file_name(&header.image(), DISSENT_SUFFIX)).exists();
+                    let change = VoteFileChange {
+                        bytes: file_bytes,
+                        last_used: modified,
+                        has_dissent,
+                        has_new_parts: true,
+                    };
+                    index.record_change(&header, &change);
                 }
                 // This file is only an error for its own image, when it is read.
                 Err(error) if error.kind() != std::io::ErrorKind::InvalidData => {}
                 // The file is incomplete, or of an unknown version.
-                _ => fs::remove_file(&file).map_err(cannot)?,
+                _ => fs::remove_file(&file).map_err(storage_error)?,
             }
         }
         // Checks now that the folder is writable.
-        tempfile::Builder::new().prefix(".part-").tempfile_in(path).map_err(cannot)?;
+        tempfile::Builder::new().prefix(".part-").tempfile_in(path).map_err(storage_error)?;
         Ok(Self {
             path: path.to_owned(),
             index: Mutex::new(index),
-            adding: Mutex::default(),
+            write_lock: Mutex::default(),
             changed: Notify::new(),
         })
     }
 
     /// The stored votes on an image, which is given by digest; `None` if they cannot be read.
-    pub fn get(&self, image: &Reference) -> Option<Kept> {
-        self.votes(image).ok().flatten()
+    pub fn get(&self, image: &Reference) -> Option<KeptVotes> {
+        self.read_votes(image).ok().flatten()
     }
 
     /// The stored votes on an image, which is given by digest. An unreadable file is an error, because it may
     /// contain a dissent.
-    pub(crate) fn votes(&self, image: &Reference) -> Result<Option<Kept>, Error> {
-        if let Some(entry) = self.index().images.get_mut(image) {
-            entry.used = SystemTime::now();
+    pub(crate) fn read_votes(&self, image: &Reference) -> Result<Option<KeptVotes>, Error> {
+        if let Some(entry) = self.lock_index().images.get_mut(image) {
+            entry.last_used = SystemTime::now();
         }
         self.peek_votes(image)
     }
 
-    /// Like [`Self::votes`], but the image does not count as used.
-    pub(super) fn peek_votes(&self, image: &Reference) -> Result<Option<Kept>, Error> {
-        self.read(image).map_err(|error| {
+    /// Like [`Self::read_votes`], but the image does not count as used.
+    pub(super) fn peek_votes(&self, image: &Reference) -> Result<Option<KeptVotes>, Error> {
+        self.read_vote_file(image).map_err(|error| {
             Error::undecided(format!("the stored votes on `{image}` cannot be read")).because(error)
         })
     }
 
     /// The summary of an image's file. A file that is read afterwards is at least as new.
-    pub(super) fn summary(&self, image: &Reference) -> Option<KeptSummary> {
-        self.index().images.get(image).map(|entry| entry.summary)
+    pub(super) fn file_summary(&self, image: &Reference) -> Option<VoteFileSummary> {
+        self.lock_index().images.get(image).map(|entry| entry.summary)
     }
 
     /// The revision of an image's votes; 0 if there are none.
-    pub(super) fn revision(&self, image: &Reference) -> u64 {
-        self.summary(image).map_or(0, |summary| summary.revision)
+    pub(super) fn votes_revision(&self, image: &Reference) -> u64 {
+        self.file_summary(image).map_or(0, |summary| summary.revision)
     }
 
     /// Gives the file of an image the number of a new change.
     pub(super) fn mark_as_changed(&self, image: &Reference) {
-        let index = &mut *self.index();
+        let index = &mut *self.lock_index();
         if let Some(entry) = index.images.get_mut(image) {
             index.last_change += 1;
-            entry.summary.change = index.last_change;
+            entry.summary.last_change = index.last_change;
         }
     }
 
     /// The files whose latest change has a number above `change`, in the order of their changes.
-    pub(super) fn list_changes_after(&self, change: u64) -> Vec<(Reference, KeptSummary)> {
+    pub(super) fn list_changes_after(&self, change: u64) -> Vec<(Reference, VoteFileSummary)> {
         let mut changes: Vec<_> = self
-            .index()
+            .lock_index()
             .images
             .iter()
-            .filter(|(_, entry)| entry.summary.change > change)
+            .filter(|(_, entry)| entry.summary.last_change > change)
             .map(|(image, entry)| (image.clone(), entry.summary))
             .collect();
-        changes.sort_unstable_by_key(|(_, summary)| summary.change);
+        changes.sort_unstable_by_key(|(_, summary)| summary.last_change);
         changes
     }
 
     /// The number of images in the folder.
     pub(super) fn count_images(&self) -> usize {
-        self.index().images.len()
+        self.lock_index().images.len()
     }
 
     /// The image that a tag last named, and when.
-    pub fn named(&self, tag: &Reference) -> Option<(Digest, Timestamp)> {
-        self.index().tags.get(tag).copied()
+    pub fn find_tag_digest(&self, tag: &Reference) -> Option<(Digest, Timestamp)> {
+        self.lock_index().tags.get(tag).copied()
     }
 
     /// Adds votes to the stored votes on the same image.
-    pub(crate) fn add_votes(&self, new: NewVotes) -> Result<FileRevision, Error> {
-        let NewVotes { kept: new, needless, has_dissent, origin } = new;
+    pub(crate) fn add_votes(&self, new: NewVotes) -> Result<VoteFileRevision, Error> {
+        let NewVotes { kept: new, bundles_to_remove, has_dissent, origin } = new;
         let image = new.about.image();
-        let _adding = self.adding.lock().unwrap_or_else(PoisonError::into_inner);
+        let _adding = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
         // Another process may use the same folder, if the file system supports locks.
         let _shared = File::create(self.path.join(".lock")).and_then(|file| file.lock().map(|()| file));
-        let failed = |why: Box<dyn std::error::Error + Send + Sync>| {
+        let storage_error = |why: Box<dyn std::error::Error + Send + Sync>| {
             Error::undecided(format!("the votes on `{image}` cannot be stored")).because(why)
         };
-        let before = self.read(&image).map_err(|error| failed(error.into()))?;
-        let mut all = before.clone().unwrap_or_else(|| new.clone());
-        all.join(new);
-        all.parts.bundles.retain(|digest, _| !needless.contains(digest));
-        let bundles = all.parts.bundles.keys().copied().collect();
-        let known = self.summary(&image);
+        let before = self.read_vote_file(&image).map_err(|error| storage_error(error.into()))?;
+        let mut merged = before.clone().unwrap_or_else(|| new.clone());
+        merged.merge(new);
+        merged.parts.bundles.retain(|digest, _| !bundles_to_remove.contains(digest));
+        let bundles = merged.parts.bundles.keys().copied().collect();
+        let known = self.file_summary(&image);
         let has_new_dissent = has_dissent && !known.is_some_and(|known| known.has_dissent);
-        let has_new_parts = before.as_ref().is_none_or(|before| has_new_parts(&all, before));
-        let is_unchanged = |before: &Kept| before.parts == all.parts && !has_news(&all, before);
+        let has_new_parts = before.as_ref().is_none_or(|before| has_new_parts(&merged, before));
+        let is_unchanged =
+            |before: &KeptVotes| before.parts == merged.parts && !has_newer_content(&merged, before);
         if let Some(known) = known.filter(|_| !has_new_dissent && before.as_ref().is_some_and(is_unchanged)) {
-            return Ok(FileRevision { number: known.revision, bundles });
+            return Ok(VoteFileRevision { number: known.revision, bundles });
         }
-        let bytes = all.to_bytes().map_err(|error| failed(error.into()))?;
-        let path = self.path.join(name(&image, SUFFIX));
+        let bytes = merged.to_bytes().map_err(|error| storage_error(error.into()))?;
+        let path = self.path.join(vote_file_name(&image, VOTES_SUFFIX));
         let written = if before.is_none() && origin == VoteOrigin::Replica {
             // A new replica copies thousands of files, and cannot wait for the disk each time.
             fs::write(&path, &bytes)
         } else {
             files::replace(&path, |file| file.write_all(&bytes))
         };
-        written.map_err(|error| failed(error.into()))?;
+        written.map_err(|error| storage_error(error.into()))?;
         if has_new_dissent {
             // Without this file, the image only loses its priority after a restart.
-            let _ = fs::write(self.path.join(name(&image, DISSENT_SUFFIX)), b"");
+            let _ = fs::write(self.path.join(vote_file_name(&image, DISSENT_SUFFIX)), b"");
         }
-        let used = SystemTime::now().min(all.about.answered.max(Timestamp::UNIX_EPOCH).into());
-        let mut index = self.index();
-        let number =
-            index.add(&all.about, &FileChange { bytes: bytes.len(), used, has_dissent, has_new_parts });
-        while index.bytes > MAX_BYTES {
+        let last_used = SystemTime::now().min(merged.about.answered.max(Timestamp::UNIX_EPOCH).into());
+        let mut index = self.lock_index();
+        let number = index.record_change(
+            &merged.about,
+            &VoteFileChange { bytes: bytes.len(), last_used, has_dissent, has_new_parts },
+        );
+        while index.total_bytes > MAX_FOLDER_BYTES {
             let Some(oldest) = index.remove_oldest() else { break };
-            for suffix in [SUFFIX, DISSENT_SUFFIX] {
-                let _ = fs::remove_file(self.path.join(name(&oldest, suffix)));
+            for suffix in [VOTES_SUFFIX, DISSENT_SUFFIX] {
+                let _ = fs::remove_file(self.path.join(vote_file_name(&oldest, suffix)));
             }
         }
         self.changed.notify_one();
-        Ok(FileRevision { number, bundles })
+        Ok(VoteFileRevision { number, bundles })
     }
 
-    /// A page of the files, each of at most `most` bytes. Recently used images come first.
+    /// A page of the files, each of at most `max_bytes` bytes. Recently used images come first.
     ///
     /// An image that is used between two requests moves to the first page. Other images may then be repeated,
     /// but are never missed.
-    pub(crate) fn page(&self, most: usize, page: usize) -> Vec<u8> {
+    pub(crate) fn read_page(&self, max_bytes: usize, page: usize) -> Vec<u8> {
         let mut images: Vec<(SystemTime, Reference, usize)> = self
-            .index()
+            .lock_index()
             .images
             .iter()
-            .map(|(image, entry)| (entry.used, image.clone(), entry.summary.bytes))
+            .map(|(image, entry)| (entry.last_used, image.clone(), entry.summary.bytes))
             .collect();
         images.sort_by(|one, other| other.cmp(one));
         let (mut number, mut length, mut bytes) = (0, 0, Vec::new());
         for (_, image, size) in images {
             length += size;
-            if length > most {
+            if length > max_bytes {
                 (number, length) = (number + 1, size);
             }
             if number > page {
                 break;
             }
             if number == page {
-                bytes.extend(files::read(&self.path.join(name(&image, SUFFIX))).unwrap_or_default());
+                bytes.extend(
+                    files::read(&self.path.join(vote_file_name(&image, VOTES_SUFFIX))).unwrap_or_default(),
+                );
             }
         }
         bytes
     }
 
-    fn read(&self, image: &Reference) -> std::io::Result<Option<Kept>> {
-        match files::read(&self.path.join(name(image, SUFFIX))) {
-            Ok(bytes) => Ok(Kept::parse(&bytes).ok().filter(|kept| kept.about.image() == *image)),
+    fn read_vote_file(&self, image: &Reference) -> std::io::Result<Option<KeptVotes>> {
+        match files::read(&self.path.join(vote_file_name(image, VOTES_SUFFIX))) {
+            Ok(bytes) => Ok(KeptVotes::parse(&bytes).ok().filter(|kept| kept.about.image() == *image)),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    fn index(&self) -> MutexGuard<'_, Index> {
+    fn lock_index(&self) -> MutexGuard<'_, VoteFolderIndex> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Whether `kept` has votes, proofs or tags that `other` lacks, or a time that is late enough to be written.
-pub(super) fn has_news(kept: &Kept, other: &Kept) -> bool {
+pub(super) fn has_newer_content(kept: &KeptVotes, other: &KeptVotes) -> bool {
     let is_later = |now: Timestamp, before: Timestamp| now.duration_since(before) > TIME_UPDATE_INTERVAL;
-    let named = |tag| other.about.tags.get(tag);
+    let other_time = |tag| other.about.tags.get(tag);
     has_new_parts(kept, other)
         || is_later(kept.about.answered, other.about.answered)
-        || kept.about.tags.iter().any(|(tag, at)| named(tag).is_none_or(|before| is_later(*at, *before)))
+        || kept.about.tags.iter().any(|(tag, at)| other_time(tag).is_none_or(|before| is_later(*at, *before)))
 }
 
-fn has_new_parts(kept: &Kept, other: &Kept) -> bool {
+fn has_new_parts(kept: &KeptVotes, other: &KeptVotes) -> bool {
     kept.parts.bundles.keys().any(|digest| !other.parts.bundles.contains_key(digest))
         || kept.parts.children.keys().any(|digest| !other.parts.children.contains_key(digest))
 }
@@ -356,26 +368,26 @@ pub(super) fn hash_reference(image: &Reference) -> Digest {
 }
 
 /// The name of an image's file.
-fn name(image: &Reference, suffix: &str) -> String {
+fn vote_file_name(image: &Reference, suffix: &str) -> String {
     hash_reference(image).to_hex() + suffix
 }
 
 /// A file with votes, of which only the first line was read.
 struct VoteFileHeader {
-    header: About,
+    header: KeptVotesHeader,
     file_bytes: usize,
     modified: SystemTime,
 }
 
 /// Reads the first line and the metadata of a file.
-fn about(path: &Path) -> std::io::Result<VoteFileHeader> {
+fn read_file_header(path: &Path) -> std::io::Result<VoteFileHeader> {
     let file = File::open(path)?;
     let metadata = file.metadata()?;
     let length = usize::try_from(metadata.len()).unwrap_or(usize::MAX);
     let mut line = Vec::new();
-    BufReader::new(file.take(MAX_HEAD as u64 + 1)).read_until(b'\n', &mut line)?;
-    match About::parse(line.strip_suffix(b"\n").unwrap_or(&line)) {
-        Ok(header) if length <= MAX_LENGTH => {
+    BufReader::new(file.take(MAX_HEADER_BYTES as u64 + 1)).read_until(b'\n', &mut line)?;
+    match KeptVotesHeader::parse(line.strip_suffix(b"\n").unwrap_or(&line)) {
+        Ok(header) if length <= MAX_ENTRY_BYTES => {
             Ok(VoteFileHeader { header, file_bytes: length, modified: metadata.modified()? })
         }
         _ => Err(std::io::ErrorKind::InvalidData.into()),
@@ -391,14 +403,20 @@ mod tests {
     #[test]
     fn dissents_are_removed_last_unless_they_fill_half_of_the_folder() {
         let list_removals = |dissents: &[bool]| {
-            let mut index = Index::default();
+            let mut index = VoteFolderIndex::default();
             for (age, has_dissent) in (0..).zip(dissents) {
                 let (repository, digest) = (format!("ghcr.io/acme/{age}").parse().unwrap(), Digest::of(b""));
-                let about = About { repository, digest, answered: Timestamp::UNIX_EPOCH, tags: [].into() };
+                let about =
+                    KeptVotesHeader { repository, digest, answered: Timestamp::UNIX_EPOCH, tags: [].into() };
                 let used = SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(age);
-                index.add(
+                index.record_change(
                     &about,
-                    &FileChange { bytes: 1, used, has_dissent: *has_dissent, has_new_parts: true },
+                    &VoteFileChange {
+                        bytes: 1,
+                        last_used: used,
+                        has_dissent: *has_dissent,
+                        has_new_parts: true,
+                    },
                 );
             }
             [(); 2].map(|()| index.remove_oldest().unwrap().repository.to_string())
@@ -409,23 +427,24 @@ mod tests {
 
     #[test]
     fn pages_have_every_image_once() {
-        let at = tempfile::tempdir().unwrap();
-        let folder = Folder::open(at.path()).unwrap();
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = VoteFolder::open(temporary.path()).unwrap();
         for number in 0..5 {
             let parts = ImageParts::from_root(INDEX, format!("index {number}").into_bytes());
-            let about = About {
+            let about = KeptVotesHeader {
                 repository: "ghcr.io/acme/app".parse().unwrap(),
                 digest: parts.digest(),
                 answered: Timestamp::UNIX_EPOCH,
                 tags: [].into(),
             };
-            folder.put(Kept { about, parts }, &BTreeSet::new()).unwrap();
+            folder.put(KeptVotes { about, parts }, &BTreeSet::new()).unwrap();
         }
-        let all = folder.all(MAX_BYTES);
-        assert_eq!(Kept::several(&all).count(), 5);
-        let one = all.len() / 5;
-        let pages: Vec<Vec<u8>> = (0..4).map(|page| folder.page(2 * one + one / 2, page)).collect();
-        let images = pages.iter().map(|page| Kept::several(page).count());
+        let all = folder.all(MAX_FOLDER_BYTES);
+        assert_eq!(KeptVotes::parse_concatenated(&all).count(), 5);
+        let entry_bytes = all.len() / 5;
+        let pages: Vec<Vec<u8>> =
+            (0..4).map(|page| folder.read_page(2 * entry_bytes + entry_bytes / 2, page)).collect();
+        let images = pages.iter().map(|page| KeptVotes::parse_concatenated(page).count());
         assert_eq!(images.collect::<Vec<_>>(), [2, 2, 1, 0]);
         assert_eq!(pages.concat(), all);
     }

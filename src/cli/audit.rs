@@ -14,14 +14,17 @@ use super::session::Session;
 use super::timeouts;
 use super::typed::{List, members};
 use crate::clock;
-use crate::cluster::object::{complete, may_have_kind, read};
-use crate::cluster::pin::Pins;
-use crate::cluster::{Answer, Cluster, ObjectError, Objects, Standing, Workload, standing};
+use crate::cluster::object::{may_have_kind, parse_objects_and_list_skipped, require_no_skipped_documents};
+use crate::cluster::pin::ImagePins;
+use crate::cluster::{
+    AdmissionDecision, ClusterSettings, ImageCoverage, KubernetesObjectError, KubernetesObjects, Workload,
+    find_image_coverage,
+};
 use crate::error::{Error, Kind};
 use crate::files;
 use crate::files::manifests;
 use crate::files::manifests::Manifest;
-use crate::kubernetes::{ApiClient, ApiLogin, check_namespace};
+use crate::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
 use crate::oci::{Reference, Repository};
 use crate::ops::audit::{Rules, run};
 use crate::ops::cluster_pods::{ClusterPods, NamespaceFilter};
@@ -93,14 +96,16 @@ impl PodOptions {
     async fn list_pods(&self) -> Result<ClusterPods, Error> {
         let [selected, left_out] =
             [&self.namespace, &self.leave_out].map(|names| BTreeSet::from_iter(members(names)));
-        selected.iter().chain(&left_out).try_for_each(|name| check_namespace(name))?;
+        selected.iter().chain(&left_out).try_for_each(|name| check_namespace_name(name))?;
         let login =
-            ApiLogin::select(self.kubeconfig.as_deref(), self.context.as_deref()).await.map_err(|error| {
-                let hint = error.next().unwrap_or("check the kubeconfig");
-                let hint = format!("{hint}. To check manifests, name their files");
-                error.hint(hint)
-            })?;
-        ClusterPods::list(ApiClient::new(login)?, &NamespaceFilter { selected, left_out }).await
+            KubernetesLogin::from_kubeconfig_or_pod(self.kubeconfig.as_deref(), self.context.as_deref())
+                .await
+                .map_err(|error| {
+                    let hint = error.next().unwrap_or("check the kubeconfig");
+                    let hint = format!("{hint}. To check manifests, name their files");
+                    error.hint(hint)
+                })?;
+        ClusterPods::list(KubernetesClient::new(login)?, &NamespaceFilter { selected, left_out }).await
     }
 }
 
@@ -111,7 +116,7 @@ const MANY: usize = 5;
 struct InputFile {
     path: PathBuf,
     text: String,
-    objects: Objects,
+    objects: KubernetesObjects,
 }
 
 impl Command for Arguments {
@@ -202,17 +207,17 @@ impl Arguments {
             }
             Err(error) => return Err(Error::request(format!("`{name}` is not UTF-8")).because(error)),
         };
-        let read = read(&text, self.pin);
+        let read = parse_objects_and_list_skipped(&text, self.pin);
         let is_for_others = match &read {
             // `kubectl` applies nothing without a `kind`.
             Ok((objects, skipped)) => objects.count == 0 && !skipped.is_empty(),
-            Err(error) => matches!(error, ObjectError::Document(_)) && !may_have_kind(&text),
+            Err(error) => matches!(error, KubernetesObjectError::Document(_)) && !may_have_kind(&text),
         };
         if is_for_others && !named {
             return skipped();
         }
         let objects = if named {
-            read.and_then(complete)
+            read.and_then(require_no_skipped_documents)
         } else {
             read.map(|(objects, skipped)| {
                 for number in skipped {
@@ -223,11 +228,11 @@ impl Arguments {
         };
         let objects = objects.map_err(|error| {
             let is_compose = || text.lines().any(|line| line.trim_end() == "services:");
-            let hint = if matches!(error, ObjectError::NoKind(_)) && is_compose() {
+            let hint = if matches!(error, KubernetesObjectError::NoKind(_)) && is_compose() {
                 "this is a Compose file: check its images one by one with `quorate verify IMAGE`"
             } else if text.contains("{{") {
                 "this is a Helm template: run `helm template CHART | quorate audit -`"
-            } else if matches!(error, ObjectError::NoKind(_)) {
+            } else if matches!(error, KubernetesObjectError::NoKind(_)) {
                 "use the manifests that you apply, such as the output of `helm template` or `kustomize build`"
             } else {
                 "or let `kubectl` read the file: `kubectl create --dry-run=client -o yaml -f FILE | quorate audit -`"
@@ -241,7 +246,7 @@ impl Arguments {
         &self,
         session: &Session,
         policy: &Policy,
-        cluster: Option<&Cluster>,
+        cluster: Option<&ClusterSettings>,
         workloads: Vec<Workload>,
     ) -> Result<Audit, Error> {
         let registry = session.registry(timeouts::AUDIT)?;
@@ -281,14 +286,14 @@ fn pin(found: &[InputFile], audit: &Audit, notes: &mut Vec<String>) -> Result<Op
     let mut uses = audit.uses();
     let mut written = Vec::new();
     for one in found {
-        let mut pins = Pins::default();
+        let mut pins = ImagePins::default();
         let count = one.objects.workloads.iter().map(|workload| workload.uses.len()).sum();
         for (used, image) in uses.by_ref().take(count) {
-            if let Answer::Met(digest) = image.answer {
+            if let AdmissionDecision::Met(digest) = image.answer {
                 pins.add(used, digest);
             }
         }
-        let text = pins.write(&one.text).map_err(|error| {
+        let text = pins.apply_to(&one.text).map_err(|error| {
             Error::request(format!("cannot add digests to `{}`", shown(&one.path)))
                 .because(error)
                 .hint("add the digest by hand, or write the image as one string")
@@ -315,14 +320,17 @@ fn pin(found: &[InputFile], audit: &Audit, notes: &mut Vec<String>) -> Result<Op
 /// The repositories without a rule or an exemption, with the namespaces that use them.
 fn uncovered(
     policy: &Policy,
-    cluster: Option<&Cluster>,
+    cluster: Option<&ClusterSettings>,
     workloads: &[Workload],
 ) -> BTreeMap<String, BTreeSet<String>> {
     let mut repositories: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for workload in workloads {
         for image in workload.uses.iter().filter_map(|one| one.image.as_ref().ok()) {
             let repository = &image.repository;
-            if matches!(standing(policy, cluster, repository, None, clock::now()), Standing::Uncovered) {
+            if matches!(
+                find_image_coverage(policy, cluster, repository, None, clock::now()),
+                ImageCoverage::Uncovered
+            ) {
                 let namespace = workload.namespace.as_deref().unwrap_or("the namespace of the manifest");
                 repositories.entry(repository.to_string()).or_default().insert(namespace.to_owned());
             }
@@ -365,7 +373,7 @@ fn explain_old_replica_sets(audit: &Audit) -> Option<String> {
         workloads.flat_map(|(_, images)| images.iter().copied()).collect()
     };
     let would_not_run =
-        |number: &usize| audit.images.get(*number).is_some_and(|image| !image.answer.is_yes());
+        |number: &usize| audit.images.get(*number).is_some_and(|image| !image.answer.is_allowed());
     used_by(true).difference(&used_by(false)).any(would_not_run).then(|| {
         "only ReplicaSets use some of these images. A Deployment keeps its old ReplicaSets, scaled to zero. Without a \
          file, `quorate audit` checks only the Pods"
@@ -375,17 +383,17 @@ fn explain_old_replica_sets(audit: &Audit) -> Option<String> {
 
 /// The error if an image would not run.
 fn refusal(audit: &Audit) -> Option<Error> {
-    let worst = audit.most_severe().filter(|image| !image.answer.is_yes())?;
+    let worst = audit.most_severe().filter(|image| !image.answer.is_allowed())?;
     let (kind, hint) = match worst.answer {
-        Answer::Undecided(kind) => {
+        AdmissionDecision::Undecided(kind) => {
             (kind, "the output has the error of each image; the other results are valid")
         }
-        Answer::Uncovered => {
+        AdmissionDecision::Uncovered => {
             (Kind::No, "`quorate audit --exempt` prints an exemption for each repository without a rule")
         }
         _ => (Kind::No, "`quorate verify IMAGE` shows its votes"),
     };
-    let count = audit.images.iter().filter(|image| !image.answer.is_yes()).count();
+    let count = audit.images.iter().filter(|image| !image.answer.is_allowed()).count();
     let what = format!("{count} of {} images would not run", audit.images.len());
     Some(Error::new(kind, what).hint(hint))
 }

@@ -15,14 +15,14 @@ use super::rules::Rules;
 use super::session::Session;
 use super::timeouts;
 use super::trust::TrustArguments;
-use crate::admission::admit::{Guard, ImageAnswer};
-use crate::admission::containerd::{self, HostSettings};
+use crate::admission::admit::{AdmissionGuard, ImageDecision};
+use crate::admission::containerd::{self, ContainerdHostProbe};
 use crate::admission::rules;
 use crate::admission::syslog;
-use crate::admission::vote_store::Folder;
+use crate::admission::vote_store::VoteFolder;
 use crate::clock;
-use crate::cluster::containerd::Containerd;
-use crate::cluster::{Answer, Mode, Pulled, Standing, standing};
+use crate::cluster::containerd::ContainerdConfig;
+use crate::cluster::{AdmissionDecision, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage};
 use crate::credentials::Credentials;
 use crate::error::Error;
 use crate::files;
@@ -173,27 +173,30 @@ impl Check {
         } else {
             read(&self.config)?
         };
-        let mut containerd = Containerd::parse(&String::from_utf8_lossy(&dump)).map_err(|error| {
+        let mut containerd = ContainerdConfig::parse(&String::from_utf8_lossy(&dump)).map_err(|error| {
             Error::request("this is not the output of `containerd config dump` of containerd 2.1 or later")
                 .because(error)
                 .hint("run `containerd config dump | quorate node check`")
         })?;
         let needed = session.options.timeout.unwrap_or(timeouts::NODE);
         let needed = SignedDuration::from_secs(i64::try_from(needed).unwrap_or(i64::MAX));
-        containerd.look(containerd::in_folder(Path::new(&containerd.folder))?, needed);
-        if cluster.as_ref().is_some_and(|cluster| cluster.on_nodes() == Mode::Enforce) {
-            let standing = |one: &Repository| standing(&policy, cluster.as_ref(), one, None, clock::now());
-            containerd.refuse_sandbox(|one| !matches!(standing(one), Standing::Uncovered));
+        containerd
+            .check_verifier_folder(containerd::read_verifier_folder(Path::new(&containerd.folder))?, needed);
+        if cluster.as_ref().is_some_and(|cluster| cluster.mode_on_nodes() == EnforcementMode::Enforce) {
+            let standing =
+                |one: &Repository| find_image_coverage(&policy, cluster.as_ref(), one, None, clock::now());
+            containerd.check_sandbox_image(|one| !matches!(standing(one), ImageCoverage::Uncovered));
         }
         let time = session.timeout_or(timeouts::NODE).saturating_sub(DEADLINE_MARGIN);
-        let hosts = containerd::probe_hosts(&containerd, &policy, &registry.with_deadline(time)).await;
-        containerd.problems.extend(hosts.iter().filter_map(HostSettings::problem));
+        let hosts =
+            containerd::probe_configured_hosts(&containerd, &policy, &registry.with_deadline(time)).await;
+        containerd.problems.extend(hosts.iter().filter_map(ContainerdHostProbe::unreachable_problem));
         let error = (!containerd.problems.is_empty()).then(|| {
             Error::no("containerd does not check all images with quorate")
                 .hint("`quorate explain CODE` has the fix of each problem")
         });
         let report = NodeCheck::new(&containerd, &policy, cluster.as_ref());
-        Ok(Finished::new(report, error).with_notes(hosts.iter().filter_map(HostSettings::note)))
+        Ok(Finished::new(report, error).with_notes(hosts.iter().filter_map(ContainerdHostProbe::mirror_note)))
     }
 }
 
@@ -201,46 +204,50 @@ impl Verify {
     /// Errors reach containerd in the same way as refusals.
     async fn run(&self, session: &Session) -> Finished {
         let cluster = self.settings.cluster();
-        let mode = cluster.as_deref().map_or(Ok(Mode::default()), files::node_mode);
+        let mode = cluster.as_deref().map_or(Ok(EnforcementMode::default()), files::node_mode);
         let asked = match &mode {
             Ok(_) => self.judge(cluster.as_deref(), session).await,
-            Err(error) => ImageAnswer::from_error(error),
+            Err(error) => ImageDecision::from_error(error),
         };
-        let ImageAnswer { answer, why, is_late } = asked;
+        let ImageDecision { decision: answer, reason: why, uses_kept_votes: is_late } = asked;
         // If the cluster file cannot be read, it may require refusals.
-        let mode = mode.unwrap_or(Mode::Enforce);
+        let mode = mode.unwrap_or(EnforcementMode::Enforce);
         let report = NodeAnswer::new(&self.image, answer, &why, is_late, mode);
         let line = &report.line;
         if is_allowed(answer, mode) {
-            if mode != Mode::Audit && (is_late || !answer.is_yes()) {
-                syslog::warn(&self.log, &format!("{}: {line}", self.image));
+            if mode != EnforcementMode::Audit && (is_late || !answer.is_allowed()) {
+                syslog::send_syslog_warning(&self.log, &format!("{}: {line}", self.image));
             }
             return Finished::success(report);
         }
         let error = match answer {
-            Answer::Undecided(kind) => Error::new(kind, line),
+            AdmissionDecision::Undecided(kind) => Error::new(kind, line),
             _ => Error::no(line),
         };
         Finished::new(report, Some(error))
     }
 
-    async fn judge(&self, cluster: Option<&Path>, session: &Session) -> ImageAnswer {
+    async fn judge(&self, cluster: Option<&Path>, session: &Session) -> ImageDecision {
         let begun = Instant::now();
         let given = session.timeout_or(timeouts::NODE);
         match self.guard(cluster, session).await {
             Ok((guard, pulled)) => {
                 let left = given.saturating_sub(begun.elapsed() + DEADLINE_MARGIN);
-                let answer = guard.answer_pull(&pulled, left).await;
-                if let Some(trouble) = guard.trouble() {
+                let answer = guard.decide_pull(&pulled, left).await;
+                if let Some(trouble) = guard.take_storage_error() {
                     session.printer.error(&trouble);
                 }
                 answer
             }
-            Err(error) => ImageAnswer::from_error(&error),
+            Err(error) => ImageDecision::from_error(&error),
         }
     }
 
-    async fn guard(&self, cluster: Option<&Path>, session: &Session) -> Result<(Arc<Guard>, Pulled), Error> {
+    async fn guard(
+        &self,
+        cluster: Option<&Path>,
+        session: &Session,
+    ) -> Result<(Arc<AdmissionGuard>, ImagePull), Error> {
         let pulled = self.pulled()?;
         let policy = self.settings.policy()?;
         let cluster = cluster.map(|path| files::cluster(path, &policy)).transpose()?;
@@ -248,11 +255,11 @@ impl Verify {
         let trust = self.settings.trust().kept(self.keep.join("tuf"), TRUSTED_ROOT_REFRESH_AFTER);
         let trusts = trust.load_for(&policy, &registry.with_deadline(TRUSTED_ROOT_TIMEOUT), session).await?;
         let evidence_from = self.settings.rules.evidence_from(&registry)?;
-        let rules = rules::Rules { policy, cluster, trusts, evidence_from };
-        Ok((Guard::new(rules, registry, Folder::open(&self.keep.join("heard"))?), pulled))
+        let rules = rules::AdmissionRules { policy, cluster, trusts, evidence_from };
+        Ok((AdmissionGuard::new(rules, registry, VoteFolder::open(&self.keep.join("heard"))?), pulled))
     }
 
-    fn pulled(&self) -> Result<Pulled, Error> {
+    fn pulled(&self) -> Result<ImagePull, Error> {
         let (name, digest) = self.image.rsplit_once('@').ok_or_else(|| {
             Error::request(format!("`{}` has no digest", self.image))
                 .hint("`quorate resolve IMAGE` prints the digest")
@@ -260,7 +267,7 @@ impl Verify {
         let digest = digest
             .parse()
             .map_err(|error| Error::request("the digest of the image is invalid").because(error))?;
-        Pulled::parse(name, digest)
+        ImagePull::parse(name, digest)
             .map_err(|error| Error::request("the name of the image is invalid").because(error))
     }
 }

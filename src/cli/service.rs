@@ -15,7 +15,7 @@ use super::command::Finished;
 use super::session::{OutputFormat, Session};
 use super::signing::secure;
 use super::typed::time;
-use crate::admission::server::{Answers, Reply, Server};
+use crate::admission::server::{HttpServer, RequestHandler, ServerResponse};
 use crate::error::{Error, Kind};
 use crate::http::service::Service;
 use crate::notify;
@@ -63,8 +63,8 @@ impl ServiceArguments {
         let Some(every) = self.every else { return Ok(once().await?.0) };
         let last = Arc::new(Mutex::new(LastRun::default()));
         if let Some(address) = self.status {
-            let server = Server::listen(address, None).await?;
-            if let Ok(address) = server.address() {
+            let server = HttpServer::listen(address, None).await?;
+            if let Ok(address) = server.local_address() {
                 session.printer.talk(&format!("status: listening on {address}"));
             }
             // The server runs until the process ends.
@@ -112,17 +112,17 @@ impl ServiceArguments {
     }
 }
 
-fn status(last: Arc<Mutex<LastRun>>) -> Answers {
+fn status(last: Arc<Mutex<LastRun>>) -> RequestHandler {
     Arc::new(move |request| {
         let reply = match (&request.method, request.path.as_str()) {
-            (&Method::GET, "/") => Reply::text(StatusCode::OK, &lock(&last).text),
-            (&Method::GET, "/healthz") => Reply::text(StatusCode::OK, "ok"),
-            (&Method::GET, "/metrics") => Reply {
+            (&Method::GET, "/") => ServerResponse::text(StatusCode::OK, &lock(&last).text),
+            (&Method::GET, "/healthz") => ServerResponse::text(StatusCode::OK, "ok"),
+            (&Method::GET, "/metrics") => ServerResponse {
                 status: StatusCode::OK,
                 media_type: METRICS,
                 body: lock(&last).metrics.clone().into_bytes(),
             },
-            _ => Reply::text(StatusCode::NOT_FOUND, "use `/`, `/healthz` or `/metrics`"),
+            _ => ServerResponse::text(StatusCode::NOT_FOUND, "use `/`, `/healthz` or `/metrics`"),
         };
         async move { reply }.boxed()
     })

@@ -15,12 +15,14 @@ use super::session::{DAY, Session};
 use super::signing::{address, secure};
 use super::typed::{List, NAMES, list_of, members, named};
 use crate::admission::certificate;
-use crate::admission::install::{DEFAULT_PORT, InstallPlan, InstallRequest, plan_install};
-use crate::admission::reload::CertificateFiles;
-use crate::admission::rules_loader::{RulesSource, Settings};
-use crate::admission::serve::{ServeRequest, serve_webhook};
+use crate::admission::install::{
+    DEFAULT_WEBHOOK_PORT, WebhookInstallPlan, WebhookInstallRequest, plan_webhook_install,
+};
+use crate::admission::reload::ServerCertificateFiles;
+use crate::admission::rules_loader::{AdmissionRulesSource, WebhookSettings};
+use crate::admission::serve::{WebhookServeRequest, serve_webhook};
 use crate::clock;
-use crate::cluster::install::NAME;
+use crate::cluster::install::WEBHOOK_NAME;
 use crate::error::Error;
 use crate::files;
 use crate::oci::{Reference, Repository};
@@ -120,13 +122,13 @@ struct Manifests {
     #[arg(long, value_name = "FILE", env = "QUORATE_AUTHORITY")]
     authority: Option<PathBuf>,
     /// Namespace of the webhook
-    #[arg(long, value_name = "NAME", default_value = NAME, env = "QUORATE_NAMESPACE")]
+    #[arg(long, value_name = "NAME", default_value = WEBHOOK_NAME, env = "QUORATE_NAMESPACE")]
     namespace: String,
     /// Further namespace without checks, such as `kube-flannel`. May be repeated
     #[arg(long, value_name = "NAMESPACE", env = "QUORATE_LEAVE_OUT", default_value = "kube-system")]
     leave_out: Vec<List<String>>,
     /// Port of the webhook's Pods. In a private GKE cluster, the API server only reaches 443 and 10250
-    #[arg(long, value_name = "PORT", default_value_t = DEFAULT_PORT, env = "QUORATE_WEBHOOK_PORT", value_parser = value_parser!(u16).range(1024..))]
+    #[arg(long, value_name = "PORT", default_value_t = DEFAULT_WEBHOOK_PORT, env = "QUORATE_WEBHOOK_PORT", value_parser = value_parser!(u16).range(1024..))]
     port: u16,
     /// Add a `CronJob` that runs `quorate monitor` every ten minutes
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_WITH_MONITOR")]
@@ -154,7 +156,7 @@ struct Certificate {
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
     /// Namespace of the webhook
-    #[arg(long, value_name = "NAME", default_value = NAME, env = "QUORATE_NAMESPACE")]
+    #[arg(long, value_name = "NAME", default_value = WEBHOOK_NAME, env = "QUORATE_NAMESPACE")]
     namespace: String,
 }
 
@@ -181,15 +183,15 @@ impl Command for Arguments {
 
 impl Certificate {
     fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let folder = certificate::Folder::new(&self.folder);
-        let name = format!("{NAME}.{}.svc", self.namespace);
-        let written = folder.issue(&name)?;
-        if let Some(end) = written.authority_ended {
+        let folder = certificate::CertificateFolder::new(&self.folder);
+        let name = format!("{WEBHOOK_NAME}.{}.svc", self.namespace);
+        let written = folder.issue_certificate(&name)?;
+        if let Some(end) = written.previous_authority_expiry {
             let (verb, when) = if end < clock::now() { ("ended", "now") } else { ("ends", "before that") };
             session.warn(&format!(
                 "the certificate authority of the webhook {verb} {end}, so `{}` is a new one; print the manifests again \
                  with `--authority`, and apply them {when}",
-                shown(&folder.file("ca.crt"))
+                shown(&folder.file_path("ca.crt"))
             ));
         }
         Ok(Finished::success(CertificateReport {
@@ -205,29 +207,29 @@ impl Manifests {
     fn run(&self, session: &Session) -> Result<Finished, Error> {
         refuse_unused_options(session)?;
         check_evidence_from(&members(&self.evidence_from))?;
-        let InstallPlan { installation, warning } = plan_install(InstallRequest {
+        let WebhookInstallPlan { installation, warning } = plan_webhook_install(WebhookInstallRequest {
             image: &self.image,
             policy: &self.policy,
             cluster: self.cluster.as_deref(),
             trusted_root: self.trusted_root.as_deref(),
             tuf: self.tuf(session)?,
             evidence_from: &members(&self.evidence_from),
-            authority: self.authority.as_deref(),
+            authority_file: self.authority.as_deref(),
             namespace: &self.namespace,
-            left_out: members(&self.leave_out),
+            excluded_namespaces: members(&self.leave_out),
             port: self.port,
             has_monitor: self.monitor,
             has_audit: self.audit,
             refuses_only_pods: self.refuse_only_pods,
             ca_file: session.options.ca_file.as_deref(),
-            plain_http: &session.plain_http_hosts(),
-            tls: &members(&session.options.tls),
-            token_realm: &members(&session.options.token_realm),
+            plain_http_hosts: &session.plain_http_hosts(),
+            tls_hosts: &members(&session.options.tls),
+            token_realms: &members(&session.options.token_realm),
         })?;
         if let Some(warning) = warning {
             session.warn(&warning);
         }
-        Ok(Finished::success(ManifestsReport(installation.objects())))
+        Ok(Finished::success(ManifestsReport(installation.kubernetes_objects())))
     }
 
     /// The URL of the TUF repository, and its first root. A variable may be for other commands, so it yields to
@@ -266,32 +268,32 @@ fn refuse_unused_options(session: &Session) -> Result<(), Error> {
 impl Serve {
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let registry = session.registry(DAY)?;
-        let source = RulesSource {
+        let source = AdmissionRulesSource {
             read_settings: &|| self.read_settings(session),
             is_offline: self.rules.trust.offline,
             evidence_from: self.rules.evidence_from(&registry)?,
         };
-        let request = ServeRequest {
+        let request = WebhookServeRequest {
             registry,
-            certificate_files: CertificateFiles {
+            certificate_files: ServerCertificateFiles {
                 certificate: &self.certificate,
                 key: &self.certificate_key,
             },
-            listen: self.listen,
-            status: self.status,
-            keep: self.keep.as_deref(),
-            twins: self.twins.as_deref(),
-            vote_store: self.vote_store.as_deref(),
+            review_address: self.listen,
+            status_address: self.status,
+            votes_folder: self.keep.as_deref(),
+            replicas_address: self.twins.as_deref(),
+            vote_store_namespace: self.vote_store.as_deref(),
             refuses_only_pods: self.refuse_only_pods,
         };
         serve_webhook(request, source, session.printer, &session.interrupt).await?;
         Ok(Finished::success(ServiceEnded(report::ended())))
     }
 
-    fn read_settings(&self, session: &Session) -> Result<Settings, Error> {
+    fn read_settings(&self, session: &Session) -> Result<WebhookSettings, Error> {
         let policy = self.rules.policy()?;
         let cluster = self.cluster.as_deref().map(|path| files::cluster(path, &policy)).transpose()?;
         let trust_sources = self.rules.trust.list_sources(&policy, session)?;
-        Ok(Settings { policy, cluster, trust_sources, trusted_root: self.rules.trust.file() })
+        Ok(WebhookSettings { policy, cluster, trust_sources, trusted_root_digest: self.rules.trust.file() })
     }
 }

@@ -150,7 +150,10 @@ pub mod registry {
 
 /// The HTTP server of the webhook.
 pub mod server {
-    pub use crate::admission::server::{Answers, Asked, Identity, Reply, Server};
+    pub use crate::admission::server::{
+        HttpServer as Server, RequestHandler as Answers, ServerIdentity as Identity, ServerRequest as Asked,
+        ServerResponse as Reply,
+    };
 }
 
 /// Clients for the services of Sigstore.

@@ -7,48 +7,56 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
-use crate::admission::admit::{Guard, ImageAnswer};
-use crate::admission::replicas::{ReplicaClient, find_replicas};
-use crate::admission::server::Identity;
+use crate::admission::admit::{AdmissionGuard, ImageDecision};
+use crate::admission::replicas::{ReplicaClient, resolve_replica_addresses};
+use crate::admission::server::ServerIdentity;
 use crate::admission::vote_import::SharedVotes;
-use crate::admission::vote_store::{Folder, NewVotes, VoteOrigin};
-use crate::cluster::kept::Kept;
-use crate::cluster::{Answer, Pulled};
+use crate::admission::vote_store::{NewVotes, VoteFolder, VoteOrigin};
+use crate::cluster::kept::KeptVotes;
+use crate::cluster::{AdmissionDecision, ImagePull};
 use crate::error::Error;
 use crate::oci::Digest;
 
-impl Guard {
+impl AdmissionGuard {
     /// The first page of the kept votes.
     pub fn heard(&self) -> Vec<u8> {
-        self.kept_votes(0)
+        self.read_kept_votes_page(0)
     }
 
     /// Keeps the votes of another replica; returns the number of images.
     pub fn take(&self, heard: &[u8]) -> usize {
-        self.import_all(Kept::several(heard).map(|kept| SharedVotes { kept, has_dissent: false }))
+        self.import_shared_votes(
+            KeptVotes::parse_concatenated(heard).map(|kept| SharedVotes { kept, has_dissent: false }),
+        )
     }
 
     /// The answer for an image that a node is about to pull, within `time`; and whether it relies on votes that were
     /// read before the registry went down.
-    pub async fn pulled(self: &Arc<Self>, pulled: &Pulled, time: Duration) -> ((Answer, String), bool) {
-        let ImageAnswer { answer, why, is_late } = self.answer_pull(pulled, time).await;
+    pub async fn pulled(
+        self: &Arc<Self>,
+        pulled: &ImagePull,
+        time: Duration,
+    ) -> ((AdmissionDecision, String), bool) {
+        let ImageDecision { decision: answer, reason: why, uses_kept_votes: is_late } =
+            self.decide_pull(pulled, time).await;
         ((answer, why), is_late)
     }
 }
 
-impl Folder {
+impl VoteFolder {
     /// Adds votes to the stored votes on the same image, and removes the bundles that are `needless`.
     ///
     /// # Errors
     /// When the votes on one image are too large, or the file cannot be written.
-    pub fn put(&self, new: Kept, needless: &BTreeSet<Digest>) -> Result<(), Error> {
+    pub fn put(&self, new: KeptVotes, needless: &BTreeSet<Digest>) -> Result<(), Error> {
         let (needless, origin) = (needless.clone(), VoteOrigin::Registry);
-        self.add_votes(NewVotes { kept: new, needless, has_dissent: false, origin }).map(drop)
+        self.add_votes(NewVotes { kept: new, bundles_to_remove: needless, has_dissent: false, origin })
+            .map(drop)
     }
 
     /// The first page of the files, with at most `most` bytes.
     pub fn all(&self, most: usize) -> Vec<u8> {
-        self.page(most, 0)
+        self.read_page(most, 0)
     }
 }
 
@@ -64,9 +72,10 @@ pub async fn ask(
     max_bytes: usize,
     timeout: Duration,
 ) -> Result<Vec<Vec<u8>>, Error> {
-    let client = ReplicaClient::new(Identity::new(certificate, key)?.current())?;
+    let client = ReplicaClient::new(ServerIdentity::new(certificate, key)?.current_key())?;
     let until = Instant::now() + timeout;
-    let addresses = find_replicas(name, until).await;
-    let answers = join_all(addresses.into_iter().map(|address| client.get(address, path, max_bytes, until)));
+    let addresses = resolve_replica_addresses(name, until).await;
+    let answers =
+        join_all(addresses.into_iter().map(|address| client.fetch_path(address, path, max_bytes, until)));
     Ok(answers.await.into_iter().flatten().collect())
 }

@@ -52,8 +52,8 @@ pub(crate) mod init {
 pub(crate) mod node {
     use serde_json::Value;
 
-    use crate::cluster::containerd::Containerd;
-    use crate::cluster::{Answer, Cluster, Mode};
+    use crate::cluster::containerd::ContainerdConfig;
+    use crate::cluster::{AdmissionDecision, ClusterSettings, EnforcementMode};
     use crate::policy::Policy;
     use crate::report::Render as _;
     use crate::report::node::{NodeAnswer, NodeCheck};
@@ -61,13 +61,23 @@ pub(crate) mod node {
 
     /// The answer as JSON and as one line, which Kubernetes shows in the events of the Pod. With `is_late`, the registry did
     /// not answer, and cached votes decided.
-    pub fn answered(image: &str, answer: Answer, why: &str, is_late: bool, mode: Mode) -> (String, Value) {
+    pub fn answered(
+        image: &str,
+        answer: AdmissionDecision,
+        why: &str,
+        is_late: bool,
+        mode: EnforcementMode,
+    ) -> (String, Value) {
         let report = NodeAnswer::new(image, answer, why, is_late, mode);
         (report.line.clone(), report.json())
     }
 
     /// The configuration of containerd, and whether this node refuses images.
-    pub fn checked(containerd: &Containerd, policy: &Policy, cluster: Option<&Cluster>) -> (String, Value) {
+    pub fn checked(
+        containerd: &ContainerdConfig,
+        policy: &Policy,
+        cluster: Option<&ClusterSettings>,
+    ) -> (String, Value) {
         let report = NodeCheck::new(containerd, policy, cluster);
         (report.text(Style { color: false }), report.json())
     }
@@ -76,7 +86,7 @@ pub(crate) mod node {
 pub(crate) mod policy {
     use serde_json::Value;
 
-    use crate::cluster::Cluster;
+    use crate::cluster::ClusterSettings;
     use crate::oci::{Digest, Platform, Repository};
     use crate::policy::{ImageRule, Policy, WeakSpot};
     use crate::report::Render as _;
@@ -89,7 +99,7 @@ pub(crate) mod policy {
     }
 
     /// The exemptions of a cluster file and their weak spots, as text and as JSON.
-    pub fn cluster(cluster: &Cluster, spots: &[WeakSpot]) -> (String, Value) {
+    pub fn cluster(cluster: &ClusterSettings, spots: &[WeakSpot]) -> (String, Value) {
         (cluster_text(cluster, spots), serde_json::to_value(cluster_json(cluster, spots)).unwrap_or_default())
     }
 

@@ -1,26 +1,28 @@
 //! The Kubernetes webhook.
 
-pub use crate::admission::{HEARD, Log, Webhook};
+pub use crate::admission::{AdmissionWebhook as Webhook, KEPT_VOTES_PATH as HEARD, ReviewLogger as Log};
 
 /// Decides whether an image may run.
 pub mod admit {
-    pub use crate::admission::admit::{Guard, MAX_SHARED};
-    pub use crate::admission::rules::Rules;
+    pub use crate::admission::admit::{AdmissionGuard as Guard, MAX_SHARED_PAGE_BYTES as MAX_SHARED};
+    pub use crate::admission::rules::AdmissionRules as Rules;
 }
 
 /// The TLS certificate of the webhook.
 pub mod certificate {
-    pub use crate::admission::certificate::{Folder, Written, end_of};
+    pub use crate::admission::certificate::{
+        CertificateFolder as Folder, IssuedCertificate as Written, certificate_expiry as end_of,
+    };
 }
 
 /// The image verifiers of containerd.
 pub mod containerd {
-    pub use crate::admission::containerd::in_folder;
+    pub use crate::admission::containerd::read_verifier_folder as in_folder;
 }
 
 /// Prometheus metrics.
 pub mod metrics {
-    pub use crate::admission::metrics::{MEDIA_TYPE, Metrics};
+    pub use crate::admission::metrics::{OPENMETRICS_MEDIA_TYPE as MEDIA_TYPE, WebhookMetrics as Metrics};
 }
 
 /// Copies kept votes from other replicas.
@@ -30,10 +32,10 @@ pub mod replicas {
 
 /// The system log of a node.
 pub mod syslog {
-    pub use crate::admission::syslog::warn;
+    pub use crate::admission::syslog::send_syslog_warning as warn;
 }
 
 /// Kept votes in a folder.
 pub mod vote_store {
-    pub use crate::admission::vote_store::Folder;
+    pub use crate::admission::vote_store::VoteFolder as Folder;
 }

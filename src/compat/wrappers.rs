@@ -6,8 +6,8 @@ use std::sync::Arc;
 use sigstore_types::{DsseEnvelope, TransparencyLogEntry};
 use url::Url;
 
-use crate::admission::admit::Guard;
-use crate::admission::{self, Webhook};
+use crate::admission::admit::AdmissionGuard;
+use crate::admission::{self, AdmissionWebhook};
 use crate::diagnosis::PathSelection;
 use crate::error::Error;
 use crate::http::service::Service;
@@ -95,10 +95,10 @@ impl Interrupt {
     }
 }
 
-impl Webhook {
+impl AdmissionWebhook {
     /// Creates a webhook that decides with `guard` and reports to `log`.
-    pub fn new(guard: Arc<Guard>, log: admission::Log) -> Arc<Self> {
-        Self::with_scope(guard, log, false)
+    pub fn new(guard: Arc<AdmissionGuard>, log: admission::ReviewLogger) -> Arc<Self> {
+        Self::with_refusal_scope(guard, log, false)
     }
 }
 

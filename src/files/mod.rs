@@ -16,7 +16,7 @@ use std::sync::Arc;
 use tempfile::NamedTempFile;
 
 use crate::attestation::{BundleRejection, bundle};
-use crate::cluster::{Cluster, Mode};
+use crate::cluster::{ClusterSettings, EnforcementMode};
 use crate::error::Error;
 use crate::limits::{MAX_VOTE_FILES, MAX_VOTE_FILES_BYTES};
 use crate::oci::pack::ImageParts;
@@ -140,13 +140,13 @@ fn policy_hint(message: &str) -> &'static str {
 }
 
 /// Reads the file of a cluster that uses `policy`.
-pub fn cluster(path: &Path, policy: &Policy) -> Result<Cluster, Error> {
-    of_cluster(path, |text| Cluster::parse(text, policy))
+pub fn cluster(path: &Path, policy: &Policy) -> Result<ClusterSettings, Error> {
+    of_cluster(path, |text| ClusterSettings::parse(text, policy))
 }
 
 /// Reads the mode for nodes from the file of a cluster.
-pub fn node_mode(path: &Path) -> Result<Mode, Error> {
-    of_cluster(path, Cluster::node_mode)
+pub fn node_mode(path: &Path) -> Result<EnforcementMode, Error> {
+    of_cluster(path, ClusterSettings::parse_node_mode)
 }
 
 fn of_cluster<T>(path: &Path, parse: impl Fn(&str) -> Result<T, PolicyError>) -> Result<T, Error> {

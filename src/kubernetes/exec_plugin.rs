@@ -19,31 +19,31 @@ const MAX_CREDENTIAL_BYTES: usize = 1 << 20;
 
 #[derive(Deserialize)]
 struct ExecCredential {
-    status: CredentialStatus,
+    status: ExecCredentialStatus,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct CredentialStatus {
+struct ExecCredentialStatus {
     token: Option<String>,
     client_certificate_data: Option<String>,
     client_key_data: Option<String>,
 }
 
 /// Returns the credentials that a plugin prints. `authorities` are those of the cluster, in PEM.
-pub(super) async fn run_plugin(
+pub(super) async fn run_credential_plugin(
     plugin: &ExecPlugin,
     cluster: &KubeCluster,
     authorities: Option<&[u8]>,
 ) -> Result<KubeUser, Error> {
     let name = in_line(&plugin.program.to_string_lossy());
-    let failed = |what: &str| {
+    let plugin_error = |what: &str| {
         Error::undecided(format!("the credential plugin `{name}` of the kubeconfig {what}"))
             .hint("log in to the cluster, until `kubectl get pods` works without a question")
     };
     let mut command = new_command(&plugin.program);
     command.args(&plugin.arguments).envs(plugin.variables.iter().cloned());
-    command.env("KUBERNETES_EXEC_INFO", build_request(plugin, cluster, authorities).to_string());
+    command.env("KUBERNETES_EXEC_INFO", build_exec_info(plugin, cluster, authorities).to_string());
     let output =
         match ProgramRun::new(&mut command, PLUGIN_TIMEOUT).capture_output(MAX_CREDENTIAL_BYTES).await {
             Ok(output) => output,
@@ -53,24 +53,24 @@ pub(super) async fn run_plugin(
                 let message = format!("cannot start the credential plugin `{name}` of the kubeconfig");
                 return Err(Error::request(message).because(error).hint(hint));
             }
-            Err(error) => return Err(failed(&error.to_string())),
+            Err(error) => return Err(plugin_error(&error.to_string())),
         };
     if !output.status.success() {
-        return Err(failed(&format!("failed with {}", output.status)));
+        return Err(plugin_error(&format!("failed with {}", output.status)));
     }
     // The error has no cause, because the output may contain a secret.
-    parse_credential(&output.stdout)
-        .ok_or_else(|| failed("printed no `ExecCredential` with a token or a certificate"))
+    parse_exec_credential(&output.stdout)
+        .ok_or_else(|| plugin_error("printed no `ExecCredential` with a token or a certificate"))
 }
 
 /// The `ExecCredential` that a plugin gets as its input.
-fn build_request(plugin: &ExecPlugin, cluster: &KubeCluster, authorities: Option<&[u8]>) -> Value {
+fn build_exec_info(plugin: &ExecPlugin, cluster: &KubeCluster, authorities: Option<&[u8]>) -> Value {
     let mut spec = json!({ "interactive": false });
-    if plugin.needs_cluster {
+    if plugin.needs_cluster_info {
         spec["cluster"] = json!({
             "server": cluster.server,
             "tls-server-name": cluster.server_name,
-            "insecure-skip-tls-verify": cluster.skips_verification,
+            "insecure-skip-tls-verify": cluster.skips_tls_verification,
             "certificate-authority-data": authorities.map(|pem| STANDARD.encode(pem)),
             "proxy-url": cluster.proxy,
         });
@@ -78,11 +78,15 @@ fn build_request(plugin: &ExecPlugin, cluster: &KubeCluster, authorities: Option
     json!({ "apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec })
 }
 
-fn parse_credential(output: &[u8]) -> Option<KubeUser> {
+fn parse_exec_credential(output: &[u8]) -> Option<KubeUser> {
     let ExecCredential { status } = serde_json::from_slice(output).ok()?;
     let to_pem =
         |text: Option<String>| text.filter(|text| !text.is_empty()).map(|text| PemSource::Data(text.into()));
-    let identity = to_pem(status.client_certificate_data).zip(to_pem(status.client_key_data));
+    let certificate_and_key = to_pem(status.client_certificate_data).zip(to_pem(status.client_key_data));
     let token = status.token.filter(|token| !token.is_empty());
-    (token.is_some() || identity.is_some()).then(|| KubeUser { identity, token, ..KubeUser::default() })
+    (token.is_some() || certificate_and_key.is_some()).then(|| KubeUser {
+        certificate_and_key,
+        token,
+        ..KubeUser::default()
+    })
 }

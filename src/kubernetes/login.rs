@@ -20,37 +20,37 @@ use crate::http::tls::verify_handshakes_with_provider;
 const SERVICE_ACCOUNT_FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// The address of an API server, and the credentials for it.
-pub(crate) struct ApiLogin {
+pub(crate) struct KubernetesLogin {
     pub(crate) server: Url,
     /// The certificate authorities of the server, in PEM. If `None`, those of the system apply.
-    pub(crate) authorities: Option<Vec<u8>>,
+    pub(crate) certificate_authorities: Option<Vec<u8>>,
     /// The name in the certificate of the server, if it is not the host of `server`.
     pub(crate) server_name: Option<String>,
     /// Whether any certificate of the server is accepted.
-    pub(crate) skips_verification: bool,
+    pub(crate) skips_tls_verification: bool,
     /// The certificate of the client and its key, in PEM.
-    pub(crate) identity: Option<(Vec<u8>, Vec<u8>)>,
-    pub(crate) token: ApiToken,
-    pub(crate) proxy: ApiProxy,
+    pub(crate) certificate_and_key: Option<(Vec<u8>, Vec<u8>)>,
+    pub(crate) token: KubernetesToken,
+    pub(crate) proxy: KubernetesProxy,
 }
 
 /// The proxy between a client and its API server.
-pub(crate) enum ApiProxy {
+pub(crate) enum KubernetesProxy {
     None,
     /// `HTTPS_PROXY` and `NO_PROXY` apply.
-    OfEnvironment,
+    FromEnvironment,
     Url(Url),
 }
 
 /// The bearer token of a client.
-pub(crate) enum ApiToken {
+pub(crate) enum KubernetesToken {
     None,
     Fixed(String),
     /// A file that is read for each request, because the kubelet replaces the token before it expires.
     File(PathBuf),
 }
 
-impl ApiToken {
+impl KubernetesToken {
     pub(super) fn read(&self) -> Result<Option<String>, Error> {
         match self {
             Self::None => Ok(None),
@@ -60,7 +60,7 @@ impl ApiToken {
     }
 }
 
-impl ApiLogin {
+impl KubernetesLogin {
     /// The login of the Pod in which this program runs.
     pub(super) fn from_service_account() -> Result<Self, Error> {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
@@ -78,33 +78,34 @@ impl ApiLogin {
             .map_err(|error| error.hint("set `automountServiceAccountToken: true` in the Pod"))?;
         Ok(Self {
             server,
-            authorities: Some(authorities),
+            certificate_authorities: Some(authorities),
             server_name: None,
-            skips_verification: false,
-            identity: None,
-            token: ApiToken::File(folder.join("token")),
-            proxy: ApiProxy::None,
+            skips_tls_verification: false,
+            certificate_and_key: None,
+            token: KubernetesToken::File(folder.join("token")),
+            proxy: KubernetesProxy::None,
         })
     }
 
     pub(super) fn tls_config(&self) -> Result<ClientConfig, Error> {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let name = self.server_name.clone().map(ServerName::try_from).transpose();
-        let name = name.map_err(|error| unusable("the server name").because(error))?;
-        let verifier = (!self.skips_verification).then(|| self.verifier(&provider)).transpose()?;
-        let verifier = NamedServer { verifier, name, provider: provider.clone() };
+        let name = name.map_err(|error| unusable_login_error("the server name").because(error))?;
+        let verifier = (!self.skips_tls_verification).then(|| self.server_verifier(&provider)).transpose()?;
+        let verifier = NamedServerVerifier { verifier, name, provider: provider.clone() };
         let config = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
-            .map_err(|error| unusable("TLS").because(error))?
+            .map_err(|error| unusable_login_error("TLS").because(error))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
-        let mut config = match &self.identity {
+        let mut config = match &self.certificate_and_key {
             None => config.with_no_client_auth(),
             Some((certificate, key)) => {
                 let chain = CertificateDer::pem_slice_iter(certificate).flatten().collect();
-                let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| unusable("the client key"))?;
+                let key =
+                    PrivateKeyDer::from_pem_slice(key).map_err(|_| unusable_login_error("the client key"))?;
                 let key = provider.key_provider.load_private_key(key);
-                let key = key.map_err(|error| unusable("the client key").because(error))?;
+                let key = key.map_err(|error| unusable_login_error("the client key").because(error))?;
                 // `with_client_auth_cert` refuses certificates of X.509 version 1, which Kubernetes accepts.
                 config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(
                     chain, key,
@@ -115,9 +116,9 @@ impl ApiLogin {
         Ok(config)
     }
 
-    fn verifier(&self, provider: &Arc<CryptoProvider>) -> Result<Arc<dyn ServerCertVerifier>, Error> {
-        let failed = || unusable("the certificate authority");
-        let Some(authorities) = &self.authorities else {
+    fn server_verifier(&self, provider: &Arc<CryptoProvider>) -> Result<Arc<dyn ServerCertVerifier>, Error> {
+        let failed = || unusable_login_error("the certificate authority");
+        let Some(authorities) = &self.certificate_authorities else {
             let system = rustls_platform_verifier::Verifier::new(provider.clone());
             return Ok(Arc::new(system.map_err(|error| failed().because(error))?));
         };
@@ -128,7 +129,7 @@ impl ApiLogin {
     }
 }
 
-fn unusable(part: &str) -> Error {
+fn unusable_login_error(part: &str) -> Error {
     Error::request(format!("{part} of the login for Kubernetes cannot be used"))
 }
 
@@ -140,14 +141,14 @@ pub(super) fn read_login_file(path: &Path) -> Result<Vec<u8>, Error> {
 
 /// Verifies the certificate of a server for `name`, or else for the host of the request.
 #[derive(Debug)]
-struct NamedServer {
+struct NamedServerVerifier {
     /// `None` accepts any certificate.
     verifier: Option<Arc<dyn ServerCertVerifier>>,
     name: Option<ServerName<'static>>,
     provider: Arc<CryptoProvider>,
 }
 
-impl ServerCertVerifier for NamedServer {
+impl ServerCertVerifier for NamedServerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,

@@ -16,9 +16,9 @@ use url::Url;
 
 use crate::error::Error;
 use crate::http::{self, BodyError};
-use login::ApiProxy;
-pub(crate) use login::{ApiLogin, ApiToken};
-pub(crate) use watch::{Watch, WatchEvent};
+use login::KubernetesProxy;
+pub(crate) use login::{KubernetesLogin, KubernetesToken};
+pub(crate) use watch::{WatchEvent, WatchStream};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time limit of each request except a watch. The API server has the same limit.
@@ -32,7 +32,7 @@ const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
 /// Why a request to the API server failed.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ApiError {
+pub(crate) enum KubernetesError {
     #[error("the API server returned status {status}: {message}")]
     Refused { status: u16, message: String },
     #[error("the API server does not answer")]
@@ -45,7 +45,7 @@ pub(crate) enum ApiError {
     Login(Error),
 }
 
-impl ApiError {
+impl KubernetesError {
     /// The HTTP status, if the API server returned an error.
     pub(crate) fn status(&self) -> Option<u16> {
         match self {
@@ -58,7 +58,7 @@ impl ApiError {
 /// The body of an error response.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Status {
+struct KubernetesStatus {
     code: u16,
     message: String,
 }
@@ -77,13 +77,13 @@ pub(crate) struct ObjectMetadata {
 
 /// All objects of one kind, in one namespace or in the whole cluster.
 #[derive(Debug, Clone)]
-pub(crate) struct Collection {
+pub(crate) struct ResourceCollection {
     path: Vec<String>,
     /// Restricts lists to the objects whose fields match.
     field_selector: Option<String>,
 }
 
-impl Collection {
+impl ResourceCollection {
     /// `group` is a path such as `api/v1` or `apis/apps/v1`, and `plural` a name such as `pods`.
     pub(crate) fn new(group: &str, namespace: Option<&str>, plural: &str) -> Self {
         let namespace = namespace.into_iter().flat_map(|name| ["namespaces", name]);
@@ -103,25 +103,25 @@ pub(crate) struct ListPage<T> {
     /// The version of the whole list, from which a watch can start.
     pub(crate) resource_version: String,
     /// The token for the next page, unless this page is the last.
-    pub(crate) next: Option<String>,
+    pub(crate) continue_token: Option<String>,
 }
 
 /// A client of one API server.
-pub(crate) struct ApiClient {
+pub(crate) struct KubernetesClient {
     http: reqwest::Client,
     server: Url,
-    token: ApiToken,
+    token: KubernetesToken,
 }
 
-impl ApiClient {
-    pub(crate) fn new(login: ApiLogin) -> Result<Self, Error> {
+impl KubernetesClient {
+    pub(crate) fn new(login: KubernetesLogin) -> Result<Self, Error> {
         let builder = http::client_builder(login.tls_config()?, CONNECT_TIMEOUT)
             .http2_keep_alive_interval(PING_INTERVAL)
             .http2_keep_alive_timeout(PING_INTERVAL);
         let builder = match &login.proxy {
-            ApiProxy::None => Ok(builder.no_proxy()),
-            ApiProxy::OfEnvironment => Ok(builder),
-            ApiProxy::Url(url) => reqwest::Proxy::all(url.as_str()).map(|proxy| builder.proxy(proxy)),
+            KubernetesProxy::None => Ok(builder.no_proxy()),
+            KubernetesProxy::FromEnvironment => Ok(builder),
+            KubernetesProxy::Url(url) => reqwest::Proxy::all(url.as_str()).map(|proxy| builder.proxy(proxy)),
         };
         let http = builder
             .and_then(reqwest::ClientBuilder::build)
@@ -134,61 +134,61 @@ impl ApiClient {
         self.server.origin().ascii_serialization()
     }
 
-    /// Lists at most `limit` objects. `next` is the token from the previous page.
+    /// Lists at most `limit` objects. `continue_token` is the token from the previous page.
     pub(crate) async fn list_page<T: DeserializeOwned>(
         &self,
-        collection: &Collection,
+        collection: &ResourceCollection,
         limit: usize,
-        next: Option<&str>,
-    ) -> Result<ListPage<T>, ApiError> {
+        continue_token: Option<&str>,
+    ) -> Result<ListPage<T>, KubernetesError> {
         #[derive(Deserialize)]
-        struct List<T> {
-            metadata: ListMetadata,
+        struct RawResourceList<T> {
+            metadata: RawListMetadata,
             items: Option<Vec<T>>,
         }
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
-        struct ListMetadata {
+        struct RawListMetadata {
             resource_version: String,
             r#continue: Option<String>,
         }
-        let mut url = self.url(collection, None);
+        let mut url = self.resource_url(collection, None);
         url.query_pairs_mut()
             .append_pair("limit", &limit.to_string())
             .extend_pairs(collection.field_selector.iter().map(|selector| ("fieldSelector", selector)))
-            .extend_pairs(next.map(|token| ("continue", token)));
-        let List { metadata, items } = read_json(self.request(Method::GET, url)?).await?;
+            .extend_pairs(continue_token.map(|token| ("continue", token)));
+        let RawResourceList { metadata, items } = fetch_json(self.build_request(Method::GET, url)?).await?;
         Ok(ListPage {
             items: items.unwrap_or_default(),
             resource_version: metadata.resource_version,
-            next: metadata.r#continue.filter(|token| !token.is_empty()),
+            continue_token: metadata.r#continue.filter(|token| !token.is_empty()),
         })
     }
 
     /// Watches the changes after a resource version. Status 410 means that the version is too old.
     pub(crate) async fn watch(
         &self,
-        collection: &Collection,
+        collection: &ResourceCollection,
         resource_version: &str,
-    ) -> Result<Watch, ApiError> {
-        let mut url = self.url(collection, None);
+    ) -> Result<WatchStream, KubernetesError> {
+        let mut url = self.resource_url(collection, None);
         url.query_pairs_mut().extend_pairs([
             ("watch", "true"),
             ("allowWatchBookmarks", "true"),
             ("resourceVersion", resource_version),
             ("timeoutSeconds", &WATCH_DURATION.as_secs().to_string()),
         ]);
-        let request = self.request(Method::GET, url)?.timeout(WATCH_DURATION + REQUEST_TIMEOUT);
-        Ok(Watch::new(send_request(request).await?))
+        let request = self.build_request(Method::GET, url)?.timeout(WATCH_DURATION + REQUEST_TIMEOUT);
+        Ok(WatchStream::new(send_request(request).await?))
     }
 
     /// Reads an object; `None` if it does not exist.
     pub(crate) async fn get<T: DeserializeOwned>(
         &self,
-        collection: &Collection,
+        collection: &ResourceCollection,
         name: &str,
-    ) -> Result<Option<T>, ApiError> {
-        match read_json(self.request(Method::GET, self.url(collection, Some(name)))?).await {
+    ) -> Result<Option<T>, KubernetesError> {
+        match fetch_json(self.build_request(Method::GET, self.resource_url(collection, Some(name)))?).await {
             Err(error) if error.status() == Some(404) => Ok(None),
             result => result.map(Some),
         }
@@ -197,50 +197,51 @@ impl ApiClient {
     /// Creates an object. Status 409 means that it exists.
     pub(crate) async fn create<T: Serialize + DeserializeOwned>(
         &self,
-        collection: &Collection,
+        collection: &ResourceCollection,
         object: &T,
-    ) -> Result<T, ApiError> {
-        read_json(self.request(Method::POST, self.url(collection, None))?.json(object)).await
+    ) -> Result<T, KubernetesError> {
+        fetch_json(self.build_request(Method::POST, self.resource_url(collection, None))?.json(object)).await
     }
 
     /// Replaces an object. Status 409 means that it has changed since the resource version in `object`.
     pub(crate) async fn update<T: Serialize + DeserializeOwned>(
         &self,
-        collection: &Collection,
+        collection: &ResourceCollection,
         name: &str,
         object: &T,
-    ) -> Result<T, ApiError> {
-        read_json(self.request(Method::PUT, self.url(collection, Some(name)))?.json(object)).await
+    ) -> Result<T, KubernetesError> {
+        fetch_json(self.build_request(Method::PUT, self.resource_url(collection, Some(name)))?.json(object))
+            .await
     }
 
     /// Creates an object, or sets these fields of the existing object (server-side apply).
     pub(crate) async fn apply(
         &self,
-        collection: &Collection,
+        collection: &ResourceCollection,
         name: &str,
         object: &Value,
-    ) -> Result<(), ApiError> {
-        let mut url = self.url(collection, Some(name));
+    ) -> Result<(), KubernetesError> {
+        let mut url = self.resource_url(collection, Some(name));
         url.query_pairs_mut().extend_pairs([("fieldManager", "quorate"), ("force", "true")]);
         let request =
-            self.request(Method::PATCH, url)?.header("Content-Type", "application/apply-patch+yaml");
+            self.build_request(Method::PATCH, url)?.header("Content-Type", "application/apply-patch+yaml");
         send_request(request.body(object.to_string())).await.map(drop)
     }
 
     /// Deletes an object. Status 409 means that it has changed since `resource_version`.
     pub(crate) async fn delete(
         &self,
-        collection: &Collection,
+        collection: &ResourceCollection,
         name: &str,
         resource_version: &str,
-    ) -> Result<(), ApiError> {
+    ) -> Result<(), KubernetesError> {
         let options = json!({ "preconditions": { "resourceVersion": resource_version } });
-        let request = self.request(Method::DELETE, self.url(collection, Some(name)))?;
+        let request = self.build_request(Method::DELETE, self.resource_url(collection, Some(name)))?;
         send_request(request.json(&options)).await.map(drop)
     }
 
     /// The URL of a collection, or of one of its objects. The URL of the server may have a path.
-    fn url(&self, collection: &Collection, name: Option<&str>) -> Url {
+    fn resource_url(&self, collection: &ResourceCollection, name: Option<&str>) -> Url {
         let mut url = self.server.clone();
         if let Ok(mut path) = url.path_segments_mut() {
             path.pop_if_empty().extend(&collection.path).extend(name);
@@ -248,10 +249,10 @@ impl ApiClient {
         url
     }
 
-    fn request(&self, method: Method, url: Url) -> Result<RequestBuilder, ApiError> {
+    fn build_request(&self, method: Method, url: Url) -> Result<RequestBuilder, KubernetesError> {
         let request =
             self.http.request(method, url).header("Accept", "application/json").timeout(REQUEST_TIMEOUT);
-        Ok(match self.token.read().map_err(ApiError::Login)? {
+        Ok(match self.token.read().map_err(KubernetesError::Login)? {
             Some(token) => request.bearer_auth(token),
             None => request,
         })
@@ -259,7 +260,7 @@ impl ApiClient {
 }
 
 /// Fails if `name` cannot be the name of a namespace.
-pub(crate) fn check_namespace(name: &str) -> Result<(), Error> {
+pub(crate) fn check_namespace_name(name: &str) -> Result<(), Error> {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     if name.is_empty() || !name.bytes().all(is_plain) {
         return Err(Error::request(format!("`{name}` is not the name of a namespace"))
@@ -269,7 +270,7 @@ pub(crate) fn check_namespace(name: &str) -> Result<(), Error> {
 }
 
 /// Sends a request. A status other than 2xx is an error.
-async fn send_request(request: RequestBuilder) -> Result<Response, ApiError> {
+async fn send_request(request: RequestBuilder) -> Result<Response, KubernetesError> {
     let response = request.send().await?;
     let status = response.status();
     if status.is_success() {
@@ -277,17 +278,18 @@ async fn send_request(request: RequestBuilder) -> Result<Response, ApiError> {
     }
     let body = read_body(response).await.unwrap_or_default();
     let reason = || status.canonical_reason().unwrap_or_default().to_owned();
-    let message = serde_json::from_slice::<Status>(&body).map_or_else(|_| reason(), |body| body.message);
-    Err(ApiError::Refused { status: status.as_u16(), message })
+    let message =
+        serde_json::from_slice::<KubernetesStatus>(&body).map_or_else(|_| reason(), |body| body.message);
+    Err(KubernetesError::Refused { status: status.as_u16(), message })
 }
 
-async fn read_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, ApiError> {
+async fn fetch_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, KubernetesError> {
     Ok(serde_json::from_slice(&read_body(send_request(request).await?).await?)?)
 }
 
-async fn read_body(mut response: Response) -> Result<Vec<u8>, ApiError> {
+async fn read_body(mut response: Response) -> Result<Vec<u8>, KubernetesError> {
     http::read_body(&mut response, MAX_RESPONSE_BYTES).await.map_err(|error| match error {
-        BodyError::TooLarge => ApiError::TooLarge(MAX_RESPONSE_BYTES),
+        BodyError::TooLarge => KubernetesError::TooLarge(MAX_RESPONSE_BYTES),
         BodyError::Broken(error) => error.into(),
     })
 }

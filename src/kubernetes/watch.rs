@@ -4,7 +4,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{ApiError, ObjectMetadata, Status};
+use super::{KubernetesError, KubernetesStatus, ObjectMetadata};
 
 /// The size limit of an event. An object has at most 3 MiB.
 const MAX_EVENT_BYTES: usize = 8 << 20;
@@ -20,13 +20,13 @@ pub(crate) enum WatchEvent<T> {
 }
 
 /// A running watch request.
-pub(crate) struct Watch {
+pub(crate) struct WatchStream {
     response: reqwest::Response,
     /// The received bytes that are not parsed yet.
     buffer: Vec<u8>,
 }
 
-impl Watch {
+impl WatchStream {
     pub(super) fn new(response: reqwest::Response) -> Self {
         Self { response, buffer: Vec::new() }
     }
@@ -34,16 +34,16 @@ impl Watch {
     /// Waits for the next event. Returns `None` when the server ends the watch.
     pub(crate) async fn next_event<T: DeserializeOwned>(
         &mut self,
-    ) -> Result<Option<WatchEvent<T>>, ApiError> {
+    ) -> Result<Option<WatchEvent<T>>, KubernetesError> {
         let mut searched = 0;
         loop {
             if let Some(end) = self.buffer.iter().skip(searched).position(|byte| *byte == b'\n') {
                 let line: Vec<u8> = self.buffer.drain(..=searched + end).collect();
-                return parse_event(&line).map(Some);
+                return parse_watch_event(&line).map(Some);
             }
             searched = self.buffer.len();
             if searched > MAX_EVENT_BYTES {
-                return Err(ApiError::TooLarge(MAX_EVENT_BYTES));
+                return Err(KubernetesError::TooLarge(MAX_EVENT_BYTES));
             }
             let Some(chunk) = self.response.chunk().await? else { return Ok(None) };
             self.buffer.extend_from_slice(&chunk);
@@ -51,23 +51,25 @@ impl Watch {
     }
 }
 
-fn parse_event<T: DeserializeOwned>(line: &[u8]) -> Result<WatchEvent<T>, ApiError> {
+fn parse_watch_event<T: DeserializeOwned>(line: &[u8]) -> Result<WatchEvent<T>, KubernetesError> {
     #[derive(Deserialize)]
     #[serde(tag = "type", content = "object", rename_all = "UPPERCASE")]
-    enum Event {
+    enum RawWatchEvent {
         Added(Value),
         Modified(Value),
         Deleted(Value),
         Bookmark { metadata: ObjectMetadata },
-        Error(Status),
+        Error(KubernetesStatus),
     }
     Ok(match serde_json::from_slice(line)? {
-        Event::Added(object) | Event::Modified(object) => {
+        RawWatchEvent::Added(object) | RawWatchEvent::Modified(object) => {
             WatchEvent::Changed(serde_json::from_value(object)?)
         }
-        Event::Deleted(object) => WatchEvent::Deleted(serde_json::from_value(object)?),
-        Event::Bookmark { metadata } => WatchEvent::Bookmark(metadata.resource_version),
-        Event::Error(Status { code, message }) => return Err(ApiError::Refused { status: code, message }),
+        RawWatchEvent::Deleted(object) => WatchEvent::Deleted(serde_json::from_value(object)?),
+        RawWatchEvent::Bookmark { metadata } => WatchEvent::Bookmark(metadata.resource_version),
+        RawWatchEvent::Error(KubernetesStatus { code, message }) => {
+            return Err(KubernetesError::Refused { status: code, message });
+        }
     })
 }
 
@@ -78,7 +80,7 @@ mod tests {
     #[test]
     fn each_type_of_event_is_parsed() {
         let parse = |kind: &str, object: &str| {
-            parse_event::<u8>(format!("{{\"type\":\"{kind}\",\"object\":{object}}}\n").as_bytes())
+            parse_watch_event::<u8>(format!("{{\"type\":\"{kind}\",\"object\":{object}}}\n").as_bytes())
         };
         assert_eq!(parse("ADDED", "1").unwrap(), WatchEvent::Changed(1));
         assert_eq!(parse("MODIFIED", "2").unwrap(), WatchEvent::Changed(2));
@@ -87,6 +89,6 @@ mod tests {
         assert_eq!(parse("BOOKMARK", bookmark).unwrap(), WatchEvent::Bookmark("7".to_owned()));
         let expired = r#"{"kind":"Status","code":410,"message":"too old resource version"}"#;
         assert_eq!(parse("ERROR", expired).unwrap_err().status(), Some(410));
-        assert!(matches!(parse("OTHER", "1"), Err(ApiError::Malformed(_))));
+        assert!(matches!(parse("OTHER", "1"), Err(KubernetesError::Malformed(_))));
     }
 }

@@ -1,31 +1,33 @@
 //! The answer about a running image, in one word and one line.
 
-use crate::cluster::{Answer, Standing};
+use crate::cluster::{AdmissionDecision, ImageCoverage};
 use crate::error::Error;
 use crate::policy::Verdict;
 use crate::report::verdict::in_brief;
 
 /// The answer if nothing is judged. `None` if the policy decides.
-pub(crate) fn unjudged(standing: Standing<'_>) -> Option<(Answer, String)> {
+pub(crate) fn unjudged(standing: ImageCoverage<'_>) -> Option<(AdmissionDecision, String)> {
     match standing {
-        Standing::Exempt(exemption) => Some((Answer::Exempt(exemption.digest), exemption.reason.clone())),
-        Standing::Judged => None,
-        Standing::Uncovered => {
+        ImageCoverage::Exempt(exemption) => {
+            Some((AdmissionDecision::Exempt(exemption.digest), exemption.reason.clone()))
+        }
+        ImageCoverage::Judged => None,
+        ImageCoverage::Uncovered => {
             let why = "neither the policy nor an exemption of the cluster matches it";
-            Some((Answer::Uncovered, why.to_owned()))
+            Some((AdmissionDecision::Uncovered, why.to_owned()))
         }
     }
 }
 
-pub(crate) fn judged(verdict: &Verdict) -> (Answer, String) {
+pub(crate) fn judged(verdict: &Verdict) -> (AdmissionDecision, String) {
     if verdict.approval().is_some() {
-        (Answer::Met(verdict.digest), String::new())
+        (AdmissionDecision::Met(verdict.digest), String::new())
     } else {
-        (Answer::Refused(verdict.digest), in_brief(verdict))
+        (AdmissionDecision::Refused(verdict.digest), in_brief(verdict))
     }
 }
 
-pub(crate) fn failed(error: &Error) -> (Answer, String) {
+pub(crate) fn failed(error: &Error) -> (AdmissionDecision, String) {
     let why: Vec<String> = std::iter::once(error.to_string()).chain(error.causes()).collect();
-    (Answer::Undecided(error.kind()), why.join(": "))
+    (AdmissionDecision::Undecided(error.kind()), why.join(": "))
 }

@@ -10,7 +10,10 @@ use super::parent_index::{is_part, parent_indexes};
 use super::verify::{self, several};
 use crate::attestation::NamedTrusts;
 use crate::clock;
-use crate::cluster::{Answer, Cluster, Running, Standing, Use, Workload, standing};
+use crate::cluster::{
+    AdmissionDecision, ClusterSettings, ImageCoverage, ImageUse, RunningImageId, Workload,
+    find_image_coverage,
+};
 use crate::error::{Error, Kind};
 use crate::oci::{Digest, Reference, Repository, TagOrDigest};
 use crate::policy::Policy;
@@ -29,7 +32,7 @@ pub struct Rules<'a> {
     /// The policy.
     pub policy: &'a Policy,
     /// The `cluster.toml`, if there is one.
-    pub cluster: Option<&'a Cluster>,
+    pub cluster: Option<&'a ClusterSettings>,
     /// The trusted roots of the policy.
     pub trusts: &'a NamedTrusts,
 }
@@ -39,13 +42,13 @@ pub struct Rules<'a> {
 struct ImageCheck {
     /// The reference, or an invalid name with its error.
     image: Result<Reference, (String, String)>,
-    running: Option<Running>,
+    running: Option<RunningImageId>,
     /// Whether `kubectl apply` can start the image by its name as well.
     can_start: bool,
 }
 
 impl ImageCheck {
-    fn of(one: &Use) -> Self {
+    fn of(one: &ImageUse) -> Self {
         let image = one.image.clone().map_err(|error| (one.written.clone(), error.to_string()));
         Self { image, running: one.running.clone(), can_start: one.can_start }
     }
@@ -75,14 +78,14 @@ pub async fn run(
     let moved = judge.moved(&all).await;
     let images: Vec<Image> = all.iter().map(|check| judge.image(check, &moved)).collect();
     let numbers: BTreeMap<&ImageCheck, usize> = all.iter().zip(0..).collect();
-    let number = |one: &Use| numbers.get(&ImageCheck::of(one)).copied().unwrap_or_default();
+    let number = |one: &ImageUse| numbers.get(&ImageCheck::of(one)).copied().unwrap_or_default();
     let workloads = workloads.into_iter().map(|one| {
         let numbers = one.uses.iter().map(number).collect();
         (one, numbers)
     });
     Audit {
         policy: rules.policy.digest(),
-        cluster: rules.cluster.map(Cluster::digest),
+        cluster: rules.cluster.map(ClusterSettings::digest),
         workloads: workloads.collect(),
         images,
         judged: judge.judged,
@@ -110,19 +113,19 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
     }
 
     /// Whether an exemption or a policy rule applies to an image.
-    fn standing(&self, image: &Reference, digest: Option<Digest>) -> Standing<'a> {
+    fn standing(&self, image: &Reference, digest: Option<Digest>) -> ImageCoverage<'a> {
         let Rules { policy, cluster, .. } = self.rules;
-        standing(policy, cluster, &image.repository, digest, clock::now())
+        find_image_coverage(policy, cluster, &image.repository, digest, clock::now())
     }
 
     /// The image to judge first. A running digest has priority over the tag, which may have moved.
     fn first(&self, ImageCheck { image, running, .. }: &ImageCheck) -> Option<Reference> {
         let image = image.as_ref().ok()?;
         let known = digest_of(image, running.as_ref());
-        let judged = matches!(self.standing(image, known), Standing::Judged);
+        let judged = matches!(self.standing(image, known), ImageCoverage::Judged);
         Some(match running {
-            Some(Running::Other(_)) => return None,
-            Some(Running::Image(digest)) => image.repository.at_digest(*digest),
+            Some(RunningImageId::Other(_)) => return None,
+            Some(RunningImageId::Image(digest)) => image.repository.at_digest(*digest),
             _ => image.clone(),
         })
         .filter(|_| judged)
@@ -171,7 +174,7 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
     /// Resolves the tags from which running images were started. `None` means that a tag no longer exists.
     async fn moved(&self, all: &BTreeSet<ImageCheck>) -> BTreeMap<Reference, Option<Digest>> {
         let begun = |check: &ImageCheck| {
-            let ImageCheck { image: Ok(image), running: Some(Running::Image(_)), .. } = check else {
+            let ImageCheck { image: Ok(image), running: Some(RunningImageId::Image(_)), .. } = check else {
                 return None;
             };
             let tagged = matches!(image.target, TagOrDigest::Tag(_)) && self.first(check).is_some();
@@ -193,11 +196,11 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
         let ImageCheck { image, running, .. } = check;
         let (by, (answer, why)) = match image {
             Ok(image) => self.answer(check, image),
-            Err((_, why)) => (None, (Answer::Undecided(Kind::Request), why.clone())),
+            Err((_, why)) => (None, (AdmissionDecision::Undecided(Kind::Request), why.clone())),
         };
         let now = image.as_ref().ok().and_then(|image| self.now(image, running.as_ref(), moved));
         let note = match (running, now) {
-            (Some(Running::Image(digest)), Some(Some(now))) if now != *digest => {
+            (Some(RunningImageId::Image(digest)), Some(Some(now))) if now != *digest => {
                 Some(format!("its tag names {now} now: the next Pod runs that image"))
             }
             (_, Some(None)) => Some("its tag is gone: the next Pod may not start".to_owned()),
@@ -219,11 +222,11 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
     fn now(
         &self,
         image: &Reference,
-        running: Option<&Running>,
+        running: Option<&RunningImageId>,
         moved: &BTreeMap<Reference, Option<Digest>>,
     ) -> Option<Option<Digest>> {
         match (self.judged.get(image), running) {
-            (Some(Ok(named)), Some(Running::Image(digest))) if !named.holds.contains_key(digest) => {
+            (Some(Ok(named)), Some(RunningImageId::Image(digest))) if !named.holds.contains_key(digest) => {
                 Some(Some(named.verdict.digest))
             }
             _ => moved.get(image).copied(),
@@ -231,11 +234,15 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
     }
 
     /// The judged image, if there is one, and the answer with its reason.
-    fn answer(&self, check: &ImageCheck, image: &Reference) -> (Option<&Reference>, (Answer, String)) {
+    fn answer(
+        &self,
+        check: &ImageCheck,
+        image: &Reference,
+    ) -> (Option<&Reference>, (AdmissionDecision, String)) {
         let running = self.one_answer(check, image);
-        let Some(by_name) = check.by_name().filter(|_| running.1.0.is_yes()) else { return running };
+        let Some(by_name) = check.by_name().filter(|_| running.1.0.is_allowed()) else { return running };
         let (by, (answer, why)) = self.one_answer(&by_name, image);
-        if answer.is_yes() {
+        if answer.is_allowed() {
             return running;
         }
         (
@@ -247,13 +254,17 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
         )
     }
 
-    fn one_answer(&self, check: &ImageCheck, image: &Reference) -> (Option<&Reference>, (Answer, String)) {
+    fn one_answer(
+        &self,
+        check: &ImageCheck,
+        image: &Reference,
+    ) -> (Option<&Reference>, (AdmissionDecision, String)) {
         let running = check.running.as_ref();
         if let Some(answer) = unjudged(self.standing(image, digest_of(image, running))) {
             return (None, answer);
         }
-        let unknown = |why: String| (None, (Answer::Undecided(Kind::Undecided), why));
-        if let Some(Running::Other(id)) = running {
+        let unknown = |why: String| (None, (AdmissionDecision::Undecided(Kind::Undecided), why));
+        if let Some(RunningImageId::Other(id)) = running {
             return unknown(format!("the node reports the image ID `{id}`, which is not a digest"));
         }
         let Some((by, result)) = self.verdict(check, image) else {
@@ -274,12 +285,12 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
                     found.1 =
                         format!("{}; it is the image of one platform: name the index, `{index}`", found.1);
                 }
-                if verified.notes.contains(&Note::OriginUnread) && found.0.is_yes() {
+                if verified.notes.contains(&Note::OriginUnread) && found.0.is_allowed() {
                     Note::OriginUnread.text().clone_into(&mut found.1);
                 }
                 // An exemption may apply to the digest that the tag names.
                 let exempt = || unjudged(self.standing(image, Some(verified.verdict.digest)));
-                if found.0.is_yes() { found } else { exempt().unwrap_or(found) }
+                if found.0.is_allowed() { found } else { exempt().unwrap_or(found) }
             }
         };
         (Some(by), answer)
@@ -294,25 +305,25 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
         let first = self.judged.get_key_value(&self.first(check)?)?;
         let named = self.judged.get_key_value(image);
         let holds = |verified: &Verified| match &check.running {
-            Some(Running::Image(digest)) => verified.holds.contains_key(digest),
-            Some(Running::Config(config)) => verified.holds.values().any(|held| held == config),
+            Some(RunningImageId::Image(digest)) => verified.holds.contains_key(digest),
+            Some(RunningImageId::Config(config)) => verified.holds.values().any(|held| held == config),
             _ => true,
         };
         match (first, &check.running) {
-            ((by, Ok(part)), Some(Running::Image(_))) if is_part(part) && by != image => {
+            ((by, Ok(part)), Some(RunningImageId::Image(_))) if is_part(part) && by != image => {
                 let named = named.filter(|(_, whole)| whole.as_ref().is_ok_and(holds));
                 named.or_else(|| self.parent(part)).or(Some(first))
             }
-            ((_, Ok(verified)), Some(Running::Config(_))) if !holds(verified) => None,
+            ((_, Ok(verified)), Some(RunningImageId::Config(_))) if !holds(verified) => None,
             _ => Some(first),
         }
     }
 }
 
 /// The digest of an image, if it is known without a registry request.
-fn digest_of(image: &Reference, running: Option<&Running>) -> Option<Digest> {
+fn digest_of(image: &Reference, running: Option<&RunningImageId>) -> Option<Digest> {
     match (running, &image.target) {
-        (Some(Running::Image(digest)), _) | (_, TagOrDigest::Digest(digest)) => Some(*digest),
+        (Some(RunningImageId::Image(digest)), _) | (_, TagOrDigest::Digest(digest)) => Some(*digest),
         _ => None,
     }
 }

@@ -8,7 +8,7 @@ use crate::clock;
 use crate::cluster::Workload;
 use crate::cluster::listed_pod::{ListedPod, PodEvent};
 use crate::error::Error;
-use crate::kubernetes::{ApiClient, ApiError, Collection};
+use crate::kubernetes::{KubernetesClient, KubernetesError, ResourceCollection};
 use crate::report::audit::Audit;
 use crate::report::style::count;
 
@@ -30,19 +30,20 @@ pub(crate) struct NamespaceFilter {
 
 /// The Pods of a cluster that have not finished.
 pub(crate) struct ClusterPods {
-    client: ApiClient,
+    client: KubernetesClient,
     pods: Vec<ListedPod>,
 }
 
 impl ClusterPods {
-    pub(crate) async fn list(client: ApiClient, filter: &NamespaceFilter) -> Result<Self, Error> {
+    pub(crate) async fn list(client: KubernetesClient, filter: &NamespaceFilter) -> Result<Self, Error> {
         let finished = ["status.phase!=Succeeded", "status.phase!=Failed"].map(str::to_owned);
         let left_out = filter.left_out.iter().map(|name| format!("metadata.namespace!={name}"));
         let selector = finished.into_iter().chain(left_out).collect::<Vec<_>>().join(",");
         let all = filter.selected.is_empty().then_some(None);
         let mut pods = Vec::new();
         for namespace in filter.selected.iter().map(|name| Some(name.as_str())).chain(all) {
-            let collection = Collection::new("api/v1", namespace, "pods").with_field_selector(&selector);
+            let collection =
+                ResourceCollection::new("api/v1", namespace, "pods").with_field_selector(&selector);
             add_pages(&client, &collection, &mut pods).await?;
         }
         Ok(Self { client, pods })
@@ -57,11 +58,11 @@ impl ClusterPods {
     pub(crate) async fn write_events(&self, audit: &Audit) -> Vec<String> {
         let events = self.plan_events(audit);
         let write = async |event: &PodEvent| {
-            let collection = Collection::new("api/v1", Some(&event.namespace), "events");
+            let collection = ResourceCollection::new("api/v1", Some(&event.namespace), "events");
             self.client.apply(&collection, &event.name, &event.object).await
         };
         let writes = stream::iter(events.iter().take(MAX_EVENTS)).map(write).buffered(MAX_CONCURRENT_EVENTS);
-        let results: Vec<Result<(), ApiError>> = writes.collect().await;
+        let results: Vec<Result<(), KubernetesError>> = writes.collect().await;
         let written = results.iter().flatten().count();
         let mut notes = Vec::new();
         if written > 0 {
@@ -85,8 +86,8 @@ impl ClusterPods {
         let now = clock::now();
         let pod_of_each_use = self.pods.iter().flat_map(|pod| pod.workload.uses.iter().map(move |_| pod));
         let events = pod_of_each_use.zip(audit.uses()).filter_map(|(pod, (one, image))| {
-            let event = pod.event_about(one, image.answer, &image.why, now)?;
-            Some(((image.answer.gravity(), event.name.clone()), event))
+            let event = pod.warning_event(one, image.answer, &image.why, now)?;
+            Some(((image.answer.severity(), event.name.clone()), event))
         });
         // Containers of one Pod with the same image share an Event.
         events.collect::<BTreeMap<_, _>>().into_values().rev().collect()
@@ -94,8 +95,8 @@ impl ClusterPods {
 }
 
 async fn add_pages(
-    client: &ApiClient,
-    collection: &Collection,
+    client: &KubernetesClient,
+    collection: &ResourceCollection,
     pods: &mut Vec<ListedPod>,
 ) -> Result<(), Error> {
     let mut next = None;
@@ -107,14 +108,14 @@ async fn add_pages(
             return Err(Error::request(format!("the cluster has more than {MAX_PODS} Pods"))
                 .hint("check one namespace at a time, with `--namespace`"));
         }
-        next = page.next;
+        next = page.continue_token;
         if next.is_none() {
             return Ok(());
         }
     }
 }
 
-fn explain_failed_list(client: &ApiClient, error: ApiError) -> Error {
+fn explain_failed_list(client: &KubernetesClient, error: KubernetesError) -> Error {
     let hint = match error.status() {
         Some(401) => "log in to the cluster again, or select another login with `--context`",
         Some(403) => {

@@ -13,7 +13,7 @@ use super::render::{Render, StepOutputs};
 use super::style::{Headline, Mark, Style, count, shortened, wrap};
 use super::verdict::Verified;
 use super::verify::{VerifyResultJson, result_json};
-use crate::cluster::{Answer, Running, Use, Workload};
+use crate::cluster::{AdmissionDecision, ImageUse, RunningImageId, Workload};
 pub use crate::compat::report::audit::*;
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
@@ -50,9 +50,9 @@ pub struct Image {
     /// The full name of the image, or the text of the object if it is not a valid name.
     pub image: String,
     /// The image that a node reports as running.
-    pub running: Option<Running>,
+    pub running: Option<RunningImageId>,
     /// Whether the image would run.
-    pub answer: Answer,
+    pub answer: AdmissionDecision,
     /// The reason in one line; empty for an approved image.
     pub why: String,
     /// Further notes, for example that the tag has moved.
@@ -62,13 +62,13 @@ pub struct Image {
 }
 
 /// The answer as a symbol, a word and a colour.
-fn shown(answer: Answer) -> (&'static str, &'static str, &'static str) {
+fn shown(answer: AdmissionDecision) -> (&'static str, &'static str, &'static str) {
     match answer {
-        Answer::Met(_) => ("✓", "approved", "32"),
-        Answer::Exempt(_) => ("·", "exempt", ""),
-        Answer::Undecided(_) => ("?", "undecided", "33"),
-        Answer::Uncovered => ("✗", "no rule", "31"),
-        Answer::Refused(_) => ("✗", "refused", "31"),
+        AdmissionDecision::Met(_) => ("✓", "approved", "32"),
+        AdmissionDecision::Exempt(_) => ("·", "exempt", ""),
+        AdmissionDecision::Undecided(_) => ("?", "undecided", "33"),
+        AdmissionDecision::Uncovered => ("✗", "no rule", "31"),
+        AdmissionDecision::Refused(_) => ("✗", "refused", "31"),
     }
 }
 
@@ -114,11 +114,11 @@ impl<'a> Group<'a> {
 impl Audit {
     /// The most severe answer, or `None` without any image.
     pub fn most_severe(&self) -> Option<&Image> {
-        self.images.iter().rev().max_by_key(|image| image.answer.gravity())
+        self.images.iter().rev().max_by_key(|image| image.answer.severity())
     }
 
     /// Each use of an image, with its answer.
-    pub fn uses(&self) -> impl Iterator<Item = (&Use, &Image)> {
+    pub fn uses(&self) -> impl Iterator<Item = (&ImageUse, &Image)> {
         self.workloads.iter().flat_map(|(workload, numbers)| {
             workload
                 .uses
@@ -186,12 +186,13 @@ impl Audit {
     }
 
     fn not_yes(&self) -> impl Iterator<Item = &Image> {
-        self.images.iter().filter(|image| !image.answer.is_yes())
+        self.images.iter().filter(|image| !image.answer.is_allowed())
     }
 
     /// The images that no rule and no exemption is for, grouped by owner. With many owners, they are grouped by registry.
     fn uncovered(&self) -> Vec<String> {
-        let uncovered = self.images.iter().filter(|image| matches!(image.answer, Answer::Uncovered));
+        let uncovered =
+            self.images.iter().filter(|image| matches!(image.answer, AdmissionDecision::Uncovered));
         let grouped = |by: fn(&str) -> Option<(&str, &str)>| {
             let mut groups: BTreeMap<&str, Vec<&Image>> = BTreeMap::new();
             for image in uncovered.clone() {
@@ -214,13 +215,14 @@ impl Audit {
     fn single(&self) -> impl Iterator<Item = &Image> {
         let is_grouped = self.is_grouped();
         self.images.iter().filter(move |image| {
-            !(is_grouped && matches!(image.answer, Answer::Uncovered) && image.notes.is_empty())
+            !(is_grouped && matches!(image.answer, AdmissionDecision::Uncovered) && image.notes.is_empty())
         })
     }
 
     /// Whether so many images have no rule that their reason is only given once.
     fn is_grouped(&self) -> bool {
-        self.images.iter().filter(|image| matches!(image.answer, Answer::Uncovered)).count() > MAX_EXPLAINED
+        self.images.iter().filter(|image| matches!(image.answer, AdmissionDecision::Uncovered)).count()
+            > MAX_EXPLAINED
     }
 }
 
@@ -243,7 +245,7 @@ const UNCOVERED: &str = "neither the policy nor an exemption of the cluster is f
 pub(crate) fn refusals(audit: &Audit) -> Vec<String> {
     let grouped =
         audit.is_grouped().then(|| format!("uncovered: {}: {UNCOVERED}", audit.uncovered().join(", ")));
-    let single = audit.single().filter(|image| !image.answer.is_yes());
+    let single = audit.single().filter(|image| !image.answer.is_allowed());
     let single = single.map(|image| format!("{}: {}: {}", image.answer.as_str(), named(image), image.why));
     grouped.into_iter().chain(single).collect()
 }
@@ -272,9 +274,9 @@ pub fn text(audit: &Audit, style: Style) -> String {
         let _ = writeln!(text, "\n{UNCOVERED}");
         wrap(&mut text, "  ", 2, &audit.uncovered().join(", "));
     }
-    for image in audit.single().filter(|image| !image.answer.is_yes() || !image.notes.is_empty()) {
+    for image in audit.single().filter(|image| !image.answer.is_allowed() || !image.notes.is_empty()) {
         let _ = writeln!(text, "\n{}", shortened(&named(image)));
-        if let Answer::Refused(digest) = image.answer {
+        if let AdmissionDecision::Refused(digest) = image.answer {
             let _ = writeln!(text, "  {digest}");
         }
         for line in std::iter::once(&image.why).chain(&image.notes).filter(|line| !line.is_empty()) {
@@ -367,12 +369,12 @@ pub fn json(audit: &Audit) -> Value {
     let images = audit.images.iter().map(|image| AuditedJson {
         image: &image.image,
         running: image.running.as_ref().map(|running| match running {
-            Running::Image(digest) | Running::Config(digest) => digest.to_string(),
-            Running::Other(id) => id.clone(),
+            RunningImageId::Image(digest) | RunningImageId::Config(digest) => digest.to_string(),
+            RunningImageId::Other(id) => id.clone(),
         }),
         answer: image.answer.as_str(),
         digest: match image.answer {
-            Answer::Met(digest) | Answer::Refused(digest) => Some(digest.to_string()),
+            AdmissionDecision::Met(digest) | AdmissionDecision::Refused(digest) => Some(digest.to_string()),
             _ => None,
         },
         detail: &image.why,
@@ -403,7 +405,7 @@ pub fn summary(audit: &Audit) -> String {
             let _ = writeln!(text, "| {} | uncovered | {UNCOVERED} |", markdown::escape(&name));
         }
     }
-    for image in audit.single().filter(|image| !image.answer.is_yes()) {
+    for image in audit.single().filter(|image| !image.answer.is_allowed()) {
         let [name, why] = [&named(image), &image.why].map(|text| markdown::escape(text));
         let _ = writeln!(text, "| {name} | {} | {why} |", shown(image.answer).1);
     }
@@ -431,7 +433,7 @@ pub fn page(audit: &Audit) -> String {
             }
             page.markup("<h3>").text(&group.title()).markup("</h3>\n<ul>\n");
             for (image, _) in group.images(audit) {
-                page.markup(if image.answer.is_yes() { "<li>" } else { "<li class=\"bad\">" });
+                page.markup(if image.answer.is_allowed() { "<li>" } else { "<li class=\"bad\">" });
                 let (symbol, word, _) = shown(image.answer);
                 page.text(&format!("{symbol} {word} "));
                 page.code(&named(image));
@@ -442,7 +444,8 @@ pub fn page(audit: &Audit) -> String {
             }
             page.markup("</ul>\n");
         }
-        let refused = audit.images.iter().filter(|image| matches!(image.answer, Answer::Refused(_)));
+        let refused =
+            audit.images.iter().filter(|image| matches!(image.answer, AdmissionDecision::Refused(_)));
         let refused: BTreeSet<&Reference> = refused.filter_map(|image| image.by.as_ref()).collect();
         for verified in refused.into_iter().filter_map(|image| audit.judged.get(image)?.as_ref().ok()) {
             page.verified(verified);

@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::json::{DigestJson, document, json_types};
 use super::render::Render;
 use super::style::Style;
-use crate::cluster::containerd::Containerd;
-use crate::cluster::{Answer, Cluster, Mode};
+use crate::cluster::containerd::ContainerdConfig;
+use crate::cluster::{AdmissionDecision, ClusterSettings, EnforcementMode};
 pub use crate::compat::report::node::*;
 use crate::oci::Digest;
 use crate::policy::{Policy, WeakSpot};
@@ -35,37 +35,43 @@ json_types! {
 }
 
 /// Whether the node may pull the image.
-pub fn is_allowed(answer: Answer, mode: Mode) -> bool {
-    answer.is_yes() || mode != Mode::Enforce
+pub fn is_allowed(answer: AdmissionDecision, mode: EnforcementMode) -> bool {
+    answer.is_allowed() || mode != EnforcementMode::Enforce
 }
 
 /// The result of `node verify`.
 pub(crate) struct NodeAnswer {
     image: String,
-    answer: Answer,
-    mode: Mode,
+    answer: AdmissionDecision,
+    mode: EnforcementMode,
     /// The answer in one line, which Kubernetes shows in the events of the Pod.
     pub(crate) line: String,
 }
 
 impl NodeAnswer {
     /// With `is_late`, the registry did not answer, and cached votes decided.
-    pub(crate) fn new(image: &str, answer: Answer, why: &str, is_late: bool, mode: Mode) -> Self {
+    pub(crate) fn new(
+        image: &str,
+        answer: AdmissionDecision,
+        why: &str,
+        is_late: bool,
+        mode: EnforcementMode,
+    ) -> Self {
         let mut line = match answer {
-            Answer::Met(_) if why.is_empty() => "approved".to_owned(),
-            Answer::Met(_) => format!("approved; {why}"),
-            Answer::Exempt(_) => format!("exempt: {why}"),
+            AdmissionDecision::Met(_) if why.is_empty() => "approved".to_owned(),
+            AdmissionDecision::Met(_) => format!("approved; {why}"),
+            AdmissionDecision::Exempt(_) => format!("exempt: {why}"),
             _ => why.to_owned(),
         };
         if is_late {
             line.push_str("; the registry does not answer, so cached votes decided");
         }
-        if !answer.is_yes() {
-            if mode != Mode::Enforce {
-                let mode = if mode == Mode::Audit { "audit" } else { "warn" };
+        if !answer.is_allowed() {
+            if mode != EnforcementMode::Enforce {
+                let mode = if mode == EnforcementMode::Audit { "audit" } else { "warn" };
                 line = format!("allowed (mode `{mode}`): {line}");
             }
-            if let Some(next) = answer.next(image) {
+            if let Some(next) = answer.hint_text(image) {
                 line = format!("{line}; next: {next}");
             }
         }
@@ -101,11 +107,16 @@ pub(crate) struct NodeCheck {
 }
 
 impl NodeCheck {
-    pub(crate) fn new(containerd: &Containerd, policy: &Policy, cluster: Option<&Cluster>) -> Self {
+    pub(crate) fn new(
+        containerd: &ContainerdConfig,
+        policy: &Policy,
+        cluster: Option<&ClusterSettings>,
+    ) -> Self {
         Self {
             policy: policy.digest(),
-            cluster: cluster.map(Cluster::digest),
-            refuses: cluster.map_or_else(Mode::default, Cluster::on_nodes) == Mode::Enforce,
+            cluster: cluster.map(ClusterSettings::digest),
+            refuses: cluster.map_or_else(EnforcementMode::default, ClusterSettings::mode_on_nodes)
+                == EnforcementMode::Enforce,
             folder: containerd.folder.clone(),
             problems: containerd.problems.clone(),
         }

@@ -11,7 +11,7 @@ use super::json::{DigestJson, ImageJson, NoteJson, document, json_types, optiona
 use super::render::Render;
 use super::style::{Style, short, shortened, wrap};
 use crate::attestation::{AcceptedSigner, TransparencyRequirement, WitnessQuorum};
-use crate::cluster::Cluster;
+use crate::cluster::ClusterSettings;
 pub use crate::compat::report::policy::*;
 use crate::glob::Glob;
 use crate::oci::{Digest, Platform, Repository, Tag};
@@ -263,21 +263,21 @@ fn credential(credential: &BuilderCredential) -> String {
     text
 }
 
-pub(crate) fn cluster_text(cluster: &Cluster, spots: &[WeakSpot]) -> String {
+pub(crate) fn cluster_text(cluster: &ClusterSettings, spots: &[WeakSpot]) -> String {
     let mut text = format!("\ncluster file {}\n", cluster.digest());
     for exemption in cluster.exemptions() {
         let of = exemption.digest.map(|digest| format!("@{digest}")).unwrap_or_default();
         let until = exemption.until.map(|until| format!(" until {until}")).unwrap_or_default();
-        let line = format!("exempt{until}: {}{of}: {}", exemption.repository(), exemption.reason);
+        let line = format!("exempt{until}: {}{of}: {}", exemption.repository_pattern(), exemption.reason);
         wrap(&mut text, "  ", 4, &shortened(&in_line(&line)));
     }
     weak(&mut text, spots);
     text
 }
 
-pub(crate) fn cluster_json<'a>(cluster: &'a Cluster, spots: &[WeakSpot]) -> ClusterJson<'a> {
+pub(crate) fn cluster_json<'a>(cluster: &'a ClusterSettings, spots: &[WeakSpot]) -> ClusterJson<'a> {
     let exempt = cluster.exemptions().iter().map(|exemption| ExemptionJson {
-        repository: exemption.repository(),
+        repository: exemption.repository_pattern(),
         reason: &exemption.reason,
         until: optional(exemption.until),
         digest: optional(exemption.digest),
@@ -470,7 +470,7 @@ json_types! {
 pub(crate) fn check_json(
     policy: &Policy,
     rules: &[&ImageRule],
-    cluster: Option<(&Cluster, &[WeakSpot])>,
+    cluster: Option<(&ClusterSettings, &[WeakSpot])>,
 ) -> Value {
     let anchors = policy.release_logs().iter().map(|anchor| LogRuleJson {
         log: anchor.key().name(),
@@ -566,7 +566,7 @@ pub(crate) struct PolicyCheck {
     /// The only repository whose rules are shown.
     pub(crate) image: Option<Repository>,
     /// The cluster file, with its weak spots.
-    pub(crate) cluster: Option<(Cluster, Vec<WeakSpot>)>,
+    pub(crate) cluster: Option<(ClusterSettings, Vec<WeakSpot>)>,
 }
 
 impl PolicyCheck {

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::json::{document, json_types, value};
 use super::render::Render;
 use super::style::Style;
-use crate::cluster::install::{CERTIFICATE, NAME};
+use crate::cluster::install::{CERTIFICATE_SECRET_NAME, WEBHOOK_NAME};
 use crate::cluster::yaml;
 pub use crate::compat::report::webhook::*;
 use crate::error::Error;
@@ -41,14 +41,14 @@ impl Render for CertificateReport {
         };
         format!(
             "The certificate is valid until {until}. It was issued by {authority}.\n\n\
-             kubectl create secret tls {CERTIFICATE} --namespace {namespace} --cert {folder}/tls.crt \\\n    \
+             kubectl create secret tls {CERTIFICATE_SECRET_NAME} --namespace {namespace} --cert {folder}/tls.crt \\\n    \
              --key {folder}/tls.key --dry-run=client -o yaml | kubectl apply -f -"
         )
     }
 
     fn json(&self) -> Value {
         let body = CertificateJson {
-            server: format!("{NAME}.{}.svc", self.namespace),
+            server: format!("{WEBHOOK_NAME}.{}.svc", self.namespace),
             until: self.until.to_string(),
             new_authority: self.is_new_authority,
         };
@@ -61,7 +61,7 @@ pub(crate) struct ManifestsReport(pub(crate) Vec<Value>);
 
 impl Render for ManifestsReport {
     fn text(&self, _: Style) -> String {
-        yaml::documents(&self.0).trim_end().to_owned()
+        yaml::to_yaml_documents(&self.0).trim_end().to_owned()
     }
 
     fn json(&self) -> Value {

@@ -7,7 +7,7 @@ use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use quorate::cluster::kept::Kept;
+use quorate::cluster::kept::KeptVotes;
 use quorate::oci::media_type;
 use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, client};
 use quorate_support::waiting::wait_for_expiry;
@@ -53,7 +53,7 @@ impl Node {
     fn answered(&self) -> Timestamp {
         let mut files = fs::read_dir(self.env.path("var/heard")).unwrap().map(|entry| entry.unwrap().path());
         let file = files.find(|file| file.extension().is_some_and(|end| end == "kept")).unwrap();
-        Kept::parse(&fs::read(file).unwrap()).unwrap().about.answered
+        KeptVotes::parse(&fs::read(file).unwrap()).unwrap().about.answered
     }
 
     /// Asserts whether the image may be pulled, and why.

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use libtest_mimic::Trial;
-use quorate::cluster::object::objects;
+use quorate::cluster::object::parse_objects;
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
@@ -54,7 +54,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             let mut read = 0;
             for (image, number) in started.iter().filter_map(|image| Some((image, number(image)?))) {
                 let text = &texts[number];
-                let Ok(found) = objects(text) else { continue };
+                let Ok(found) = parse_objects(text) else { continue };
                 let mut judged = found.workloads.iter().flat_map(|one| &one.uses);
                 assert!(judged.any(|one| one.written == *image), "only kubectl reads {image}:\n{text}");
                 read += 1;

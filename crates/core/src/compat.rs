@@ -35,7 +35,7 @@ pub(crate) mod cluster_install {
 
     use serde_json::Value;
 
-    use crate::cluster::install::Installation;
+    use crate::cluster::install::WebhookInstallation;
     use crate::oci::Reference;
 
     /// The settings of a webhook installation.
@@ -63,36 +63,39 @@ pub(crate) mod cluster_install {
 
     impl Install {
         /// The mount path of the `ConfigMap`.
-        pub const FOLDER: &'static str = Installation::SETTINGS_FOLDER;
+        pub const FOLDER: &'static str = WebhookInstallation::SETTINGS_FOLDER;
         /// The folder for cached votes.
-        pub const HEARD: &'static str = Installation::VOTES_FOLDER;
+        pub const HEARD: &'static str = WebhookInstallation::VOTES_FOLDER;
         /// The folder for the state of the monitor.
-        pub const STATE: &'static str = Installation::MONITOR_FOLDER;
+        pub const STATE: &'static str = WebhookInstallation::MONITOR_FOLDER;
         /// The headless Service through which replicas find each other.
-        pub const TWINS: &'static str = Installation::REPLICAS_SERVICE;
+        pub const TWINS: &'static str = WebhookInstallation::REPLICAS_SERVICE;
 
         /// The objects, in the order in which they must be applied.
         pub fn objects(&self) -> Vec<Value> {
-            let installation = Installation {
+            let installation = WebhookInstallation {
                 image: self.image.clone(),
                 namespace: self.namespace.clone(),
                 files: self.files.clone(),
-                authority: self.authority.clone(),
-                left_out: self.left_out.clone(),
+                ca_bundle: self.authority.clone(),
+                excluded_namespaces: self.left_out.clone(),
                 fails_closed: self.fails_closed,
                 port: self.port,
                 webhook_arguments: self.arguments.clone(),
                 monitor_arguments: self.monitor.clone(),
                 audit_arguments: None,
             };
-            installation.objects()
+            installation.kubernetes_objects()
         }
     }
 }
 
 pub(crate) mod cluster_review {
-    use crate::cluster::Mode;
-    use crate::cluster::review::{AdmissionRequest, Answered, Effect, Response, ReviewError, Subject};
+    use crate::cluster::EnforcementMode;
+    use crate::cluster::review::{
+        AdmissionEffect, AdmissionRequest, AdmissionResponse, AdmissionReviewError, AdmissionSubject,
+        DecidedImage,
+    };
     use crate::oci::Digest;
 
     /// An admission request of the API server.
@@ -103,26 +106,27 @@ pub(crate) mod cluster_review {
         /// The namespace of the object.
         pub namespace: String,
         /// The images to check.
-        pub subject: Subject,
+        pub subject: AdmissionSubject,
     }
 
     impl Review {
         /// Parses an admission request.
         ///
         /// # Errors
-        /// See [`ReviewError`].
-        pub fn parse(bytes: &[u8]) -> Result<Self, ReviewError> {
+        /// See [`AdmissionReviewError`].
+        pub fn parse(bytes: &[u8]) -> Result<Self, AdmissionReviewError> {
             let AdmissionRequest { uid, namespace, subject, .. } = AdmissionRequest::parse(bytes)?;
             Ok(Self { uid, namespace, subject })
         }
     }
 
-    impl Response {
+    impl AdmissionResponse {
         /// The response of the validating webhook. Only Pods are refused; objects with Pod templates get
         /// warnings.
-        pub fn validate(mode: Mode, kind: &str, policy: Digest, all: &[Answered<'_>]) -> Self {
-            let effect = if kind == "Pod" { Effect::StartsContainers } else { Effect::Harmless };
-            Self::of_validation(mode, &effect, policy, all)
+        pub fn validate(mode: EnforcementMode, kind: &str, policy: Digest, all: &[DecidedImage<'_>]) -> Self {
+            let effect =
+                if kind == "Pod" { AdmissionEffect::StartsContainers } else { AdmissionEffect::Harmless };
+            Self::for_validation(mode, &effect, policy, all)
         }
     }
 }

@@ -17,12 +17,12 @@ use quorate_core::attestation::verify::verify_attestation;
 use quorate_core::attestation::{
     AcceptedSigner, Bundle, CertificateIdentity, Provenance, PublicKey, SigstoreTrust, Statement,
 };
-use quorate_core::cluster::containerd::Containerd;
-use quorate_core::cluster::kept::Kept;
+use quorate_core::cluster::containerd::ContainerdConfig;
+use quorate_core::cluster::kept::KeptVotes;
 use quorate_core::cluster::kubeconfig::{KubeconfigFile, select_context};
 use quorate_core::cluster::object;
-use quorate_core::cluster::pin::Pins;
-use quorate_core::cluster::provider::Asked;
+use quorate_core::cluster::pin::ImagePins;
+use quorate_core::cluster::provider::ProviderRequest;
 use quorate_core::cluster::review::AdmissionRequest;
 use quorate_core::git_address::GitAddress;
 use quorate_core::monitor::{MonitorState, SignatureRecord, entry, gossip};
@@ -168,8 +168,8 @@ pub fn index(bytes: &[u8]) -> bool {
 
 /// A manifest. Its bytes are kept. What a cluster keeps is a line and a manifest.
 pub fn manifest(bytes: &[u8]) -> bool {
-    for kept in Kept::several(bytes) {
-        assert_eq!(Kept::parse(&kept.to_bytes().unwrap()).unwrap(), kept);
+    for kept in KeptVotes::parse_concatenated(bytes) {
+        assert_eq!(KeptVotes::parse(&kept.to_bytes().unwrap()).unwrap(), kept);
     }
     let Ok(manifest) = Manifest::parse(bytes.to_vec()) else { return false };
     assert_eq!((manifest.bytes(), manifest.digest()), (bytes, Digest::of(bytes)));
@@ -185,15 +185,15 @@ pub fn config(bytes: &[u8]) -> bool {
 /// for that.
 pub fn objects(bytes: &[u8]) -> bool {
     let Ok(text) = std::str::from_utf8(bytes) else { return false };
-    let _ = object::objects(text);
+    let _ = object::parse_objects(text);
     let _ = AdmissionRequest::parse(bytes);
     let _ = select_context(&[KubeconfigFile { path: "config".into(), text: text.to_owned() }], None);
-    let _ = Asked::parse(bytes);
-    let Ok(before) = object::objects_in_place(text) else { return false };
-    let (mut pins, digest) = (Pins::default(), Digest::of(bytes));
+    let _ = ProviderRequest::parse(bytes);
+    let Ok(before) = object::parse_objects_with_spans(text) else { return false };
+    let (mut pins, digest) = (ImagePins::default(), Digest::of(bytes));
     before.workloads.iter().flat_map(|one| &one.uses).for_each(|one| pins.add(one, digest));
-    if let Ok(pinned) = pins.write(text) {
-        let mut after = object::objects_in_place(&pinned).unwrap();
+    if let Ok(pinned) = pins.apply_to(text) {
+        let mut after = object::parse_objects_with_spans(&pinned).unwrap();
         assert_eq!(before.workloads.len(), after.workloads.len());
         for (before, after) in before.workloads.iter().zip(&mut after.workloads) {
             for (before, after) in before.uses.iter().zip(&after.uses) {
@@ -216,7 +216,7 @@ pub fn policy(bytes: &[u8]) -> bool {
         let key = PublicKey::from_ed25519(Digest::of(path.as_bytes()).as_bytes());
         key.map(|key| key.to_pem().into_bytes()).map_err(|error| error.to_string())
     };
-    let _ = Containerd::parse(text);
+    let _ = ContainerdConfig::parse(text);
     let file = |path: &str| BTreeMap::from([(path.to_owned(), text.to_owned())]);
     let home: Home = "https://github.com/acme/app".parse().unwrap();
     let _ = OldJobs::find(file(".github/workflows/release.yml"), &home, &ReleaseTags::default());

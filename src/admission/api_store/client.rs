@@ -6,33 +6,33 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::entry::{CacheEntry, TRUSTED_ROOTS};
-use crate::admission::server::Identity;
-use crate::admission::tuf_archive::TufArchive;
+use super::entry::{CacheEntry, TRUSTED_ROOTS_ENTRY};
+use crate::admission::server::ServerIdentity;
+use crate::admission::tuf_archive::TufCacheArchive;
 use crate::error::Error;
-use crate::kubernetes::{ApiClient, ApiError, ApiLogin, Collection};
+use crate::kubernetes::{KubernetesClient, KubernetesError, KubernetesLogin, ResourceCollection};
 
 /// The time limit of a request. A watch only has to begin within it.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why the store cannot be used at the moment.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum StoreError {
+pub(super) enum ApiStoreError {
     #[error(transparent)]
-    Api(#[from] ApiError),
+    Api(#[from] KubernetesError),
     #[error("the API server has not answered in time")]
     Timeout,
     #[error(transparent)]
     Local(#[from] Error),
 }
 
-impl StoreError {
+impl ApiStoreError {
     pub(super) fn status(&self) -> Option<u16> {
         if let Self::Api(error) = self { error.status() } else { None }
     }
 
     /// The error for the log.
-    pub(super) fn explain(self) -> Error {
+    pub(super) fn into_log_error(self) -> Error {
         let hint = match self.status() {
             Some(401 | 403 | 404) => {
                 "apply the objects of `quorate webhook manifests` again: they include the CustomResourceDefinition \
@@ -44,57 +44,61 @@ impl StoreError {
     }
 }
 
-pub(super) async fn limit_time<T>(
-    request: impl Future<Output = Result<T, ApiError>>,
-) -> Result<T, StoreError> {
-    let Ok(result) = timeout(REQUEST_TIMEOUT, request).await else { return Err(StoreError::Timeout) };
+pub(super) async fn with_request_timeout<T>(
+    request: impl Future<Output = Result<T, KubernetesError>>,
+) -> Result<T, ApiStoreError> {
+    let Ok(result) = timeout(REQUEST_TIMEOUT, request).await else { return Err(ApiStoreError::Timeout) };
     Ok(result?)
 }
 
 /// The entries of one namespace.
-pub(crate) struct ApiStore {
-    pub(super) client: ApiClient,
-    pub(super) entries: Collection,
-    pub(super) identity: Arc<Identity>,
+pub(crate) struct KubernetesVoteStore {
+    pub(super) client: KubernetesClient,
+    pub(super) entries: ResourceCollection,
+    pub(super) identity: Arc<ServerIdentity>,
 }
 
-impl ApiStore {
-    pub(crate) async fn new(namespace: &str, identity: Arc<Identity>) -> Result<Self, Error> {
-        let entries = Collection::new("apis/quorate.dev/v1", Some(namespace), "cacheentries");
-        Ok(Self { client: ApiClient::new(ApiLogin::detect().await?)?, entries, identity })
+impl KubernetesVoteStore {
+    pub(crate) async fn new(namespace: &str, identity: Arc<ServerIdentity>) -> Result<Self, Error> {
+        let entries = ResourceCollection::new("apis/quorate.dev/v1", Some(namespace), "cacheentries");
+        Ok(Self {
+            client: KubernetesClient::new(KubernetesLogin::from_environment().await?)?,
+            entries,
+            identity,
+        })
     }
 
     /// Copies the TUF repositories of earlier replicas into the cache.
     pub(crate) async fn restore_trusted_roots(&self, cache: &Path) -> Result<(), Error> {
-        let entry = self.get(TRUSTED_ROOTS).await.map_err(StoreError::explain)?;
-        self.decode_roots(entry.as_ref()).restore(cache).map_err(|error| {
+        let entry = self.fetch_entry(TRUSTED_ROOTS_ENTRY).await.map_err(ApiStoreError::into_log_error)?;
+        self.decode_roots(entry.as_ref()).restore_to_cache(cache).map_err(|error| {
             Error::undecided(format!("cannot copy the trusted roots to `{}`", cache.display())).because(error)
         })
     }
 
     /// The TUF repositories in an entry. There are none unless a replica wrote it.
-    pub(super) fn decode_roots(&self, entry: Option<&CacheEntry>) -> TufArchive {
+    pub(super) fn decode_roots(&self, entry: Option<&CacheEntry>) -> TufCacheArchive {
         let content = entry
-            .filter(|entry| entry.is_authentic(&self.identity.current()))
+            .filter(|entry| entry.is_authentic(&self.identity.current_key()))
             .and_then(CacheEntry::decode_content);
         content.and_then(|content| serde_json::from_slice(&content).ok()).unwrap_or_default()
     }
 
-    pub(super) async fn get(&self, name: &str) -> Result<Option<CacheEntry>, StoreError> {
-        limit_time(self.client.get(&self.entries, name)).await
+    pub(super) async fn fetch_entry(&self, name: &str) -> Result<Option<CacheEntry>, ApiStoreError> {
+        with_request_timeout(self.client.get(&self.entries, name)).await
     }
 
     /// Writes `entry` if the store still has `replaced`. Returns `None` if another replica was faster.
-    pub(super) async fn write(
+    pub(super) async fn write_entry(
         &self,
         mut entry: CacheEntry,
         replaced: Option<&CacheEntry>,
-    ) -> Result<Option<CacheEntry>, StoreError> {
+    ) -> Result<Option<CacheEntry>, ApiStoreError> {
         let written = if let Some(replaced) = replaced {
             entry.metadata.resource_version.clone_from(&replaced.metadata.resource_version);
-            limit_time(self.client.update(&self.entries, &entry.metadata.name, &entry)).await
+            with_request_timeout(self.client.update(&self.entries, &entry.metadata.name, &entry)).await
         } else {
-            limit_time(self.client.create(&self.entries, &entry)).await
+            with_request_timeout(self.client.create(&self.entries, &entry)).await
         };
         match written {
             Err(error)

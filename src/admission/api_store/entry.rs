@@ -10,7 +10,7 @@ use flate2::write::GzEncoder;
 use serde::{Deserialize, Serialize};
 
 use crate::admission::server::ReplicaKey;
-use crate::cluster::kept::MAX_LENGTH;
+use crate::cluster::kept::MAX_ENTRY_BYTES;
 use crate::error::Error;
 use crate::kubernetes::ObjectMetadata;
 use crate::oci::Digest;
@@ -18,9 +18,9 @@ use crate::oci::Digest;
 /// The size limit of `data`. An object in etcd has at most 1.5 MiB.
 pub(super) const MAX_DATA_BYTES: usize = 1 << 20;
 /// The name of the entry with the TUF cache.
-pub(super) const TRUSTED_ROOTS: &str = "trusted-roots";
+pub(super) const TRUSTED_ROOTS_ENTRY: &str = "trusted-roots";
 /// The name of an image's entry is this prefix and the hash of its reference.
-const IMAGE_PREFIX: &str = "image-";
+const IMAGE_ENTRY_PREFIX: &str = "image-";
 
 /// An object of the store.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -30,13 +30,13 @@ pub(super) struct CacheEntry {
     kind: String,
     pub(super) metadata: ObjectMetadata,
     #[serde(default)]
-    spec: EntrySpec,
+    spec: CacheEntrySpec,
 }
 
 /// The content of an entry. Bytes are in base64.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-struct EntrySpec {
+struct CacheEntrySpec {
     /// The image, for people. It is not signed and never read.
     subject: String,
     /// Whether the votes contain a dissent.
@@ -50,13 +50,13 @@ struct EntrySpec {
 }
 
 /// The name of the entry for the image with this hash of its reference.
-pub(super) fn name_image_entry(key: Digest) -> String {
-    format!("{IMAGE_PREFIX}{}", key.to_hex())
+pub(super) fn image_entry_name(key: Digest) -> String {
+    format!("{IMAGE_ENTRY_PREFIX}{}", key.to_hex())
 }
 
 /// The hash of the image's reference; `None` if this is not the name of an image's entry.
 pub(super) fn parse_image_key(name: &str) -> Option<Digest> {
-    Digest::from_hex(name.strip_prefix(IMAGE_PREFIX)?).ok()
+    Digest::from_hex(name.strip_prefix(IMAGE_ENTRY_PREFIX)?).ok()
 }
 
 impl CacheEntry {
@@ -65,18 +65,24 @@ impl CacheEntry {
         name: &str,
         subject: String,
         content: &[u8],
-        dissent: bool,
+        has_dissent: bool,
         key: &ReplicaKey,
     ) -> Result<Self, Error> {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
         let data = encoder.write_all(content).and_then(|()| encoder.finish());
         let data = data.map_err(|error| Error::undecided("cannot compress an entry").because(error))?;
-        let (data, certificate) = (STANDARD.encode(data), STANDARD.encode(key.certificate()));
+        let (data, certificate) = (STANDARD.encode(data), STANDARD.encode(key.certificate_der()));
         let mut entry = Self {
             api_version: "quorate.dev/v1".to_owned(),
             kind: "CacheEntry".to_owned(),
             metadata: ObjectMetadata { name: name.to_owned(), ..ObjectMetadata::default() },
-            spec: EntrySpec { subject, dissent, data, certificate, signature: String::new() },
+            spec: CacheEntrySpec {
+                subject,
+                dissent: has_dissent,
+                data,
+                certificate,
+                signature: String::new(),
+            },
         };
         entry.spec.signature = STANDARD.encode(key.sign(entry.signed_message().as_bytes())?);
         Ok(entry)
@@ -84,7 +90,7 @@ impl CacheEntry {
 
     /// Whether a replica of this webhook wrote the entry as it is.
     pub(super) fn is_authentic(&self, key: &ReplicaKey) -> bool {
-        let EntrySpec { certificate, signature, .. } = &self.spec;
+        let CacheEntrySpec { certificate, signature, .. } = &self.spec;
         let decoded = STANDARD.decode(certificate).ok().zip(STANDARD.decode(signature).ok());
         decoded.is_some_and(|(certificate, signature)| {
             key.is_signed_by_replica(self.signed_message().as_bytes(), &certificate, &signature)
@@ -104,8 +110,8 @@ impl CacheEntry {
     /// The content; `None` if it is malformed, or larger than the file of an image.
     pub(super) fn decode_content(&self) -> Option<Vec<u8>> {
         let (compressed, mut content) = (STANDARD.decode(&self.spec.data).ok()?, Vec::new());
-        GzDecoder::new(&*compressed).take(MAX_LENGTH as u64 + 1).read_to_end(&mut content).ok()?;
-        (content.len() <= MAX_LENGTH).then_some(content)
+        GzDecoder::new(&*compressed).take(MAX_ENTRY_BYTES as u64 + 1).read_to_end(&mut content).ok()?;
+        (content.len() <= MAX_ENTRY_BYTES).then_some(content)
     }
 
     fn signed_message(&self) -> String {
@@ -120,14 +126,14 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::admission::certificate::Folder;
-    use crate::admission::server::Identity;
+    use crate::admission::certificate::CertificateFolder;
+    use crate::admission::server::ServerIdentity;
 
     /// Issues a certificate by the authority in `folder`.
     fn issue_key(folder: &Path, name: &str) -> Arc<ReplicaKey> {
-        Folder::new(folder).issue(name).unwrap();
+        CertificateFolder::new(folder).issue_certificate(name).unwrap();
         let read = |name| std::fs::read(folder.join(name)).unwrap();
-        Identity::new(&read("tls.crt"), &read("tls.key")).unwrap().current()
+        ServerIdentity::new(&read("tls.crt"), &read("tls.key")).unwrap().current_key()
     }
 
     #[test]
@@ -135,10 +141,10 @@ mod tests {
         crate::init().unwrap();
         let [own, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let key = issue_key(own.path(), "quorate.quorate.svc");
-        let write = |content: &[u8], key: &ReplicaKey| {
+        let signed_entry = |content: &[u8], key: &ReplicaKey| {
             CacheEntry::new("a", String::new(), content, true, key).unwrap()
         };
-        let entry = write(b"votes", &key);
+        let entry = signed_entry(b"votes", &key);
         assert_eq!(entry.decode_content().unwrap(), b"votes");
         assert!(entry.is_authentic(&key));
         assert!(entry.is_authentic(&issue_key(own.path(), "quorate.quorate.svc")), "after a renewal");
@@ -151,15 +157,15 @@ mod tests {
         for foreign in [
             changed(&|entry| entry.metadata.name = "b".to_owned()),
             changed(&|entry| entry.spec.dissent = false),
-            changed(&|entry| entry.spec.data = write(b"fewer votes", &key).spec.data),
+            changed(&|entry| entry.spec.data = signed_entry(b"fewer votes", &key).spec.data),
             changed(&|entry| entry.spec.signature.clear()),
             changed(&|entry| entry.spec.certificate = "?".to_owned()),
-            write(b"votes", &issue_key(other.path(), "quorate.quorate.svc")),
-            write(b"votes", &issue_key(own.path(), "other.quorate.svc")),
+            signed_entry(b"votes", &issue_key(other.path(), "quorate.quorate.svc")),
+            signed_entry(b"votes", &issue_key(own.path(), "other.quorate.svc")),
         ] {
             assert!(!foreign.is_authentic(&key), "{foreign:?}");
         }
-        assert!(write(&vec![0; MAX_LENGTH], &key).decode_content().is_some());
-        assert!(write(&vec![0; MAX_LENGTH + 1], &key).decode_content().is_none());
+        assert!(signed_entry(&vec![0; MAX_ENTRY_BYTES], &key).decode_content().is_some());
+        assert!(signed_entry(&vec![0; MAX_ENTRY_BYTES + 1], &key).decode_content().is_none());
     }
 }

@@ -25,28 +25,28 @@ use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::Webhook;
+use super::AdmissionWebhook;
 use super::server::ReplicaKey;
-use super::tuf_archive::TufArchive;
-use super::vote_import::{SharedVotes, import_foreign_dissent, import_votes, reduce_votes};
-use super::vote_store::{self, Folder, has_news, hash_reference};
+use super::tuf_archive::TufCacheArchive;
+use super::vote_import::{SharedVotes, import_foreign_dissent, import_replica_votes, reduce_votes_to_size};
+use super::vote_store::{self, VoteFolder, has_newer_content, hash_reference};
 use crate::clock;
-use crate::cluster::Cluster;
-use crate::cluster::kept::Kept;
+use crate::cluster::ClusterSettings;
+use crate::cluster::kept::KeptVotes;
 use crate::error::Error;
-use crate::kubernetes::{ApiError, Watch, WatchEvent};
+use crate::kubernetes::{KubernetesError, WatchEvent, WatchStream};
 use crate::oci::{Digest, Reference};
-pub(super) use client::ApiStore;
-use client::{StoreError, limit_time};
-use entry::{CacheEntry, MAX_DATA_BYTES, TRUSTED_ROOTS, name_image_entry, parse_image_key};
-use retention::{EntryWeight, StoreLimits, select_retained};
+pub(super) use client::KubernetesVoteStore;
+use client::{ApiStoreError, with_request_timeout};
+use entry::{CacheEntry, MAX_DATA_BYTES, TRUSTED_ROOTS_ENTRY, image_entry_name, parse_image_key};
+use retention::{RetentionFacts, RetentionLimits, select_retained_entries};
 
 /// The most images in the store. Their size has the same limit as the folder of a replica.
 const MAX_IMAGES: usize = 10_000;
 /// An image without a dissent is dropped if it is not used for this long, or for `stale` if that is longer.
 const DROP_UNUSED_AFTER: SignedDuration = SignedDuration::from_hours(30 * 24);
 /// The entries in one page of a list. Even the largest objects then fit into a response.
-const PAGE_ENTRIES: usize = 40;
+const ENTRIES_PER_PAGE: usize = 40;
 /// The most writes in one round. Events of the watch are handled between rounds.
 const WRITES_PER_ROUND: usize = 20;
 /// The shortest pause between two rounds of writes.
@@ -59,15 +59,15 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 const STARTUP_ATTEMPTS: usize = 3;
 
 /// An image's entry, as this replica last saw it.
-struct StoredImage {
+struct StoredImageEntry {
     resource_version: String,
-    weight: EntryWeight,
+    retention: RetentionFacts,
     /// If the import has failed, it is tried again, and the entry is not replaced before it works.
     is_imported: bool,
 }
 
 /// A step that brings the store closer to the folder.
-enum StoreTask {
+enum VoteStoreTask {
     /// Import the entry with this key again, and write the votes that it lacks.
     SyncImage(Digest, Option<Reference>),
     DeleteImage(Digest),
@@ -75,57 +75,70 @@ enum StoreTask {
 }
 
 /// Keeps the folder of a replica and the store equal.
-pub(super) struct StoreSync {
-    store: ApiStore,
-    webhook: Arc<Webhook>,
+pub(super) struct VoteStoreSync {
+    store: KubernetesVoteStore,
+    webhook: Arc<AdmissionWebhook>,
     /// The TUF repositories that this replica has loaded.
-    roots: watch::Receiver<TufArchive>,
+    roots: watch::Receiver<TufCacheArchive>,
     /// Whether the store is known to have `roots`.
     has_stored_roots: bool,
     /// The key with which the entries in `stored` were checked.
-    key: Arc<ReplicaKey>,
-    stored: HashMap<Digest, StoredImage>,
+    replica_key: Arc<ReplicaKey>,
+    stored_images: HashMap<Digest, StoredImageEntry>,
     /// For each image, the latest change of its file that the store does not need.
     synced_changes: HashMap<Digest, u64>,
     /// The resource version from which the watch continues. `None` if the entries must be listed first.
-    version: Option<String>,
+    watch_version: Option<String>,
 }
 
-impl StoreSync {
-    pub(super) fn new(store: ApiStore, webhook: Arc<Webhook>, roots: watch::Receiver<TufArchive>) -> Self {
-        let key = store.identity.current();
-        let (stored, synced_changes) = (HashMap::new(), HashMap::new());
-        Self { store, webhook, roots, has_stored_roots: false, key, stored, synced_changes, version: None }
+impl VoteStoreSync {
+    pub(super) fn new(
+        store: KubernetesVoteStore,
+        webhook: Arc<AdmissionWebhook>,
+        roots: watch::Receiver<TufCacheArchive>,
+    ) -> Self {
+        let replica_key = store.identity.current_key();
+        let (stored_images, synced_changes) = (HashMap::new(), HashMap::new());
+        Self {
+            store,
+            webhook,
+            roots,
+            has_stored_roots: false,
+            replica_key,
+            stored_images,
+            synced_changes,
+            watch_version: None,
+        }
     }
 
-    fn folder(&self) -> &Folder {
+    fn folder(&self) -> &VoteFolder {
         &self.webhook.guard.votes.folder
     }
 
     /// Imports all entries before the first request, and returns the number of images.
     pub(super) async fn import_at_startup(&mut self) -> Result<usize, Error> {
-        let mut result = self.import_all().await;
+        let mut result = self.import_all_entries().await;
         for _ in 1..STARTUP_ATTEMPTS {
             if result.is_ok() {
                 break;
             }
             sleep(RETRY_INTERVAL).await;
-            result = self.import_all().await;
+            result = self.import_all_entries().await;
         }
-        self.webhook.metrics.kept.store_is_current.set(result.is_ok().into());
-        result.map(|_| self.stored.len()).map_err(StoreError::explain)
+        self.webhook.metrics.kept_votes.store_is_current.set(result.is_ok().into());
+        result.map(|_| self.stored_images.len()).map_err(ApiStoreError::into_log_error)
     }
 
-    /// Watches and writes the store until `end`. Then it writes the remaining votes.
-    pub(super) async fn run(mut self, end: impl Future<Output = ()>) {
+    /// Watches and writes the store until `shutdown`. Then it writes the remaining votes.
+    pub(super) async fn run(mut self, shutdown: impl Future<Output = ()>) {
         let follow = async {
             loop {
                 if let Err(error) = self.follow_watch().await {
                     // An old resource version is normal. Other refusals may mean that the objects are gone.
                     let status = error.status();
-                    self.version.take_if(|_| status.is_some());
+                    self.watch_version.take_if(|_| status.is_some());
                     if status != Some(410) {
-                        self.report(error);
+                        self.report_error(error);
                     }
                     sleep(RETRY_INTERVAL).await;
                 }
@@ -134,23 +147,23 @@ impl StoreSync {
         };
         tokio::select! {
             () = follow => {}
-            () = end => {}
+            () = shutdown => {}
         }
-        while self.write_round().await.is_ok_and(|tasks| tasks > 0) {}
+        while self.run_write_round().await.is_ok_and(|tasks| tasks > 0) {}
     }
 
-    fn report(&self, error: StoreError) {
-        self.webhook.metrics.kept.store_is_current.set(0);
-        self.webhook.guard.votes.report_trouble(error.explain());
+    fn report_error(&self, error: ApiStoreError) {
+        self.webhook.metrics.kept_votes.store_is_current.set(0);
+        self.webhook.guard.votes.report_storage_error(error.into_log_error());
     }
 
     /// Handles the events of one watch, with rounds of writes between them.
-    async fn follow_watch(&mut self) -> Result<(), StoreError> {
+    async fn follow_watch(&mut self) -> Result<(), ApiStoreError> {
         let mut watch = self.start_watch().await?;
         let folder = self.webhook.guard.votes.folder.clone();
         let (mut earliest_round, mut next_round) = (Instant::now(), Instant::now());
         // After a change of the certificate, entries by the old authority must be signed again.
-        while Arc::ptr_eq(&self.key, &self.store.identity.current()) {
+        while Arc::ptr_eq(&self.replica_key, &self.store.identity.current_key()) {
             tokio::select! {
                 event = watch.next_event() => {
                     let Some(event) = event? else { break };
@@ -159,12 +172,12 @@ impl StoreSync {
                 }
                 () = folder.changed.notified() => next_round = earliest_round,
                 () = sleep_until(next_round) => {
-                    let round = self.write_round().await;
+                    let round = self.run_write_round().await;
                     earliest_round = Instant::now() + if round.is_ok() { ROUND_INTERVAL } else { RETRY_INTERVAL };
                     next_round = if matches!(round, Ok(0)) { Instant::now() + IDLE_INTERVAL } else { earliest_round };
                     match round {
-                        Ok(_) => drop(self.webhook.metrics.kept.store_is_current.set(1)),
-                        Err(error) => self.report(error),
+                        Ok(_) => drop(self.webhook.metrics.kept_votes.store_is_current.set(1)),
+                        Err(error) => self.report_error(error),
                     }
                 }
             }
@@ -172,46 +185,49 @@ impl StoreSync {
         Ok(())
     }
 
-    async fn start_watch(&mut self) -> Result<Watch, StoreError> {
-        let key = self.store.identity.current();
-        if !Arc::ptr_eq(&self.key, &key) {
-            (self.key, self.version) = (key, None);
-            self.stored.clear();
+    async fn start_watch(&mut self) -> Result<WatchStream, ApiStoreError> {
+        let key = self.store.identity.current_key();
+        if !Arc::ptr_eq(&self.replica_key, &key) {
+            (self.replica_key, self.watch_version) = (key, None);
+            self.stored_images.clear();
         }
-        let version = match self.version.clone() {
+        let version = match self.watch_version.clone() {
             Some(version) => version,
-            None => self.import_all().await?,
+            None => self.import_all_entries().await?,
         };
-        limit_time(self.store.client.watch(&self.store.entries, &version)).await
+        with_request_timeout(self.store.client.watch(&self.store.entries, &version)).await
     }
 
     /// Lists and imports all entries, and returns the resource version of the list.
-    async fn import_all(&mut self) -> Result<String, StoreError> {
-        let (mut listed, mut next) = (HashSet::new(), None);
+    async fn import_all_entries(&mut self) -> Result<String, ApiStoreError> {
+        let (mut listed, mut continue_token) = (HashSet::new(), None);
         let version = loop {
-            let request =
-                self.store.client.list_page::<CacheEntry>(&self.store.entries, PAGE_ENTRIES, next.as_deref());
-            let page = limit_time(request).await?;
+            let request = self.store.client.list_page::<CacheEntry>(
+                &self.store.entries,
+                ENTRIES_PER_PAGE,
+                continue_token.as_deref(),
+            );
+            let page = with_request_timeout(request).await?;
             for entry in page.items {
                 listed.extend(parse_image_key(&entry.metadata.name));
                 self.apply_change(&entry);
             }
-            next = page.next;
-            if next.is_none() {
+            continue_token = page.continue_token;
+            if continue_token.is_none() {
                 break page.resource_version;
             }
         };
-        self.stored.retain(|key, _| listed.contains(key));
+        self.stored_images.retain(|key, _| listed.contains(key));
         self.synced_changes.retain(|key, _| listed.contains(key));
         self.has_stored_roots = false;
-        self.version = Some(version.clone());
+        self.watch_version = Some(version.clone());
         Ok(version)
     }
 
     fn apply_event(&mut self, event: WatchEvent<CacheEntry>) {
         let entry = match event {
             WatchEvent::Bookmark(version) => {
-                self.version = Some(version);
+                self.watch_version = Some(version);
                 return;
             }
             WatchEvent::Changed(entry) => {
@@ -225,19 +241,22 @@ impl StoreSync {
                 entry
             }
         };
-        self.has_stored_roots &= entry.metadata.name != TRUSTED_ROOTS;
-        self.version = Some(entry.metadata.resource_version);
+        self.has_stored_roots &= entry.metadata.name != TRUSTED_ROOTS_ENTRY;
+        self.watch_version = Some(entry.metadata.resource_version);
     }
 
     fn forget_entry(&mut self, key: Digest) {
-        self.stored.remove(&key);
+        self.stored_images.remove(&key);
         self.synced_changes.remove(&key);
     }
 
     /// Imports an entry, unless this version of it is known.
     fn apply_change(&mut self, entry: &CacheEntry) {
         let Some(key) = parse_image_key(&entry.metadata.name) else { return };
-        if self.stored.get(&key).is_none_or(|known| known.resource_version != entry.metadata.resource_version)
+        if self
+            .stored_images
+            .get(&key)
+            .is_none_or(|known| known.resource_version != entry.metadata.resource_version)
         {
             // The next round of writes repeats a failed import, and reports its error.
             let _ = self.import_entry(key, entry);
@@ -247,30 +266,35 @@ impl StoreSync {
     /// Adds the votes of an entry to the folder. Returns them if a replica wrote the entry.
     fn import_entry(&mut self, key: Digest, entry: &CacheEntry) -> Result<Option<SharedVotes>, Error> {
         let content = entry.decode_content().unwrap_or_default();
-        let kept = Kept::parse(&content).ok().filter(|kept| hash_reference(&kept.about.image()) == key);
+        let kept = KeptVotes::parse(&content).ok().filter(|kept| hash_reference(&kept.about.image()) == key);
         let (rules, has_dissent) = (self.webhook.guard.rules(), entry.claims_dissent());
         let (authentic, imported) = block_in_place(|| match kept {
-            Some(kept) if entry.is_authentic(&self.key) => {
+            Some(kept) if entry.is_authentic(&self.replica_key) => {
                 let votes = SharedVotes { kept, has_dissent };
-                (Some(votes.clone()), import_votes(self.folder(), &rules, votes))
+                (Some(votes.clone()), import_replica_votes(self.folder(), &rules, votes))
             }
             Some(kept) if has_dissent => (None, import_foreign_dissent(self.folder(), &rules, &kept)),
             _ => (None, Ok(())),
         });
-        let weight = if let Some(votes) = &authentic {
-            EntryWeight { has_dissent, used: votes.kept.about.answered, bytes: content.len() }
+        let retention = if let Some(votes) = &authentic {
+            RetentionFacts { has_dissent, last_used: votes.kept.about.answered, bytes: content.len() }
         } else {
             // A foreign dissent whose import failed is verified, and must not be deleted.
-            let used = entry.metadata.creation_timestamp.unwrap_or(Timestamp::UNIX_EPOCH);
-            EntryWeight { has_dissent: imported.is_err(), used, bytes: content.len().max(entry.data_bytes()) }
+            let last_used = entry.metadata.creation_timestamp.unwrap_or(Timestamp::UNIX_EPOCH);
+            RetentionFacts {
+                has_dissent: imported.is_err(),
+                last_used,
+                bytes: content.len().max(entry.data_bytes()),
+            }
         };
         let resource_version = entry.metadata.resource_version.clone();
-        self.stored.insert(key, StoredImage { resource_version, weight, is_imported: imported.is_ok() });
+        self.stored_images
+            .insert(key, StoredImageEntry { resource_version, retention, is_imported: imported.is_ok() });
         self.synced_changes.remove(&key);
         imported?;
         if let Some(stored) = &authentic
             && let Some((own, change)) = self.read_own_votes(&stored.kept.about.image())?
-            && !has_more_than(&own, stored)
+            && !has_more_than_stored(&own, stored)
         {
             self.synced_changes.insert(key, change);
         }
@@ -279,24 +303,26 @@ impl StoreSync {
 
     /// The votes on an image in the folder, and the number of a change that they include.
     fn read_own_votes(&self, image: &Reference) -> Result<Option<(SharedVotes, u64)>, Error> {
-        let Some(summary) = self.folder().summary(image) else { return Ok(None) };
+        let Some(summary) = self.folder().file_summary(image) else { return Ok(None) };
         let kept = self.folder().peek_votes(image)?;
-        Ok(kept.map(|kept| (SharedVotes { kept, has_dissent: summary.has_dissent }, summary.change)))
+        Ok(kept.map(|kept| (SharedVotes { kept, has_dissent: summary.has_dissent }, summary.last_change)))
     }
 
     /// Runs the most important tasks, and returns their number. One failed entry does not hold up the others.
-    async fn write_round(&mut self) -> Result<usize, StoreError> {
+    async fn run_write_round(&mut self) -> Result<usize, ApiStoreError> {
         let tasks = self.plan_tasks();
         let mut result = Ok(tasks.len());
         for task in tasks {
             let done = match task {
-                StoreTask::SyncImage(key, image) => self.sync_image(key, image.as_ref()).await,
-                StoreTask::DeleteImage(key) => self.delete_image(key).await,
-                StoreTask::SyncRoots => self.sync_roots().await,
+                VoteStoreTask::SyncImage(key, image) => self.sync_image(key, image.as_ref()).await,
+                VoteStoreTask::DeleteImage(key) => self.delete_image(key).await,
+                VoteStoreTask::SyncRoots => self.sync_roots().await,
             };
             match done {
                 Ok(()) => {}
-                Err(error @ (StoreError::Timeout | StoreError::Api(ApiError::Unreachable(_)))) => {
+                Err(
+                    error @ (ApiStoreError::Timeout | ApiStoreError::Api(KubernetesError::Unreachable(_))),
+                ) => {
                     return Err(error);
                 }
                 Err(error) => result = Err(error),
@@ -305,59 +331,63 @@ impl StoreSync {
         result
     }
 
-    fn plan_tasks(&mut self) -> Vec<StoreTask> {
-        let own: HashMap<_, _> =
+    fn plan_tasks(&mut self) -> Vec<VoteStoreTask> {
+        let own_files: HashMap<_, _> =
             self.folder().list_changes_after(0).into_iter().map(|file| (file.1.key, file)).collect();
-        self.synced_changes.retain(|key, _| own.contains_key(key));
+        self.synced_changes.retain(|key, _| own_files.contains_key(key));
         let mut weights: HashMap<_, _> =
-            self.stored.iter().map(|(key, stored)| (*key, stored.weight)).collect();
-        for (key, (_, file)) in &own {
-            let weight =
-                EntryWeight { has_dissent: file.has_dissent, used: file.answered, bytes: file.bytes };
+            self.stored_images.iter().map(|(key, stored)| (*key, stored.retention)).collect();
+        for (key, (_, file)) in &own_files {
+            let weight = RetentionFacts {
+                has_dissent: file.has_dissent,
+                last_used: file.last_complete_read,
+                bytes: file.bytes,
+            };
             weights.entry(*key).and_modify(|stored| *stored = stored.merged_with(weight)).or_insert(weight);
         }
-        let retained = select_retained(&weights, self.limits());
+        let retained = select_retained_entries(&weights, self.retention_limits());
 
-        let is_imported = |key: &Digest| self.stored.get(key).is_none_or(|stored| stored.is_imported);
+        let is_imported = |key: &Digest| self.stored_images.get(key).is_none_or(|stored| stored.is_imported);
         let is_synced = |key: &Digest| {
-            own.get(key).is_none_or(|(_, file)| self.synced_changes.get(key) == Some(&file.change))
+            own_files.get(key).is_none_or(|(_, file)| self.synced_changes.get(key) == Some(&file.last_change))
         };
         let syncs = retained.iter().filter(|key| !is_imported(key) || !is_synced(key));
-        let syncs = syncs.map(|key| StoreTask::SyncImage(*key, own.get(key).map(|(image, _)| image.clone())));
-        let is_retained: HashSet<&Digest> = retained.iter().collect();
+        let syncs = syncs
+            .map(|key| VoteStoreTask::SyncImage(*key, own_files.get(key).map(|(image, _)| image.clone())));
+        let retained_keys: HashSet<&Digest> = retained.iter().collect();
         let deletions = self
-            .stored
+            .stored_images
             .keys()
-            .filter(|key| !is_retained.contains(key))
-            .map(|key| StoreTask::DeleteImage(*key));
+            .filter(|key| !retained_keys.contains(key))
+            .map(|key| VoteStoreTask::DeleteImage(*key));
         let roots_are_due = !self.has_stored_roots || self.roots.has_changed().unwrap_or(false);
-        let roots = roots_are_due.then_some(StoreTask::SyncRoots);
+        let roots = roots_are_due.then_some(VoteStoreTask::SyncRoots);
         syncs.take(WRITES_PER_ROUND).chain(deletions.take(WRITES_PER_ROUND)).chain(roots).collect()
     }
 
-    fn limits(&self) -> StoreLimits {
-        let stale = self.webhook.guard.rules().cluster.as_ref().map(Cluster::stale);
+    fn retention_limits(&self) -> RetentionLimits {
+        let stale = self.webhook.guard.rules().cluster.as_ref().map(ClusterSettings::stale_period);
         let unused = DROP_UNUSED_AFTER.max(stale.unwrap_or_default());
         let used_since = clock::now().checked_sub(unused).unwrap_or(Timestamp::MIN);
-        StoreLimits { images: MAX_IMAGES, bytes: vote_store::MAX_BYTES, used_since }
+        RetentionLimits { max_images: MAX_IMAGES, max_bytes: vote_store::MAX_FOLDER_BYTES, used_since }
     }
 
     /// Imports the current entry of an image, and replaces it if the folder has more.
-    async fn sync_image(&mut self, key: Digest, image: Option<&Reference>) -> Result<(), StoreError> {
-        let current = self.store.get(&name_image_entry(key)).await?;
+    async fn sync_image(&mut self, key: Digest, image: Option<&Reference>) -> Result<(), ApiStoreError> {
+        let current = self.store.fetch_entry(&image_entry_name(key)).await?;
         self.forget_entry(key);
         let stored = current.as_ref().map(|entry| self.import_entry(key, entry)).transpose()?.flatten();
         let Some(image) = image else { return Ok(()) };
         let Some((own, change)) = self.read_own_votes(image)? else {
-            self.synced_changes.extend(self.folder().summary(image).map(|file| (key, file.change)));
+            self.synced_changes.extend(self.folder().file_summary(image).map(|file| (key, file.last_change)));
             return Ok(());
         };
         let outgoing = block_in_place(|| self.encode_votes(key, own))?;
         if let Some((entry, _)) =
-            outgoing.filter(|(_, own)| stored.is_none_or(|stored| has_more_than(own, &stored)))
+            outgoing.filter(|(_, own)| stored.is_none_or(|stored| has_more_than_stored(own, &stored)))
         {
             // After a conflict, the next round imports the votes of the other replica first.
-            let Some(written) = self.store.write(entry, current.as_ref()).await? else { return Ok(()) };
+            let Some(written) = self.store.write_entry(entry, current.as_ref()).await? else { return Ok(()) };
             self.import_entry(key, &written)?;
         }
         self.synced_changes.insert(key, change);
@@ -377,25 +407,36 @@ impl StoreSync {
             || Error::undecided(format!("the votes on `{image}` are too large for the Kubernetes API"));
         let encode = |votes: &SharedVotes| {
             let content = votes.kept.to_bytes().map_err(|error| too_large().because(error))?;
-            CacheEntry::new(&name_image_entry(key), image.to_string(), &content, votes.has_dissent, &self.key)
+            CacheEntry::new(
+                &image_entry_name(key),
+                image.to_string(),
+                &content,
+                votes.has_dissent,
+                &self.replica_key,
+            )
         };
         let mut entry = encode(&votes)?;
         if entry.data_bytes() > MAX_DATA_BYTES && votes.has_dissent {
-            votes.kept = reduce_votes(&self.webhook.guard.rules(), &votes.kept, MAX_DATA_BYTES / 2);
+            votes.kept = reduce_votes_to_size(&self.webhook.guard.rules(), &votes.kept, MAX_DATA_BYTES / 2);
             entry = encode(&votes)?;
         }
         if entry.data_bytes() > MAX_DATA_BYTES {
-            self.webhook.guard.votes.report_trouble(too_large());
+            self.webhook.guard.votes.report_storage_error(too_large());
             return Ok(None);
         }
         Ok(Some((entry, votes)))
     }
 
     /// Deletes an entry, unless it has changed since this replica saw it.
-    async fn delete_image(&mut self, key: Digest) -> Result<(), StoreError> {
-        let Some(stored) = self.stored.get(&key) else { return Ok(()) };
-        let name = name_image_entry(key);
-        match limit_time(self.store.client.delete(&self.store.entries, &name, &stored.resource_version)).await
+    async fn delete_image(&mut self, key: Digest) -> Result<(), ApiStoreError> {
+        let Some(stored) = self.stored_images.get(&key) else { return Ok(()) };
+        let name = image_entry_name(key);
+        match with_request_timeout(self.store.client.delete(
+            &self.store.entries,
+            &name,
+            &stored.resource_version,
+        ))
+        .await
         {
             Err(error) if !matches!(error.status(), Some(404 | 409)) => return Err(error),
             // If the entry has changed, the watch returns it again.
@@ -405,24 +446,29 @@ impl StoreSync {
     }
 
     /// Adds the TUF repositories of this replica to the store.
-    async fn sync_roots(&mut self) -> Result<(), StoreError> {
+    async fn sync_roots(&mut self) -> Result<(), ApiStoreError> {
         self.has_stored_roots = false;
         let own = self.roots.borrow_and_update().clone();
-        let current = if own.is_empty() { None } else { self.store.get(TRUSTED_ROOTS).await? };
+        let current = if own.is_empty() { None } else { self.store.fetch_entry(TRUSTED_ROOTS_ENTRY).await? };
         let stored = self.store.decode_roots(current.as_ref());
         let merged = stored.merged_with(&own);
         self.has_stored_roots = merged == stored || {
             // Serializing strings and numbers cannot fail.
             let content = serde_json::to_vec(&merged).unwrap_or_default();
-            let entry =
-                CacheEntry::new(TRUSTED_ROOTS, "trusted roots".to_owned(), &content, false, &self.key)?;
-            self.store.write(entry, current.as_ref()).await?.is_some()
+            let entry = CacheEntry::new(
+                TRUSTED_ROOTS_ENTRY,
+                "trusted roots".to_owned(),
+                &content,
+                false,
+                &self.replica_key,
+            )?;
+            self.store.write_entry(entry, current.as_ref()).await?.is_some()
         };
         Ok(())
     }
 }
 
 /// Whether the store would gain anything if `own` replaced `stored`.
-fn has_more_than(own: &SharedVotes, stored: &SharedVotes) -> bool {
-    has_news(&own.kept, &stored.kept) || (own.has_dissent && !stored.has_dissent)
+fn has_more_than_stored(own: &SharedVotes, stored: &SharedVotes) -> bool {
+    has_newer_content(&own.kept, &stored.kept) || (own.has_dissent && !stored.has_dissent)
 }

@@ -9,11 +9,11 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use webpki::EndEntityCert;
 
-use super::clients::Replicas;
+use super::clients::ReplicaRecognizer;
 use crate::error::Error;
 
 /// One signature scheme for each type of key that a server can have.
-const SCHEMES: [SignatureScheme; 4] = [
+const SIGNATURE_SCHEMES: [SignatureScheme; 4] = [
     SignatureScheme::ECDSA_NISTP256_SHA256,
     SignatureScheme::ECDSA_NISTP384_SHA384,
     SignatureScheme::ED25519,
@@ -22,16 +22,16 @@ const SCHEMES: [SignatureScheme; 4] = [
 
 /// The certificate of a server, which can be replaced while it serves.
 #[derive(Debug)]
-pub struct Identity(RwLock<Arc<ReplicaKey>>);
+pub struct ServerIdentity(RwLock<Arc<ReplicaKey>>);
 
 /// The key of a replica with its certificate chain, and the other replicas that the chain identifies.
 #[derive(Debug)]
 pub(crate) struct ReplicaKey {
-    pub(crate) key: Arc<CertifiedKey>,
-    pub(crate) replicas: Replicas,
+    pub(crate) certified_key: Arc<CertifiedKey>,
+    pub(crate) recognizer: ReplicaRecognizer,
 }
 
-impl Identity {
+impl ServerIdentity {
     /// Parses a certificate with its chain, and its key. Both are PEM.
     ///
     /// # Errors
@@ -43,15 +43,15 @@ impl Identity {
     /// Uses another certificate for new connections.
     ///
     /// # Errors
-    /// As [`Identity::new`]. The old certificate stays in use then.
-    pub fn replace(&self, certificate: &[u8], key: &[u8]) -> Result<(), Error> {
+    /// As [`ServerIdentity::new`]. The old certificate stays in use then.
+    pub fn replace_certificate(&self, certificate: &[u8], key: &[u8]) -> Result<(), Error> {
         let new = Arc::new(ReplicaKey::new(certificate, key)?);
         *self.0.write().unwrap_or_else(PoisonError::into_inner) = new;
         Ok(())
     }
 
     /// The key that is in use now.
-    pub(crate) fn current(&self) -> Arc<ReplicaKey> {
+    pub(crate) fn current_key(&self) -> Arc<ReplicaKey> {
         self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
@@ -64,22 +64,22 @@ impl ReplicaKey {
         let key = PrivateKeyDer::from_pem_slice(key)
             .map_err(|_| Error::request("the key of the server's certificate is not PEM"))?;
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let replicas = Replicas::of(&chain, &provider).ok_or_else(not_pem)?;
+        let recognizer = ReplicaRecognizer::from_chain(&chain, &provider).ok_or_else(not_pem)?;
         let key = CertifiedKey::from_der(chain, key, &provider).map_err(|error| {
             Error::request("the server's certificate and its key cannot be used together").because(error)
         })?;
-        Ok(Self { key: Arc::new(key), replicas })
+        Ok(Self { certified_key: Arc::new(key), recognizer })
     }
 
     /// The certificate of this replica, in DER.
-    pub(crate) fn certificate(&self) -> &[u8] {
-        self.key.cert.first().map_or(&[], |certificate| certificate)
+    pub(crate) fn certificate_der(&self) -> &[u8] {
+        self.certified_key.cert.first().map_or(&[], |certificate| certificate)
     }
 
     /// Signs a message. It must begin with a text that names its purpose, so that no TLS handshake can equal it.
     pub(crate) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
         let failed = || Error::undecided("the key of the server's certificate cannot sign");
-        let signer = self.key.key.choose_scheme(&SCHEMES).ok_or_else(failed)?;
+        let signer = self.certified_key.key.choose_scheme(&SIGNATURE_SCHEMES).ok_or_else(failed)?;
         signer.sign(message).map_err(|error| failed().because(error))
     }
 
@@ -89,14 +89,14 @@ impl ReplicaKey {
         let Ok(signer) = EndEntityCert::try_from(&chain[0]) else { return false };
         let known = rustls::crypto::ring::default_provider().signature_verification_algorithms.mapping;
         let mut algorithms =
-            known.iter().filter(|(scheme, _)| SCHEMES.contains(scheme)).flat_map(|(_, all)| *all);
+            known.iter().filter(|(scheme, _)| SIGNATURE_SCHEMES.contains(scheme)).flat_map(|(_, all)| *all);
         algorithms.any(|algorithm| signer.verify_signature(*algorithm, message, signature).is_ok())
-            && self.replicas.include(&chain)
+            && self.recognizer.is_replica_chain(&chain)
     }
 }
 
-impl ResolvesServerCert for Identity {
+impl ResolvesServerCert for ServerIdentity {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.current().key.clone())
+        Some(self.current_key().certified_key.clone())
     }
 }

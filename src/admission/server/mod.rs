@@ -1,8 +1,8 @@
 //! An HTTP/1.1 and HTTP/2 server, with or without TLS. The size and duration of requests are limited.
 
+mod client_queue;
 mod clients;
 mod identity;
-mod waiting;
 
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -26,16 +26,16 @@ use tokio::sync::{Notify, Semaphore};
 use tokio_rustls::TlsAcceptor;
 
 use crate::error::Error;
-use clients::AnyClient;
-pub use identity::Identity;
+use client_queue::{QueueTicket, WaitingClients};
+use clients::AnyClientCertVerifier;
 pub(crate) use identity::ReplicaKey;
-use waiting::{QueuePlace, Waiting};
+pub use identity::ServerIdentity;
 
 /// The most bytes of a request body. The API server sends an object and its previous version, each at most 3
 /// MiB in etcd.
-const MAX_BODY: usize = 16 << 20;
+const MAX_BODY_BYTES: usize = 16 << 20;
 /// The most bytes of the head of an HTTP/1.1 request.
-const MAX_HEAD: usize = 64 << 10;
+const MAX_HEAD_BYTES: usize = 64 << 10;
 /// The timeout for a TLS handshake, and for the body of a request.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A connection without a complete request is closed after this. API servers close theirs after 90 seconds.
@@ -45,7 +45,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A request.
 #[derive(Debug)]
-pub struct Asked {
+pub struct ServerRequest {
     /// The HTTP method.
     pub method: Method,
     /// The path without the query.
@@ -60,7 +60,7 @@ pub struct Asked {
 
 /// A response.
 #[derive(Debug)]
-pub struct Reply {
+pub struct ServerResponse {
     /// The HTTP status.
     pub status: StatusCode,
     /// The `Content-Type` header.
@@ -69,7 +69,7 @@ pub struct Reply {
     pub body: Vec<u8>,
 }
 
-impl Reply {
+impl ServerResponse {
     /// A plain text response. A newline is added.
     pub fn text(status: StatusCode, text: impl Into<String>) -> Self {
         Self { status, media_type: "text/plain; charset=utf-8", body: (text.into() + "\n").into_bytes() }
@@ -83,11 +83,11 @@ impl Reply {
 }
 
 /// The function that answers requests.
-pub type Answers = Arc<dyn Fn(Asked) -> BoxFuture<'static, Reply> + Send + Sync>;
+pub type RequestHandler = Arc<dyn Fn(ServerRequest) -> BoxFuture<'static, ServerResponse> + Send + Sync>;
 
 /// A socket for an address. `0.0.0.0` and `[::]` stand for all addresses of this machine: some Pods only have an IPv6
 /// address, others none.
-async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
+async fn bind_listener(address: SocketAddr) -> std::io::Result<TcpListener> {
     if !address.ip().is_unspecified() {
         return TcpListener::bind(address).await;
     }
@@ -98,76 +98,78 @@ async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
 }
 
 /// A listening server.
-pub struct Server {
+pub struct HttpServer {
     listener: TcpListener,
-    tls: Option<(TlsAcceptor, Arc<Identity>)>,
-    limits: Limits,
+    tls: Option<(TlsAcceptor, Arc<ServerIdentity>)>,
+    limits: HttpServerLimits,
 }
 
 /// Limits for all clients together.
 #[derive(Clone, Copy)]
-struct Limits {
-    connections: usize,
+struct HttpServerLimits {
+    max_connections: usize,
     /// The most bytes of incomplete requests.
-    incomplete: usize,
+    max_incomplete_bytes: usize,
 }
 
-impl Limits {
+impl HttpServerLimits {
     /// Some systems only allow 1,024 open files per process.
-    const DEFAULT: Self = Self { connections: 500, incomplete: 128 << 20 };
+    const DEFAULT: Self = Self { max_connections: 500, max_incomplete_bytes: 128 << 20 };
 }
 
-impl Server {
+impl HttpServer {
     /// Listens on `address`, with TLS if there is an identity.
     ///
     /// # Errors
     /// When the address cannot be used.
-    pub async fn listen(address: SocketAddr, identity: Option<Arc<Identity>>) -> Result<Self, Error> {
-        let listener = bind(address)
+    pub async fn listen(address: SocketAddr, identity: Option<Arc<ServerIdentity>>) -> Result<Self, Error> {
+        let listener = bind_listener(address)
             .await
             .map_err(|error| Error::request(format!("cannot listen on {address}")).because(error))?;
         let tls = identity.map(|identity| {
-            let clients = AnyClient { provider: Arc::new(rustls::crypto::ring::default_provider()) };
+            let clients =
+                AnyClientCertVerifier { provider: Arc::new(rustls::crypto::ring::default_provider()) };
             let mut config = ServerConfig::builder()
                 .with_client_cert_verifier(Arc::new(clients))
                 .with_cert_resolver(identity.clone());
             config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
             (TlsAcceptor::from(Arc::new(config)), identity)
         });
-        Ok(Self { listener, tls, limits: Limits::DEFAULT })
+        Ok(Self { listener, tls, limits: HttpServerLimits::DEFAULT })
     }
 
     /// The address of the server. If port 0 was given, this has the port that the system chose.
     ///
     /// # Errors
     /// When the socket is closed.
-    pub fn address(&self) -> std::io::Result<SocketAddr> {
+    pub fn local_address(&self) -> std::io::Result<SocketAddr> {
         self.listener.local_addr()
     }
 
     /// Serves requests until `end`. Then it finishes the requests in progress, for at most `grace`.
     ///
     /// If all connections are in use, the one that has waited longest for a complete request is closed.
-    pub async fn serve(self, answers: Answers, end: impl Future<Output = ()>, grace: Duration) {
-        let places = Arc::new(Semaphore::new(self.limits.connections));
-        let (idle, bodies) = (Waiting::new(usize::MAX), Waiting::new(self.limits.incomplete));
-        let open = GracefulShutdown::new();
+    pub async fn serve(self, handler: RequestHandler, end: impl Future<Output = ()>, grace: Duration) {
+        let connection_permits = Arc::new(Semaphore::new(self.limits.max_connections));
+        let (idle, bodies) =
+            (WaitingClients::new(usize::MAX), WaitingClients::new(self.limits.max_incomplete_bytes));
+        let graceful = GracefulShutdown::new();
         tokio::pin!(end);
         loop {
             let accepted = async {
                 let Ok((stream, _)) = self.listener.accept().await else {
                     // For example, the process has too many open files.
-                    idle.drop_oldest();
+                    idle.evict_oldest();
                     tokio::time::sleep(RETRY_INTERVAL).await;
                     return None;
                 };
                 loop {
-                    if let Ok(place) = places.clone().try_acquire_owned() {
-                        return Some((stream, place));
+                    if let Ok(permit) = connection_permits.clone().try_acquire_owned() {
+                        return Some((stream, permit));
                     }
-                    idle.drop_oldest();
+                    idle.evict_oldest();
                     // The next iteration takes the free place.
-                    let _ = tokio::time::timeout(RETRY_INTERVAL, places.acquire()).await;
+                    let _ = tokio::time::timeout(RETRY_INTERVAL, connection_permits.acquire()).await;
                 }
             };
             let accepted = tokio::select! {
@@ -175,75 +177,80 @@ impl Server {
                 () = &mut end => break,
                 accepted = accepted => accepted,
             };
-            let Some((stream, place)) = accepted else { continue };
+            let Some((stream, permit)) = accepted else { continue };
             let _ = stream.set_nodelay(true);
-            let (tls, answers, watcher) = (self.tls.clone(), answers.clone(), open.watcher());
-            let client = Client::new(idle.clone(), bodies.clone());
+            let (tls, handler, watcher) = (self.tls.clone(), handler.clone(), graceful.watcher());
+            let client = ClientConnection::new(idle.clone(), bodies.clone());
             tokio::spawn(async move {
-                let _place = place;
+                let _permit = permit;
                 let served = async {
                     match tls {
-                        None => client.serve(stream, false, answers, watcher).await,
+                        None => client.serve(stream, false, handler, watcher).await,
                         Some((tls, identity)) => {
                             if let Ok(Ok(stream)) =
                                 tokio::time::timeout(CLIENT_TIMEOUT, tls.accept(stream)).await
                             {
-                                let shown = stream.get_ref().1.peer_certificates();
-                                let is_replica =
-                                    shown.is_some_and(|shown| identity.current().replicas.include(shown));
-                                client.serve(stream, is_replica, answers, watcher).await;
+                                let presented = stream.get_ref().1.peer_certificates();
+                                let is_replica = presented.is_some_and(|shown| {
+                                    identity.current_key().recognizer.is_replica_chain(shown)
+                                });
+                                client.serve(stream, is_replica, handler, watcher).await;
                             }
                         }
                     }
                 };
                 tokio::select! {
                     () = served => {}
-                    () = client.must_close() => {}
+                    () = client.wait_until_must_close() => {}
                 }
             });
         }
         drop(self.listener);
-        let _ = tokio::time::timeout(grace, open.shutdown()).await;
+        let _ = tokio::time::timeout(grace, graceful.shutdown()).await;
     }
 }
 
 /// The client of a connection.
-struct Client {
-    idle: Arc<Waiting>,
-    bodies: Arc<Waiting>,
-    state: Mutex<State>,
+struct ClientConnection {
+    idle_queue: Arc<WaitingClients>,
+    body_queue: Arc<WaitingClients>,
+    state: Mutex<ConnectionState>,
     /// Notified when the connection must be closed.
-    dropped: Arc<Notify>,
+    evicted: Arc<Notify>,
 }
 
-struct State {
+struct ConnectionState {
     /// The number of requests that are being answered.
-    answers: usize,
+    active_requests: usize,
     /// The place in the queue of idle connections, while no request is being answered.
-    place: Option<QueuePlace>,
+    idle_ticket: Option<QueueTicket>,
 }
 
-impl Client {
-    fn new(idle: Arc<Waiting>, bodies: Arc<Waiting>) -> Arc<Self> {
-        let dropped = Arc::new(Notify::new());
-        let state = Mutex::new(State { answers: 0, place: Some(idle.enter(&dropped)) });
-        Arc::new(Self { idle, bodies, state, dropped })
+impl ClientConnection {
+    fn new(idle_queue: Arc<WaitingClients>, body_queue: Arc<WaitingClients>) -> Arc<Self> {
+        let evicted = Arc::new(Notify::new());
+        let state = Mutex::new(ConnectionState {
+            active_requests: 0,
+            idle_ticket: Some(idle_queue.enqueue(&evicted)),
+        });
+        Arc::new(Self { idle_queue, body_queue, state, evicted })
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, ConnectionState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns when the connection must be closed: it is idle for too long, or another client needs its
     /// place.
-    async fn must_close(&self) {
+    async fn wait_until_must_close(&self) {
         loop {
-            let waited = self.state().place.as_ref().map_or(Duration::ZERO, QueuePlace::waited);
+            let waited =
+                self.lock_state().idle_ticket.as_ref().map_or(Duration::ZERO, QueueTicket::time_in_queue);
             if waited >= IDLE_TIMEOUT {
                 return;
             }
             tokio::select! {
-                () = self.dropped.notified() => return,
+                () = self.evicted.notified() => return,
                 () = tokio::time::sleep(IDLE_TIMEOUT.saturating_sub(waited)) => {}
             }
         }
@@ -252,17 +259,21 @@ impl Client {
     async fn serve(
         self: &Arc<Self>,
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-        by_twin: bool,
-        answers: Answers,
+        is_replica: bool,
+        handler: RequestHandler,
         watcher: Watcher,
     ) {
         let client = self.clone();
         let service = service_fn(move |request| {
-            let (client, answers) = (client.clone(), answers.clone());
-            async move { Ok::<_, Infallible>(client.answer(request, by_twin, &answers).await) }
+            let (client, handler) = (client.clone(), handler.clone());
+            async move { Ok::<_, Infallible>(client.handle_request(request, is_replica, &handler).await) }
         });
         let mut builder = Builder::new(TokioExecutor::new());
-        builder.http1().timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT).max_buf_size(MAX_HEAD);
+        builder
+            .http1()
+            .timer(TokioTimer::new())
+            .header_read_timeout(IDLE_TIMEOUT)
+            .max_buf_size(MAX_HEAD_BYTES);
         builder
             .http2()
             .timer(TokioTimer::new())
@@ -273,19 +284,19 @@ impl Client {
         let _ = watcher.watch(served).await;
     }
 
-    async fn answer(
+    async fn handle_request(
         self: Arc<Self>,
         request: Request<Incoming>,
-        by_twin: bool,
-        answers: &Answers,
+        is_replica: bool,
+        handler: &RequestHandler,
     ) -> Response<Full<Bytes>> {
         let (head, body) = request.into_parts();
-        let reply = match self.read(body).await {
+        let reply = match self.read_body(body).await {
             Ok(body) => {
-                let _answering = Answering::new(&self);
+                let _answering = ActiveRequestGuard::new(&self);
                 let (path, query) =
                     (head.uri.path().to_owned(), head.uri.query().unwrap_or_default().to_owned());
-                answers(Asked { method: head.method, path, query, body, by_twin }).await
+                handler(ServerRequest { method: head.method, path, query, body, by_twin: is_replica }).await
             }
             Err(reply) => reply,
         };
@@ -297,50 +308,52 @@ impl Client {
     }
 
     /// Reads the body of a request.
-    async fn read(&self, body: Incoming) -> Result<Bytes, Reply> {
-        let dropped = Arc::new(Notify::new());
-        let place = self.bodies.enter(&dropped);
-        let mut body = Limited::new(body, MAX_BODY);
-        let whole = async {
-            let mut whole = BytesMut::new();
+    async fn read_body(&self, body: Incoming) -> Result<Bytes, ServerResponse> {
+        let evicted = Arc::new(Notify::new());
+        let ticket = self.body_queue.enqueue(&evicted);
+        let mut body = Limited::new(body, MAX_BODY_BYTES);
+        let read_frames = async {
+            let mut received = BytesMut::new();
             while let Some(frame) = body.frame().await {
                 let frame = frame.map_err(|_| {
-                    let why = format!("the request is incomplete, or larger than {} MiB", MAX_BODY >> 20);
-                    Reply::text(StatusCode::PAYLOAD_TOO_LARGE, why)
+                    let why =
+                        format!("the request is incomplete, or larger than {} MiB", MAX_BODY_BYTES >> 20);
+                    ServerResponse::text(StatusCode::PAYLOAD_TOO_LARGE, why)
                 })?;
                 if let Ok(data) = frame.into_data() {
-                    place.add(data.len());
-                    whole.extend_from_slice(&data);
+                    ticket.add_received_bytes(data.len());
+                    received.extend_from_slice(&data);
                 }
             }
-            Ok(whole.freeze())
+            Ok(received.freeze())
         };
-        let late = || Err(Reply::text(StatusCode::REQUEST_TIMEOUT, "the request did not arrive in time"));
+        let timed_out =
+            || Err(ServerResponse::text(StatusCode::REQUEST_TIMEOUT, "the request did not arrive in time"));
         tokio::select! {
-            whole = tokio::time::timeout(CLIENT_TIMEOUT, whole) => whole.unwrap_or_else(|_| late()),
-            () = dropped.notified() => late(),
+            whole = tokio::time::timeout(CLIENT_TIMEOUT, read_frames) => whole.unwrap_or_else(|_| timed_out()),
+            () = evicted.notified() => timed_out(),
         }
     }
 }
 
 /// Marks the connection as busy while a request is being answered.
-struct Answering<'a>(&'a Client);
+struct ActiveRequestGuard<'a>(&'a ClientConnection);
 
-impl<'a> Answering<'a> {
-    fn new(client: &'a Client) -> Self {
-        let mut state = client.state();
-        state.answers += 1;
-        state.place = None;
+impl<'a> ActiveRequestGuard<'a> {
+    fn new(client: &'a ClientConnection) -> Self {
+        let mut state = client.lock_state();
+        state.active_requests += 1;
+        state.idle_ticket = None;
         Self(client)
     }
 }
 
-impl Drop for Answering<'_> {
+impl Drop for ActiveRequestGuard<'_> {
     fn drop(&mut self) {
-        let mut state = self.0.state();
-        state.answers -= 1;
-        if state.answers == 0 {
-            state.place = Some(self.0.idle.enter(&self.0.dropped));
+        let mut state = self.0.lock_state();
+        state.active_requests -= 1;
+        if state.active_requests == 0 {
+            state.idle_ticket = Some(self.0.idle_queue.enqueue(&self.0.evicted));
         }
     }
 }
@@ -353,38 +366,38 @@ mod tests {
     use super::*;
 
     /// Starts a server that answers with the length of each request.
-    async fn start(limits: Limits) -> SocketAddr {
-        let server = Server::listen("127.0.0.1:0".parse().unwrap(), None).await.unwrap();
-        let server = Server { limits, ..server };
-        let address = server.address().unwrap();
-        let answers: Answers = Arc::new(|asked| {
-            Box::pin(async move { Reply::text(StatusCode::OK, asked.body.len().to_string()) })
+    async fn start_length_server(limits: HttpServerLimits) -> SocketAddr {
+        let server = HttpServer::listen("127.0.0.1:0".parse().unwrap(), None).await.unwrap();
+        let server = HttpServer { limits, ..server };
+        let address = server.local_address().unwrap();
+        let handler: RequestHandler = Arc::new(|request| {
+            Box::pin(async move { ServerResponse::text(StatusCode::OK, request.body.len().to_string()) })
         });
-        tokio::spawn(server.serve(answers, std::future::pending(), Duration::ZERO));
+        tokio::spawn(server.serve(handler, std::future::pending(), Duration::ZERO));
         address
     }
 
-    async fn send(address: SocketAddr, text: &str) -> TcpStream {
+    async fn connect_and_send(address: SocketAddr, text: &str) -> TcpStream {
         let mut client = TcpStream::connect(address).await.unwrap();
         client.write_all(text.as_bytes()).await.unwrap();
         client
     }
 
     /// What a client reads until the connection is closed.
-    async fn rest(mut client: TcpStream) -> String {
+    async fn read_until_closed(mut client: TcpStream) -> String {
         let mut text = String::new();
         // A connection that is closed early may be reset.
         let _ = client.read_to_string(&mut text).await;
         text
     }
 
-    const WHOLE: &str = "POST / HTTP/1.1\r\nConnection: close\r\nContent-Length: 4\r\n\r\nbody";
+    const COMPLETE_REQUEST: &str = "POST / HTTP/1.1\r\nConnection: close\r\nContent-Length: 4\r\n\r\nbody";
 
     #[tokio::test]
     async fn an_unspecified_address_is_reached_over_ipv4_and_ipv6() {
         let port = async |address: &str| {
-            let server = Server::listen(address.parse().unwrap(), None).await.unwrap();
-            (server.address().unwrap().port(), server)
+            let server = HttpServer::listen(address.parse().unwrap(), None).await.unwrap();
+            (server.local_address().unwrap().port(), server)
         };
         // Some machines have no IPv6.
         let families = if TcpListener::bind("[::1]:0").await.is_ok() { 2 } else { 1 };
@@ -400,16 +413,21 @@ mod tests {
 
     #[tokio::test]
     async fn idle_connections_are_closed_for_new_clients() {
-        let address = start(Limits { connections: 4, ..Limits::DEFAULT }).await;
+        let address =
+            start_length_server(HttpServerLimits { max_connections: 4, ..HttpServerLimits::DEFAULT }).await;
         let mut slow = Vec::new();
         for part in ["", "POST / HT", "", "POST / HTTP/1.1\r\nContent-Length: 4\r\n\r\nbo"] {
-            slow.push(send(address, part).await);
+            slow.push(connect_and_send(address, part).await);
         }
         for _ in 0..3 {
-            assert!(rest(send(address, WHOLE).await).await.ends_with("\r\n\r\n4\n"));
+            assert!(
+                read_until_closed(connect_and_send(address, COMPLETE_REQUEST).await)
+                    .await
+                    .ends_with("\r\n\r\n4\n")
+            );
         }
         // Only the oldest connection was closed.
-        assert_eq!(rest(slow.remove(0)).await, "");
+        assert_eq!(read_until_closed(slow.remove(0)).await, "");
         slow[2].write_all(b"dy").await.unwrap();
         let mut answer = [0; 15];
         slow[2].read_exact(&mut answer).await.unwrap();
@@ -418,29 +436,35 @@ mod tests {
 
     #[tokio::test]
     async fn incomplete_requests_are_dropped_for_new_ones() {
-        let address = start(Limits { incomplete: 10, ..Limits::DEFAULT }).await;
+        let address =
+            start_length_server(HttpServerLimits { max_incomplete_bytes: 10, ..HttpServerLimits::DEFAULT })
+                .await;
         let head =
             "POST / HTTP/1.1\r\nConnection: close\r\nContent-Length: 8\r\nExpect: 100-continue\r\n\r\n";
-        let half = async || {
-            let mut client = send(address, head).await;
+        let send_half_request = async || {
+            let mut client = connect_and_send(address, head).await;
             // The server waits for the body now.
             client.read_exact(&mut [0; 25]).await.unwrap();
             client.write_all(b"body").await.unwrap();
             client
         };
-        let (first, mut second) = (half().await, half().await);
-        assert!(rest(send(address, WHOLE).await).await.ends_with("\r\n\r\n4\n"));
-        assert!(rest(first).await.starts_with("HTTP/1.1 408 "));
+        let (first, mut second) = (send_half_request().await, send_half_request().await);
+        assert!(
+            read_until_closed(connect_and_send(address, COMPLETE_REQUEST).await)
+                .await
+                .ends_with("\r\n\r\n4\n")
+        );
+        assert!(read_until_closed(first).await.starts_with("HTTP/1.1 408 "));
         second.write_all(b"body").await.unwrap();
-        assert!(rest(second).await.ends_with("\r\n\r\n8\n"));
+        assert!(read_until_closed(second).await.ends_with("\r\n\r\n8\n"));
     }
 
     #[tokio::test]
     async fn large_bodies_are_accepted() {
-        let address = start(Limits::DEFAULT).await;
+        let address = start_length_server(HttpServerLimits::DEFAULT).await;
         let length = 10 << 20;
         let head = format!("POST / HTTP/1.1\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n");
-        let client = send(address, &(head + &" ".repeat(length))).await;
-        assert!(rest(client).await.ends_with(&format!("\r\n\r\n{length}\n")));
+        let client = connect_and_send(address, &(head + &" ".repeat(length))).await;
+        assert!(read_until_closed(client).await.ends_with(&format!("\r\n\r\n{length}\n")));
     }
 }

@@ -6,7 +6,9 @@ use tempfile::TempDir;
 
 use self::CacheOutcome::{Approved, ApprovedInOutage, Refused, RefusedInOutage};
 use super::*;
-use crate::admission::vote_import::{SharedVotes, import_foreign_dissent, import_votes, reduce_votes};
+use crate::admission::vote_import::{
+    SharedVotes, import_foreign_dissent, import_replica_votes, reduce_votes_to_size,
+};
 use crate::attestation::{
     BuildContent, BuildPredicate, BuildRemarks, Bundle, NamedTrusts, SigstoreTrust, Statement,
     StatementClaim, TransparencyRequirement, envelope,
@@ -18,7 +20,7 @@ use crate::registry::Options;
 use crate::sigstore::signer::KeyPair;
 
 const BUILDERS: [&str; 3] = ["a", "b", "c"];
-const EMPTY: &[u8] = b"{}";
+const EMPTY_JSON: &[u8] = b"{}";
 
 /// The verdict for a request, and whether it relies on kept votes because the registry is down.
 #[derive(Debug, PartialEq, Eq)]
@@ -30,17 +32,17 @@ enum CacheOutcome {
 }
 
 /// A registry with one image, which two of three builders voted for.
-struct Shop {
+struct VotedImageFixture {
     registry: quorate_bed::Registry,
     keys: [KeyPair; 3],
     child: Descriptor,
-    config: Digest,
+    config_digest: Digest,
     image: Reference,
     folder: TempDir,
 }
 
-impl Shop {
-    async fn open() -> Self {
+impl VotedImageFixture {
+    async fn start() -> Self {
         crate::init().unwrap();
         let registry = quorate_bed::Registry::start(RegistryOptions::default());
         let image = Image::build("linux", "amd64", None, &[("file", b"content", 0o644)]);
@@ -51,28 +53,28 @@ impl Shop {
         let index = ImageIndex::assemble(vec![child.clone()], BTreeMap::new()).unwrap();
         client::put_manifest(&registry.host(), "app", "latest", media_type::INDEX, index.bytes()).unwrap();
         let repository: Repository = format!("{}/app", registry.host()).parse().unwrap();
-        let shop = Self {
+        let fixture = Self {
             registry,
             keys: [(); 3].map(|()| KeyPair::generate().unwrap().0),
             child: Descriptor { platform: None, ..child },
-            config: Digest::of(&image.config),
+            config_digest: Digest::of(&image.config),
             image: repository.at_digest(Digest::of(index.bytes())),
             folder: tempfile::tempdir().unwrap(),
         };
-        shop.vote(0, 1).await;
-        shop.vote(1, 1).await;
-        shop
+        fixture.attach_vote(0, 1).await;
+        fixture.attach_vote(1, 1).await;
+        fixture
     }
 
     /// Has a builder vote that the build had this result.
-    async fn vote(&self, builder: usize, result: u8) {
+    async fn attach_vote(&self, builder: usize, result: u8) {
         let (repository, slot) = (&self.image.repository, BUILDERS[builder].parse().unwrap());
-        let bundle = self.signed(builder, result, 1);
+        let bundle = self.sign_vote(builder, result, 1);
         let attached = Registry::new(Options::default()).unwrap();
         attached.attach(true, repository, &self.child, &slot, &bundle, BTreeMap::new()).await.unwrap();
     }
 
-    fn signed(&self, builder: usize, result: u8, sequence: u64) -> Vec<u8> {
+    fn sign_vote(&self, builder: usize, result: u8, sequence: u64) -> Vec<u8> {
         let statement = Statement {
             name: self.image.repository.clone(),
             subject: self.child.digest,
@@ -82,7 +84,7 @@ impl Shop {
                 system: "x86_64-linux".parse().unwrap(),
                 content: BuildContent {
                     nar_hash: NarHash::from_bytes([result; 32]),
-                    config_digest: self.config,
+                    config_digest: self.config_digest,
                 },
                 builder: BUILDERS[builder].to_owned(),
                 sequence,
@@ -104,7 +106,7 @@ impl Shop {
     }
 
     /// The rules of a policy with these builders.
-    fn rules(&self, builders: &[usize]) -> Arc<Generation> {
+    fn generation_with(&self, builders: &[usize]) -> Arc<RulesGeneration> {
         let mut policy = format!(
             "version = 1\n[trust.default]\ntransparency = \"none\"\n[[image]]\nrepository = \"{}\"\n\
              platforms = [\"linux/amd64\"]\nquorum = 2\n",
@@ -120,31 +122,38 @@ impl Shop {
         let trusts = NamedTrusts::from_default_trust(
             SigstoreTrust::new(root.as_bytes(), TransparencyRequirement::None).unwrap(),
         );
-        Generation::new(Rules { policy, cluster: None, trusts, evidence_from: Vec::new() })
+        RulesGeneration::new(AdmissionRules { policy, cluster: None, trusts, evidence_from: Vec::new() })
     }
 
     /// A cache that starts with the votes on disk.
-    fn cache(&self) -> Arc<VoteCache> {
-        VoteCache::new(Registry::new(Options::default()).unwrap(), Folder::open(self.folder.path()).unwrap())
+    fn open_cache(&self) -> Arc<VoteCache> {
+        VoteCache::new(
+            Registry::new(Options::default()).unwrap(),
+            VoteFolder::open(self.folder.path()).unwrap(),
+        )
     }
 
     /// Judges the image, as a request to the webhook does.
-    async fn ask(&self, cache: &Arc<VoteCache>, rules: &Arc<Generation>) -> Result<CacheOutcome, Arc<Error>> {
+    async fn decide(
+        &self,
+        cache: &Arc<VoteCache>,
+        rules: &Arc<RulesGeneration>,
+    ) -> Result<CacheOutcome, Arc<Error>> {
         let until = tokio::time::Instant::now() + READ_TIMEOUT;
-        let found = cache.find(rules, &self.image, "", until).await?;
-        let verdict = found.image.verdict(&rules.rules, &self.image).unwrap();
+        let found = cache.get_or_fetch_votes(rules, &self.image, "", until).await?;
+        let verdict = found.image.judge_as(&rules.rules, &self.image).unwrap();
         Ok(match verdict.approval() {
-            Some(_) if found.is_late => ApprovedInOutage,
+            Some(_) if found.uses_kept_votes => ApprovedInOutage,
             Some(_) => Approved,
-            None if found.is_late => RefusedInOutage,
+            None if found.uses_kept_votes => RefusedInOutage,
             None => Refused,
         })
     }
 }
 
 /// Makes the cached images older.
-fn age(rules: &Generation, by: Duration) {
-    for (image, _) in rules.cache().images.values_mut() {
+fn age_cached_images(rules: &RulesGeneration, by: Duration) {
+    for (image, _) in rules.lock_cache().images.values_mut() {
         let image = Arc::get_mut(image).unwrap();
         image.read_at = image.read_at.and_then(|at| at.checked_sub(by));
     }
@@ -152,38 +161,45 @@ fn age(rules: &Generation, by: Duration) {
 
 #[test]
 fn approvals_are_refreshed_before_they_expire() {
-    let freshness = |is_approved, seconds| Freshness::of(is_approved, Duration::from_secs(seconds));
-    assert_eq!(freshness(true, 299), Freshness::Fresh);
-    assert_eq!(freshness(true, 300), Freshness::RefreshInBackground);
-    assert_eq!(freshness(true, 599), Freshness::RefreshInBackground);
-    assert_eq!(freshness(true, 600), Freshness::Expired);
-    assert_eq!(freshness(false, 9), Freshness::Fresh);
-    assert_eq!(freshness(false, 10), Freshness::Expired);
+    let freshness =
+        |is_approved, seconds| CacheFreshness::from_age(is_approved, Duration::from_secs(seconds));
+    assert_eq!(freshness(true, 299), CacheFreshness::Fresh);
+    assert_eq!(freshness(true, 300), CacheFreshness::RefreshInBackground);
+    assert_eq!(freshness(true, 599), CacheFreshness::RefreshInBackground);
+    assert_eq!(freshness(true, 600), CacheFreshness::Expired);
+    assert_eq!(freshness(false, 9), CacheFreshness::Fresh);
+    assert_eq!(freshness(false, 10), CacheFreshness::Expired);
 }
 
 #[tokio::test]
 async fn a_dissent_counts_for_the_first_request_after_ten_minutes() {
-    let shop = Shop::open().await;
-    let (cache, rules) = (shop.cache(), shop.rules(&[0, 1, 2]));
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Approved);
-    shop.vote(2, 2).await;
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Approved);
-    age(&rules, APPROVAL_MAX_AGE);
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Refused);
+    let fixture = VotedImageFixture::start().await;
+    let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1, 2]));
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
+    fixture.attach_vote(2, 2).await;
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
+    age_cached_images(&rules, APPROVAL_MAX_AGE);
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Refused);
     // From now on, also while the registry is down and for a new process.
-    shop.registry.fault(Fault::status(503));
-    age(&rules, APPROVAL_MAX_AGE);
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), RefusedInOutage);
-    assert_eq!(shop.ask(&shop.cache(), &shop.rules(&[0, 1, 2])).await.unwrap(), RefusedInOutage);
+    fixture.registry.fault(Fault::status(503));
+    age_cached_images(&rules, APPROVAL_MAX_AGE);
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), RefusedInOutage);
+    assert_eq!(
+        fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await.unwrap(),
+        RefusedInOutage
+    );
 }
 
 #[tokio::test]
 async fn old_votes_decide_only_while_the_registry_is_down() {
-    let shop = Shop::open().await;
-    assert_eq!(shop.ask(&shop.cache(), &shop.rules(&[0, 1, 2])).await.unwrap(), Approved);
-    shop.vote(2, 2).await;
-    let manifest = format!("/manifests/{}", shop.child.digest);
-    let referrers = format!("/referrers/{}", shop.child.digest);
+    let fixture = VotedImageFixture::start().await;
+    assert_eq!(
+        fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await.unwrap(),
+        Approved
+    );
+    fixture.attach_vote(2, 2).await;
+    let manifest = format!("/manifests/{}", fixture.child.digest);
+    let referrers = format!("/referrers/{}", fixture.child.digest);
     for (path, action, is_outage) in [
         ("", FaultAction::Reset, true),
         (&*referrers, FaultAction::Status(quorate_bed::Answer::status(429)), true),
@@ -195,168 +211,186 @@ async fn old_votes_decide_only_while_the_registry_is_down() {
         (&manifest, FaultAction::Truncate, false),
         (&manifest, FaultAction::Replace(vec![b' '; 5 << 20]), false),
     ] {
-        shop.registry.fault(Fault::new(action.clone()).path(path));
-        let answer = shop.ask(&shop.cache(), &shop.rules(&[0, 1, 2])).await;
+        fixture.registry.fault(Fault::new(action.clone()).path(path));
+        let answer = fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await;
         assert_eq!(answer.ok(), is_outage.then_some(ApprovedInOutage), "{path} {action:?}");
-        shop.registry.clear_faults();
+        fixture.registry.clear_faults();
     }
     // Anyone with push access can attach more than is read.
     let put = |number: usize| {
-        let layer =
-            Descriptor { data: Some(EMPTY.to_vec()), ..Descriptor::from_content("text/plain", EMPTY) };
+        let layer = Descriptor {
+            data: Some(EMPTY_JSON.to_vec()),
+            ..Descriptor::from_content("text/plain", EMPTY_JSON)
+        };
         let number = BTreeMap::from([("number".to_owned(), number.to_string())]);
-        let junk = Manifest::new_referrer(media_type::BUNDLE, layer, &shop.child, number).unwrap();
-        let (host, digest) = (shop.registry.host(), junk.digest().to_string());
+        let junk = Manifest::new_referrer(media_type::BUNDLE, layer, &fixture.child, number).unwrap();
+        let (host, digest) = (fixture.registry.host(), junk.digest().to_string());
         client::put_manifest(&host, "app", &digest, media_type::MANIFEST, junk.bytes()).unwrap()
     };
     assert!((0..205).map(put).all(|status| status == 201));
-    let error = shop.ask(&shop.cache(), &shop.rules(&[0, 1, 2])).await.unwrap_err();
+    let error =
+        fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await.unwrap_err();
     assert!(error.to_string().contains("registry-too-many"), "{error}");
 }
 
 #[tokio::test]
 async fn new_rules_verify_old_votes_again() {
-    let shop = Shop::open().await;
-    let (cache, rules) = (shop.cache(), shop.rules(&[0, 1]));
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Approved);
-    shop.registry.fault(Fault::status(503));
+    let fixture = VotedImageFixture::start().await;
+    let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1]));
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
+    fixture.registry.fault(Fault::status(503));
     // A request that began before finds the old rules, and leaves nothing to the new ones.
-    let revoked = shop.rules(&[0, 2]);
-    assert_eq!(shop.ask(&cache, &revoked).await.unwrap(), RefusedInOutage);
-    age(&rules, APPROVAL_MAX_AGE);
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), ApprovedInOutage);
-    assert_eq!(shop.ask(&cache, &revoked).await.unwrap(), RefusedInOutage);
+    let revoked = fixture.generation_with(&[0, 2]);
+    assert_eq!(fixture.decide(&cache, &revoked).await.unwrap(), RefusedInOutage);
+    age_cached_images(&rules, APPROVAL_MAX_AGE);
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), ApprovedInOutage);
+    assert_eq!(fixture.decide(&cache, &revoked).await.unwrap(), RefusedInOutage);
 }
 
 #[tokio::test]
 async fn a_file_that_cannot_be_read_may_have_a_dissent() {
-    let shop = Shop::open().await;
-    shop.vote(2, 2).await;
-    let rules = shop.rules(&[0, 1, 2]);
-    assert_eq!(shop.ask(&shop.cache(), &rules).await.unwrap(), Refused);
-    let files = std::fs::read_dir(shop.folder.path()).unwrap().map(|entry| entry.unwrap().path());
+    let fixture = VotedImageFixture::start().await;
+    fixture.attach_vote(2, 2).await;
+    let rules = fixture.generation_with(&[0, 1, 2]);
+    assert_eq!(fixture.decide(&fixture.open_cache(), &rules).await.unwrap(), Refused);
+    let files = std::fs::read_dir(fixture.folder.path()).unwrap().map(|entry| entry.unwrap().path());
     let file = files.into_iter().find(|file| file.extension().is_some_and(|end| end == "kept")).unwrap();
     std::fs::remove_file(&file).unwrap();
     std::fs::create_dir(&file).unwrap();
-    let error = shop.ask(&shop.cache(), &shop.rules(&[0, 1, 2])).await.unwrap_err();
+    let error =
+        fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await.unwrap_err();
     assert!(error.to_string().contains("cannot be read"), "{error}");
 }
 
 #[tokio::test]
 async fn a_flood_of_requests_is_no_outage() {
-    let shop = Shop::open().await;
-    assert_eq!(shop.ask(&shop.cache(), &shop.rules(&[0, 1])).await.unwrap(), Approved);
-    let (cache, rules) = (shop.cache(), shop.rules(&[0, 1]));
-    let _others = cache.turns.acquire_many(u32::try_from(MAX_READS).unwrap()).await.unwrap();
+    let fixture = VotedImageFixture::start().await;
+    assert_eq!(
+        fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1])).await.unwrap(),
+        Approved
+    );
+    let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1]));
+    let _others =
+        cache.read_permits.acquire_many(u32::try_from(MAX_CONCURRENT_READS).unwrap()).await.unwrap();
     let now = tokio::time::Instant::now;
-    let error = cache.find(&rules, &shop.image, "", now()).await.err().unwrap();
+    let error = cache.get_or_fetch_votes(&rules, &fixture.image, "", now()).await.err().unwrap();
     assert!(error.to_string().contains("too many images"), "{error}");
     // If the others wait for a registry, it may be down for this image, too.
-    let _slow = SlowRead::new(&cache.slow_reads);
-    assert!(cache.find(&rules, &shop.image, "", now()).await.unwrap().is_late);
+    let _slow = SlowReadGuard::new(&cache.slow_reads);
+    assert!(cache.get_or_fetch_votes(&rules, &fixture.image, "", now()).await.unwrap().uses_kept_votes);
 }
 
 #[tokio::test]
 async fn no_builder_crowds_out_the_vote_of_another() {
-    let shop = Shop::open().await;
-    let rules = shop.rules(&[0, 1, 2]);
-    let Rules { policy, trusts, .. } = &*rules.rules;
-    let (registry, repository) = (Registry::new(Options::default()).unwrap(), &shop.image.repository);
-    let raw = resolve(&registry, &shop.image).await.unwrap();
+    let fixture = VotedImageFixture::start().await;
+    let rules = fixture.generation_with(&[0, 1, 2]);
+    let AdmissionRules { policy, trusts, .. } = &*rules.rules;
+    let (registry, repository) = (Registry::new(Options::default()).unwrap(), &fixture.image.repository);
+    let raw = resolve(&registry, &fixture.image).await.unwrap();
     let (mut parts, _) =
         Context::new(&registry, policy, trusts, &[]).fetch(repository.into(), raw).await.unwrap();
-    let dissent = shop.signed(2, 2, 1);
+    let dissent = fixture.sign_vote(2, 2, 1);
     parts.add_bundle(dissent.clone());
     let keep = |parts: &ImageParts| {
         let file = parts.bundles.keys().copied().collect();
         let proven = assess(repository, parts, Vec::new(), policy, trusts).proven;
-        to_keep(parts, &file, &proven, MAX_LENGTH)
+        select_votes_to_keep(parts, &file, &proven, MAX_ENTRY_BYTES)
     };
     let VoteSelection { bundles_to_keep: bundles, bundles_to_remove: needless } = keep(&parts);
     assert_eq!((bundles.len(), needless.len()), (3, 0));
     // More statements of one builder than a file can have.
-    (2..=1_000).for_each(|sequence| parts.add_bundle(shop.signed(0, 1, sequence)));
+    (2..=1_000).for_each(|sequence| parts.add_bundle(fixture.sign_vote(0, 1, sequence)));
     assert!(parts.to_offline_bundle().is_err());
     let VoteSelection { bundles_to_keep: bundles, bundles_to_remove: needless } = keep(&parts);
     assert!(bundles.contains_key(&Digest::of(&dissent)) && !needless.is_empty());
     assert!(ImageParts { bundles, ..parts }.to_offline_bundle().is_ok());
 }
 
-impl Shop {
+impl VotedImageFixture {
     /// The kept votes of another replica that has read the image, with these further bundles.
-    async fn votes_of_other_replica(&self, more: impl IntoIterator<Item = Vec<u8>>) -> SharedVotes {
+    async fn votes_of_other_replica(&self, extra_bundles: impl IntoIterator<Item = Vec<u8>>) -> SharedVotes {
         let folder = tempfile::tempdir().unwrap();
-        let other =
-            VoteCache::new(Registry::new(Options::default()).unwrap(), Folder::open(folder.path()).unwrap());
-        self.ask(&other, &self.rules(&[0, 1, 2])).await.unwrap();
+        let other = VoteCache::new(
+            Registry::new(Options::default()).unwrap(),
+            VoteFolder::open(folder.path()).unwrap(),
+        );
+        self.decide(&other, &self.generation_with(&[0, 1, 2])).await.unwrap();
         let mut kept = other.folder.get(&self.image).unwrap();
-        more.into_iter().for_each(|bundle| kept.parts.add_bundle(bundle));
+        extra_bundles.into_iter().for_each(|bundle| kept.parts.add_bundle(bundle));
         SharedVotes { kept, has_dissent: false }
     }
 }
 
 #[tokio::test]
 async fn a_dissent_of_another_replica_ends_a_cached_approval() {
-    let shop = Shop::open().await;
-    let (cache, rules) = (shop.cache(), shop.rules(&[0, 1, 2]));
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Approved);
+    let fixture = VotedImageFixture::start().await;
+    let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1, 2]));
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
     // Known votes change nothing.
-    import_votes(&cache.folder, &rules.rules, shop.votes_of_other_replica([]).await).unwrap();
-    assert!(cache.cached(&rules, &shop.image).is_some());
+    import_replica_votes(&cache.folder, &rules.rules, fixture.votes_of_other_replica([]).await).unwrap();
+    assert!(cache.find_in_memory(&rules, &fixture.image).is_some());
 
-    let disputed = shop.votes_of_other_replica([shop.signed(2, 2, 1)]).await;
-    import_votes(&cache.folder, &rules.rules, disputed).unwrap();
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Refused);
-    assert!(shop.cache().folder.summary(&shop.image).unwrap().has_dissent, "also after a restart");
+    let disputed = fixture.votes_of_other_replica([fixture.sign_vote(2, 2, 1)]).await;
+    import_replica_votes(&cache.folder, &rules.rules, disputed).unwrap();
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Refused);
+    assert!(
+        fixture.open_cache().folder.file_summary(&fixture.image).unwrap().has_dissent,
+        "also after a restart"
+    );
 }
 
 #[tokio::test]
 async fn a_dissent_that_arrives_during_a_read_counts() {
-    let shop = Shop::open().await;
-    let (cache, rules) = (shop.cache(), shop.rules(&[0, 1, 2]));
-    let disputed = shop.votes_of_other_replica([shop.signed(2, 2, 1)]).await;
+    let fixture = VotedImageFixture::start().await;
+    let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1, 2]));
+    let disputed = fixture.votes_of_other_replica([fixture.sign_vote(2, 2, 1)]).await;
     // A read that has judged the image before the dissent arrives, and that a later request joins.
-    let approval = cache.read_registry(&rules, &shop.image).await.unwrap();
-    import_votes(&cache.folder, &rules.rules, disputed).unwrap();
+    let approval = cache.fetch_and_keep_votes(&rules, &fixture.image).await.unwrap();
+    import_replica_votes(&cache.folder, &rules.rules, disputed).unwrap();
     let result = SharedRead::start(async { Ok(approval) }, || Error::undecided("interrupted"));
-    rules.cache().reads.insert(shop.image.clone(), Read { result, has_begun: Arc::default() });
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), Refused);
+    rules
+        .lock_cache()
+        .pending_reads
+        .insert(fixture.image.clone(), SharedImageRead { result, has_begun: Arc::default() });
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Refused);
 }
 
 #[tokio::test]
 async fn foreign_votes_and_future_times_approve_nothing() {
-    let shop = Shop::open().await;
-    let (cache, rules) = (shop.cache(), shop.rules(&[0, 1, 2]));
-    let approved = shop.votes_of_other_replica([]).await;
-    let disputed = shop.votes_of_other_replica([shop.signed(2, 2, 1), b"junk".to_vec()]).await;
-    shop.registry.fault(Fault::status(503));
+    let fixture = VotedImageFixture::start().await;
+    let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1, 2]));
+    let approved = fixture.votes_of_other_replica([]).await;
+    let disputed = fixture.votes_of_other_replica([fixture.sign_vote(2, 2, 1), b"junk".to_vec()]).await;
+    fixture.registry.fault(Fault::status(503));
 
     import_foreign_dissent(&cache.folder, &rules.rules, &approved.kept).unwrap();
     assert_eq!(cache.folder.count_images(), 0);
     let mut future = approved.clone();
     future.kept.about.answered = clock::now() + SignedDuration::from_hours(1);
-    import_votes(&cache.folder, &rules.rules, future).unwrap();
-    assert!(shop.ask(&cache, &rules).await.is_err());
-    import_votes(&cache.folder, &rules.rules, approved).unwrap();
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), ApprovedInOutage);
+    import_replica_votes(&cache.folder, &rules.rules, future).unwrap();
+    assert!(fixture.decide(&cache, &rules).await.is_err());
+    import_replica_votes(&cache.folder, &rules.rules, approved).unwrap();
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), ApprovedInOutage);
 
     import_foreign_dissent(&cache.folder, &rules.rules, &disputed.kept).unwrap();
-    assert_eq!(shop.ask(&cache, &rules).await.unwrap(), RefusedInOutage);
-    assert_eq!(cache.folder.get(&shop.image).unwrap().parts.bundles.len(), 3);
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), RefusedInOutage);
+    assert_eq!(cache.folder.get(&fixture.image).unwrap().parts.bundles.len(), 3);
 }
 
 #[tokio::test]
 async fn a_dissent_is_shared_although_another_builder_fills_the_file() {
-    let shop = Shop::open().await;
-    let (cache, rules) = (shop.cache(), shop.rules(&[0, 1, 2]));
-    let dissent = shop.signed(2, 2, 1);
-    let flood =
-        |first: u64| (first..first + 600).map(|sequence| shop.signed(0, 1, sequence)).collect::<Vec<_>>();
+    let fixture = VotedImageFixture::start().await;
+    let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1, 2]));
+    let dissent = fixture.sign_vote(2, 2, 1);
+    let flood = |first: u64| {
+        (first..first + 600).map(|sequence| fixture.sign_vote(0, 1, sequence)).collect::<Vec<_>>()
+    };
     for more in [flood(2), [flood(1_000), vec![dissent.clone()]].concat()] {
-        import_votes(&cache.folder, &rules.rules, shop.votes_of_other_replica(more).await).unwrap();
+        import_replica_votes(&cache.folder, &rules.rules, fixture.votes_of_other_replica(more).await)
+            .unwrap();
     }
-    let kept = cache.folder.get(&shop.image).unwrap();
-    let reduced = reduce_votes(&rules.rules, &kept, 100 << 10);
+    let kept = cache.folder.get(&fixture.image).unwrap();
+    let reduced = reduce_votes_to_size(&rules.rules, &kept, 100 << 10);
     assert!(
         reduced.to_bytes().unwrap().len() <= 100 << 10 && reduced.about.answered == Timestamp::UNIX_EPOCH
     );

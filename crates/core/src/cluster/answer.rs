@@ -1,12 +1,13 @@
 //! The decision of a cluster about an image.
 
+pub use crate::compat::renamed::cluster::answer::*;
 use crate::error::Kind;
 use crate::oci::Digest;
 use crate::text::in_line;
 
 /// Whether a cluster may run an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Answer {
+pub enum AdmissionDecision {
     /// The image with this digest is approved.
     Met(Digest),
     /// The image is exempt. With a digest, the exemption applies only to that digest.
@@ -19,7 +20,7 @@ pub enum Answer {
     Refused(Digest),
 }
 
-impl Answer {
+impl AdmissionDecision {
     /// The names of all answers, from the least to the most severe.
     pub const ALL: [&'static str; 5] = ["met", "exempt", "undecided", "uncovered", "refused"];
 
@@ -35,12 +36,12 @@ impl Answer {
     }
 
     /// Whether the image may run.
-    pub fn is_yes(self) -> bool {
+    pub fn is_allowed(self) -> bool {
         matches!(self, Self::Met(_) | Self::Exempt(_))
     }
 
     /// The next step for a user whose image may not run. `image` is the name in the manifest.
-    pub fn next(self, image: &str) -> Option<String> {
+    pub fn hint_text(self, image: &str) -> Option<String> {
         Some(match self {
             Self::Met(_) | Self::Exempt(_) => return None,
             Self::Refused(_) => format!("`quorate verify {}` shows the votes", in_line(image)),
@@ -53,7 +54,7 @@ impl Answer {
     }
 
     /// The severity of the answer. Answers that a retry cannot change are more severe.
-    pub fn gravity(self) -> u8 {
+    pub fn severity(self) -> u8 {
         match self {
             Self::Met(_) | Self::Exempt(_) => 0,
             Self::Undecided(Kind::Request) => 2,

@@ -45,22 +45,22 @@ const PARSED_KEYS: [&str; 33] = [
 
 /// A part of a document.
 #[derive(Debug, Clone, Default)]
-pub(super) enum Node {
+pub(super) enum DocumentNode {
     /// A value that is `null`, absent or skipped.
     #[default]
-    Nothing,
-    Text(Text),
-    List(Vec<Rc<Node>>),
-    Map(Entries),
+    Null,
+    Scalar(ScalarNode),
+    List(Vec<Rc<DocumentNode>>),
+    Map(MapEntries),
 }
 
 /// A scalar. Numbers and booleans are stored as text.
 #[derive(Debug, Clone)]
-pub(super) struct Text {
+pub(super) struct ScalarNode {
     pub(super) text: String,
     /// The byte range of the scalar, including quotes. `None` if it is unknown, or if aliases can refer to
     /// the scalar.
-    pub(super) at: Option<Range<usize>>,
+    pub(super) span: Option<Range<usize>>,
 }
 
 /// Why the documents in a text cannot be read.
@@ -69,37 +69,37 @@ pub(super) struct Text {
 pub struct DocumentError(pub(super) String);
 
 /// The keys and values of an object.
-pub(super) type Entries = Vec<(String, Rc<Node>)>;
+pub(super) type MapEntries = Vec<(String, Rc<DocumentNode>)>;
 
-impl Node {
+impl DocumentNode {
     /// The value of `key`, or nothing.
     pub(super) fn get(&self, key: &str) -> &Self {
         match self {
             Self::Map(entries) => {
-                entries.iter().find(|(known, _)| known == key).map_or(&Self::Nothing, |(_, node)| node)
+                entries.iter().find(|(known, _)| known == key).map_or(&Self::Null, |(_, node)| node)
             }
-            _ => &Self::Nothing,
+            _ => &Self::Null,
         }
     }
 
     /// Whether the map contains `key`, even with the value `null`.
-    pub(super) fn has(&self, key: &str) -> bool {
-        matches!(self, Self::Map(entries) if has(entries, key))
+    pub(super) fn has_key(&self, key: &str) -> bool {
+        matches!(self, Self::Map(entries) if contains_key(entries, key))
     }
 
     /// The value below a path of keys, or nothing.
-    pub(super) fn below(&self, path: &[&str]) -> &Self {
+    pub(super) fn get_path(&self, path: &[&str]) -> &Self {
         path.iter().fold(self, |node, key| node.get(key))
     }
 
-    pub(super) fn text(&self) -> Option<&str> {
+    pub(super) fn as_text(&self) -> Option<&str> {
         match self {
-            Self::Text(text) => Some(&text.text),
+            Self::Scalar(text) => Some(&text.text),
             _ => None,
         }
     }
 
-    pub(super) fn list(&self) -> Option<&[Rc<Self>]> {
+    pub(super) fn as_list(&self) -> Option<&[Rc<Self>]> {
         match self {
             Self::List(list) => Some(list),
             _ => None,
@@ -108,61 +108,61 @@ impl Node {
 }
 
 /// Whether the value of `key` is read.
-pub(super) fn is_kept(key: &str) -> bool {
+pub(super) fn is_parsed_key(key: &str) -> bool {
     PARSED_KEYS.contains(&key)
 }
 
-pub(super) fn has(entries: &Entries, key: &str) -> bool {
+pub(super) fn contains_key(entries: &MapEntries, key: &str) -> bool {
     entries.iter().any(|(known, _)| known == key)
 }
 
-impl<'de> Deserialize<'de> for Node {
+impl<'de> Deserialize<'de> for DocumentNode {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Any;
-        impl<'de> Visitor<'de> for Any {
-            type Value = Node;
+        struct DocumentNodeVisitor;
+        impl<'de> Visitor<'de> for DocumentNodeVisitor {
+            type Value = DocumentNode;
 
             fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 f.write_str("JSON")
             }
 
-            fn visit_unit<E>(self) -> Result<Node, E> {
-                Ok(Node::Nothing)
+            fn visit_unit<E>(self) -> Result<DocumentNode, E> {
+                Ok(DocumentNode::Null)
             }
 
-            fn visit_bool<E>(self, value: bool) -> Result<Node, E> {
-                Ok(Node::Text(Text { text: value.to_string(), at: None }))
+            fn visit_bool<E>(self, value: bool) -> Result<DocumentNode, E> {
+                Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
             }
 
-            fn visit_i64<E>(self, value: i64) -> Result<Node, E> {
-                Ok(Node::Text(Text { text: value.to_string(), at: None }))
+            fn visit_i64<E>(self, value: i64) -> Result<DocumentNode, E> {
+                Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
             }
 
-            fn visit_u64<E>(self, value: u64) -> Result<Node, E> {
-                Ok(Node::Text(Text { text: value.to_string(), at: None }))
+            fn visit_u64<E>(self, value: u64) -> Result<DocumentNode, E> {
+                Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
             }
 
-            fn visit_f64<E>(self, value: f64) -> Result<Node, E> {
-                Ok(Node::Text(Text { text: value.to_string(), at: None }))
+            fn visit_f64<E>(self, value: f64) -> Result<DocumentNode, E> {
+                Ok(DocumentNode::Scalar(ScalarNode { text: value.to_string(), span: None }))
             }
 
-            fn visit_str<E>(self, value: &str) -> Result<Node, E> {
-                Ok(Node::Text(Text { text: value.to_owned(), at: None }))
+            fn visit_str<E>(self, value: &str) -> Result<DocumentNode, E> {
+                Ok(DocumentNode::Scalar(ScalarNode { text: value.to_owned(), span: None }))
             }
 
-            fn visit_seq<A: SeqAccess<'de>>(self, mut members: A) -> Result<Node, A::Error> {
+            fn visit_seq<A: SeqAccess<'de>>(self, mut members: A) -> Result<DocumentNode, A::Error> {
                 let mut list = Vec::new();
                 while let Some(node) = members.next_element()? {
                     list.push(Rc::new(node));
                 }
-                Ok(Node::List(list))
+                Ok(DocumentNode::List(list))
             }
 
-            fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Node, A::Error> {
+            fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<DocumentNode, A::Error> {
                 let mut entries = Vec::new();
                 while let Some(key) = members.next_key::<String>()? {
-                    if is_kept(&key) {
-                        if has(&entries, &key) {
+                    if is_parsed_key(&key) {
+                        if contains_key(&entries, &key) {
                             return Err(de::Error::custom("a key that appears twice"));
                         }
                         entries.push((key, Rc::new(members.next_value()?)));
@@ -170,9 +170,9 @@ impl<'de> Deserialize<'de> for Node {
                         members.next_value::<IgnoredAny>()?;
                     }
                 }
-                Ok(Node::Map(entries))
+                Ok(DocumentNode::Map(entries))
             }
         }
-        deserializer.deserialize_any(Any)
+        deserializer.deserialize_any(DocumentNodeVisitor)
     }
 }

@@ -7,6 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 use toml::Spanned;
 
+pub use crate::compat::renamed::cluster::file::*;
 use crate::oci::pattern::RepositoryPattern;
 use crate::oci::{Digest, Repository};
 use crate::policy::parser::error::{check_text, line_at_offset, table_error};
@@ -15,25 +16,25 @@ use crate::policy::{ImageRule, Policy, PolicyError, WeakSpot};
 use crate::reason::WeakSpotCode;
 
 /// The default of `stale`: how long cached votes are used while a registry is down.
-pub const STALE: SignedDuration = SignedDuration::from_hours(24);
+pub const DEFAULT_STALE_PERIOD: SignedDuration = SignedDuration::from_hours(24);
 /// The maximum length of the `reason` of an exemption.
-const MAX_REASON: usize = 300;
+const MAX_REASON_LENGTH: usize = 300;
 
 /// A parsed `cluster.toml`, validated against the policy.
 #[derive(Debug, Clone)]
-pub struct Cluster {
+pub struct ClusterSettings {
     digest: Digest,
-    mode: Mode,
-    node: Mode,
-    namespaces: BTreeMap<String, Mode>,
+    default_mode: EnforcementMode,
+    node_mode: EnforcementMode,
+    namespace_modes: BTreeMap<String, EnforcementMode>,
     exemptions: Vec<Exemption>,
-    stale: SignedDuration,
+    stale_period: SignedDuration,
 }
 
 /// How a cluster treats an image that is neither approved nor exempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Mode {
+pub enum EnforcementMode {
     /// The Pod is refused.
     Enforce,
     /// The Pod is admitted, and the client gets a warning.
@@ -57,7 +58,7 @@ pub struct Exemption {
 
 /// Whether an exemption or a policy rule applies to an image.
 #[derive(Debug, Clone, Copy)]
-pub enum Standing<'a> {
+pub enum ImageCoverage<'a> {
     /// An exemption applies: the image needs no votes.
     Exempt(&'a Exemption),
     /// A policy rule applies: the image needs a quorum.
@@ -68,101 +69,111 @@ pub enum Standing<'a> {
 
 /// Finds whether an exemption or a policy rule applies to an image of `repository`. `digest` is `None` if
 /// only the tag is known.
-pub fn standing<'a>(
+pub fn find_image_coverage<'a>(
     policy: &Policy,
-    cluster: Option<&'a Cluster>,
+    cluster: Option<&'a ClusterSettings>,
     repository: &Repository,
     digest: Option<Digest>,
     now: Timestamp,
-) -> Standing<'a> {
-    match cluster.and_then(|cluster| cluster.exemption(policy, repository, digest, now)) {
-        Some(exemption) => Standing::Exempt(exemption),
-        None if policy.find_image_rule(repository).is_some() => Standing::Judged,
-        None => Standing::Uncovered,
+) -> ImageCoverage<'a> {
+    match cluster.and_then(|cluster| cluster.find_exemption(policy, repository, digest, now)) {
+        Some(exemption) => ImageCoverage::Exempt(exemption),
+        None if policy.find_image_rule(repository).is_some() => ImageCoverage::Judged,
+        None => ImageCoverage::Uncovered,
     }
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct WireCluster {
+struct RawClusterSettings {
     version: u32,
     #[serde(default)]
-    mode: Mode,
+    mode: EnforcementMode,
     #[serde(default)]
-    node: Mode,
+    node: EnforcementMode,
     stale: Option<PolicyDuration>,
     #[serde(default)]
-    namespace: Vec<Spanned<FileNamespace>>,
+    namespace: Vec<Spanned<RawNamespaceMode>>,
     #[serde(default)]
-    exempt: Vec<Spanned<FileExemption>>,
+    exempt: Vec<Spanned<RawExemption>>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct FileNamespace {
+struct RawNamespaceMode {
     name: String,
-    mode: Mode,
+    mode: EnforcementMode,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct FileExemption {
+struct RawExemption {
     repository: String,
     reason: String,
     until: Option<PolicyTimestamp>,
     digest: Option<Digest>,
 }
 
-impl WireCluster {
-    fn read(file: &str) -> Result<Self, PolicyError> {
-        let read: Self = toml::from_str(file)?;
-        match read.version {
-            1 => Ok(read),
+impl RawClusterSettings {
+    fn parse(file: &str) -> Result<Self, PolicyError> {
+        let raw: Self = toml::from_str(file)?;
+        match raw.version {
+            1 => Ok(raw),
             other => Err(table_error("version", format!("version {other} is not supported; use version 1"))),
         }
     }
 }
 
-impl Cluster {
+impl ClusterSettings {
     /// Parses a `cluster.toml`, and validates it against `policy`.
     ///
     /// # Errors
     /// When the file is invalid. An exemption with the same pattern as a policy rule needs `digest` and
     /// `until`.
     pub fn parse(file: &str, policy: &Policy) -> Result<Self, PolicyError> {
-        let WireCluster { mode, node, stale, namespace, exempt, .. } = WireCluster::read(file)?;
+        let RawClusterSettings { mode: default_mode, node: node_mode, stale, namespace, exempt, .. } =
+            RawClusterSettings::parse(file)?;
         let mut exemptions: Vec<Exemption> = Vec::new();
         for exemption in exempt {
             let line = line_at_offset(file, exemption.span().start);
-            let exemption =
-                exemption.into_inner().read(policy, &exemptions).map_err(|error| error.with_line(line))?;
+            let exemption = exemption
+                .into_inner()
+                .into_exemption(policy, &exemptions)
+                .map_err(|error| error.with_line(line))?;
             exemptions.push(exemption);
         }
-        let mut namespaces = BTreeMap::new();
-        for one in namespace {
-            let line = line_at_offset(file, one.span().start);
-            let FileNamespace { name, mode } = one.into_inner();
-            let place = format!("[[namespace]] {name:?}");
+        let mut namespace_modes = BTreeMap::new();
+        for entry in namespace {
+            let line = line_at_offset(file, entry.span().start);
+            let RawNamespaceMode { name, mode } = entry.into_inner();
+            let location = format!("[[namespace]] {name:?}");
             let is_plain = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
             let why = if name.is_empty() || name.len() > 63 || !name.bytes().all(is_plain) {
                 "`name` must be one namespace: lower-case letters, digits and `-`"
-            } else if namespaces.insert(name, mode).is_some() {
+            } else if namespace_modes.insert(name, mode).is_some() {
                 "the namespace is listed twice"
             } else {
                 continue;
             };
-            return Err(table_error(&place, why).with_line(line));
+            return Err(table_error(&location, why).with_line(line));
         }
-        let stale = stale.map_or(STALE, |stale| stale.0);
-        Ok(Self { digest: Digest::of(file.as_bytes()), mode, node, namespaces, exemptions, stale })
+        let stale_period = stale.map_or(DEFAULT_STALE_PERIOD, |stale_period| stale_period.0);
+        Ok(Self {
+            digest: Digest::of(file.as_bytes()),
+            default_mode,
+            node_mode,
+            namespace_modes,
+            exemptions,
+            stale_period,
+        })
     }
 
     /// Reads only the mode for nodes, which is needed even if the policy cannot be loaded.
     ///
     /// # Errors
     /// When the file is invalid.
-    pub fn node_mode(file: &str) -> Result<Mode, PolicyError> {
-        WireCluster::read(file).map(|file| file.node)
+    pub fn parse_node_mode(file: &str) -> Result<EnforcementMode, PolicyError> {
+        RawClusterSettings::parse(file).map(|file| file.node)
     }
 
     /// The SHA-256 of the file.
@@ -171,23 +182,26 @@ impl Cluster {
     }
 
     /// The mode of the webhook in `namespace`.
-    pub fn mode(&self, namespace: &str) -> Mode {
-        self.namespaces.get(namespace).copied().unwrap_or(self.mode)
+    pub fn namespace_mode(&self, namespace: &str) -> EnforcementMode {
+        self.namespace_modes.get(namespace).copied().unwrap_or(self.default_mode)
     }
 
     /// The mode of nodes, which is the same for all namespaces.
-    pub fn on_nodes(&self) -> Mode {
-        self.node
+    pub fn mode_on_nodes(&self) -> EnforcementMode {
+        self.node_mode
     }
 
     /// How long cached votes are used while a registry is down.
-    pub fn stale(&self) -> SignedDuration {
-        self.stale
+    pub fn stale_period(&self) -> SignedDuration {
+        self.stale_period
     }
 
     /// Whether the webhook enforces the policy in any namespace.
-    pub fn refuses(&self) -> bool {
-        self.namespaces.values().chain([&self.mode]).any(|mode| *mode == Mode::Enforce)
+    pub fn enforces_any_namespace(&self) -> bool {
+        self.namespace_modes
+            .values()
+            .chain([&self.default_mode])
+            .any(|mode| *mode == EnforcementMode::Enforce)
     }
 
     /// The exemptions, in the order of the file.
@@ -197,45 +211,50 @@ impl Cluster {
 
     /// The exemption that applies to an image. An exemption with `digest` and `until` has priority. Otherwise
     /// the most specific exemption applies, if it is more specific than the policy rule.
-    fn exemption(
+    fn find_exemption(
         &self,
         policy: &Policy,
         repository: &Repository,
         digest: Option<Digest>,
         now: Timestamp,
     ) -> Option<&Exemption> {
-        let applies = |one: &&Exemption| {
-            one.pattern.covers(repository)
-                && one.until.is_none_or(|until| now < until)
-                && (one.digest.is_none() || one.digest == digest)
+        let applies = |exemption: &&Exemption| {
+            exemption.pattern.covers(repository)
+                && exemption.until.is_none_or(|until| now < until)
+                && (exemption.digest.is_none() || exemption.digest == digest)
         };
         let matching = || self.exemptions.iter().filter(applies);
-        let rule = policy.find_image_rule(repository).map(|rule| rule.pattern().specificity());
-        let more_specific = matching().filter(|one| rule.is_none_or(|rule| rule < one.pattern.specificity()));
+        let rule_specificity = policy
+            .find_image_rule(repository)
+            .map(|rule_specificity| rule_specificity.pattern().specificity());
+        let more_specific = matching()
+            .filter(|exemption| rule_specificity.is_none_or(|rule| rule < exemption.pattern.specificity()));
         matching()
-            .find(|one| one.is_break_glass())
-            .or_else(|| more_specific.max_by_key(|one| one.pattern.specificity()))
+            .find(|exemption| exemption.is_break_glass())
+            .or_else(|| more_specific.max_by_key(|exemption| exemption.pattern.specificity()))
     }
 
     /// Warnings about the exemptions, in the order of the file.
     pub fn weak_spots(&self, policy: &Policy, now: Timestamp) -> Vec<WeakSpot> {
         let mut spots = Vec::new();
-        for one in &self.exemptions {
-            let mut weak = |code, why: &str| {
-                spots.push(WeakSpot::new(code, format!("{}: {why}", one.pattern)));
+        for exemption in &self.exemptions {
+            let mut add_spot = |code, why: &str| {
+                spots.push(WeakSpot::new(code, format!("{}: {why}", exemption.pattern)));
             };
-            if one.until.is_some_and(|until| until <= now) {
-                weak(WeakSpotCode::ExemptEnded, "the exemption has expired; remove it");
-            } else if one.pattern.covers_whole_host() && one.digest.is_none() {
-                weak(
+            if exemption.until.is_some_and(|until| until <= now) {
+                add_spot(WeakSpotCode::ExemptEnded, "the exemption has expired; remove it");
+            } else if exemption.pattern.covers_whole_host() && exemption.digest.is_none() {
+                add_spot(
                     WeakSpotCode::ExemptHost,
                     "anyone with push access to this registry can run images here",
                 );
             }
-            let taken = |rule: &&ImageRule| rule.pattern().is_broader_than(&one.pattern);
-            if let Some(rule) = policy.image_rules().iter().find(taken).filter(|_| !one.is_break_glass()) {
+            let is_overridden = |rule: &&ImageRule| rule.pattern().is_broader_than(&exemption.pattern);
+            if let Some(rule) =
+                policy.image_rules().iter().find(is_overridden).filter(|_| !exemption.is_break_glass())
+            {
                 let rule = rule.repository();
-                weak(
+                add_spot(
                     WeakSpotCode::ExemptPolicy,
                     &format!("the exemption overrides the policy rule for {rule}"),
                 );
@@ -247,7 +266,7 @@ impl Cluster {
 
 impl Exemption {
     /// The repository pattern of the exemption.
-    pub fn repository(&self) -> String {
+    pub fn repository_pattern(&self) -> String {
         self.pattern.to_string()
     }
 
@@ -257,24 +276,29 @@ impl Exemption {
     }
 }
 
-impl FileExemption {
-    fn read(self, policy: &Policy, before: &[Exemption]) -> Result<Exemption, PolicyError> {
-        let place = format!("[[exempt]] {:?}", self.repository);
+impl RawExemption {
+    fn into_exemption(self, policy: &Policy, earlier: &[Exemption]) -> Result<Exemption, PolicyError> {
+        let location = format!("[[exempt]] {:?}", self.repository);
         let pattern = RepositoryPattern::parse_allowing_host(&self.repository)
-            .map_err(|why| table_error(&place, why))?;
-        check_text(&place, "reason", &self.reason, MAX_REASON)?;
+            .map_err(|why| table_error(&location, why))?;
+        check_text(&location, "reason", &self.reason, MAX_REASON_LENGTH)?;
         let until = self.until.map(|until| until.0);
-        let one = Exemption { pattern, reason: self.reason, until, digest: self.digest };
-        if before.iter().any(|other| (&other.pattern, other.digest) == (&one.pattern, one.digest)) {
-            return Err(table_error(&place, "the repository is exempt twice"));
+        let exemption = Exemption { pattern, reason: self.reason, until, digest: self.digest };
+        if earlier
+            .iter()
+            .any(|other| (&other.pattern, other.digest) == (&exemption.pattern, exemption.digest))
+        {
+            return Err(table_error(&location, "the repository is exempt twice"));
         }
-        if policy.image_rules().iter().any(|rule| *rule.pattern() == one.pattern) && !one.is_break_glass() {
+        if policy.image_rules().iter().any(|rule| *rule.pattern() == exemption.pattern)
+            && !exemption.is_break_glass()
+        {
             return Err(table_error(
-                &place,
+                &location,
                 "the policy has a rule with the same pattern, so the exemption needs `digest` and `until`",
             ));
         }
-        Ok(one)
+        Ok(exemption)
     }
 }
 
@@ -284,7 +308,7 @@ mod tests {
 
     const DIGEST: &str = "sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 
-    fn policy() -> Policy {
+    fn sample_policy() -> Policy {
         let key = crate::attestation::PublicKey::from_ed25519(&[1; 32]).unwrap().to_pem();
         let image = |repository: &str| {
             format!("[[image]]\nrepository = \"{repository}\"\nplatforms = [\"linux/amd64\"]\nquorum = 1\n")
@@ -297,29 +321,31 @@ mod tests {
         Policy::parse(&text, |_| Err(String::new())).unwrap()
     }
 
-    fn exempt(repository: &str, more: &str) -> String {
-        format!("[[exempt]]\nrepository = \"{repository}\"\nreason = \"{repository}\"\n{more}\n")
+    fn exemption_toml(repository: &str, extra_fields: &str) -> String {
+        format!("[[exempt]]\nrepository = \"{repository}\"\nreason = \"{repository}\"\n{extra_fields}\n")
     }
 
-    fn cluster(exemptions: &[(&str, &str)]) -> Result<Cluster, PolicyError> {
-        let tables = exemptions.iter().map(|(repository, more)| exempt(repository, more));
-        Cluster::parse(&format!("version = 1\n{}", tables.collect::<String>()), &policy())
+    fn parse_with_exemptions(exemptions: &[(&str, &str)]) -> Result<ClusterSettings, PolicyError> {
+        let tables = exemptions.iter().map(|(repository, more)| exemption_toml(repository, more));
+        ClusterSettings::parse(&format!("version = 1\n{}", tables.collect::<String>()), &sample_policy())
     }
 
     #[test]
     fn the_more_specific_of_rule_and_exemption_applies() {
         let ends = format!("digest = \"{DIGEST}\"\nuntil = 2026-01-01T00:00:00Z");
-        let cluster = cluster(&[
+        let cluster = parse_with_exemptions(&[
             ("ghcr.io/*", ""),
             ("ghcr.io/acme/tools/debug", ""),
             ("ghcr.io/acme/app", &ends),
             ("docker.io/library/*", "until = 2026-01-01T00:00:00Z"),
         ])
         .unwrap();
-        let by = |repository: &str, digest: Option<&str>, now: &str| {
+        let exemption_reason = |repository: &str, digest: Option<&str>, now: &str| {
             let digest = digest.map(|digest| digest.parse().unwrap());
             let (repository, now) = (repository.parse().unwrap(), now.parse().unwrap());
-            cluster.exemption(&policy(), &repository, digest, now).map(|one| one.reason.clone())
+            cluster
+                .find_exemption(&sample_policy(), &repository, digest, now)
+                .map(|exemption| exemption.reason.clone())
         };
         let (before, after) = ("2025-12-31T23:59:59Z", "2026-01-01T00:00:00Z");
         for (repository, digest, now, reason) in [
@@ -334,9 +360,13 @@ mod tests {
             ("docker.io/nginx", None, after, None),
             ("quay.io/acme/app", None, before, None),
         ] {
-            assert_eq!(by(repository, digest, now).as_deref(), reason, "{repository} {digest:?} {now}");
+            assert_eq!(
+                exemption_reason(repository, digest, now).as_deref(),
+                reason,
+                "{repository} {digest:?} {now}"
+            );
         }
-        let spots = cluster.weak_spots(&policy(), after.parse().unwrap());
+        let spots = cluster.weak_spots(&sample_policy(), after.parse().unwrap());
         let codes: Vec<_> =
             spots.iter().map(|spot| (spot.code, spot.detail.split(':').next().unwrap())).collect();
         let expected = [
@@ -350,49 +380,64 @@ mod tests {
 
     #[test]
     fn no_other_spelling_of_a_repository_with_a_rule_is_exempt() {
-        let cluster = cluster(&[("ghcr.io/*", "")]).unwrap();
+        let cluster = parse_with_exemptions(&[("ghcr.io/*", "")]).unwrap();
         let digest = format!("@{DIGEST}");
         for host in ["ghcr.io", "GHCR.io", "GHCR.IO", "ghcr.io:443"] {
             for end in ["", ":latest", ":1.4.2", &digest, &format!(":1.4.2{digest}")] {
-                let image = crate::cluster::name::written_out(&format!("{host}/acme/app{end}")).unwrap();
-                let standing = standing(&policy(), Some(&cluster), &image.repository, None, Timestamp::MIN);
-                assert!(matches!(standing, Standing::Judged), "{host}/acme/app{end}: {standing:?}");
+                let image =
+                    crate::cluster::name::expand_image_name(&format!("{host}/acme/app{end}")).unwrap();
+                let standing = find_image_coverage(
+                    &sample_policy(),
+                    Some(&cluster),
+                    &image.repository,
+                    None,
+                    Timestamp::MIN,
+                );
+                assert!(matches!(standing, ImageCoverage::Judged), "{host}/acme/app{end}: {standing:?}");
             }
         }
         // The next path is another repository.
         let other = "ghcr.io/acme/app/debug".parse().unwrap();
-        let standing = standing(&policy(), Some(&cluster), &other, None, Timestamp::MIN);
-        assert!(matches!(standing, Standing::Exempt(_)), "{standing:?}");
+        let standing = find_image_coverage(&sample_policy(), Some(&cluster), &other, None, Timestamp::MIN);
+        assert!(matches!(standing, ImageCoverage::Exempt(_)), "{standing:?}");
     }
 
     #[test]
     fn ambiguous_files_are_refused() {
-        let why = |exemptions: &[(&str, &str)]| cluster(exemptions).unwrap_err().to_string();
+        let error_for =
+            |exemptions: &[(&str, &str)]| parse_with_exemptions(exemptions).unwrap_err().to_string();
         let digest = format!("digest = \"{DIGEST}\"");
-        assert!(why(&[("ghcr.io/acme/app", "")]).starts_with("line 2: [[exempt]] \"ghcr.io/acme/app\""));
-        assert!(why(&[("ghcr.io/acme/app", &digest)]).contains("needs `digest` and `until`"));
-        assert!(why(&[("ghcr.io/acme/tools/*", "")]).contains("needs `digest` and `until`"));
-        assert!(why(&[("quay.io/a", ""), ("quay.io/a", "")]).starts_with("line 6: "));
-        assert!(why(&[("nginx", "")]).contains("names no registry host"));
-        assert!(why(&[("quay.io/a", "forever = true")]).contains("forever"));
-        assert!(Cluster::parse("version = 2", &policy()).is_err());
-        let modes = |text: &str| Cluster::parse(&format!("version = 1\n{text}"), &policy());
+        assert!(
+            error_for(&[("ghcr.io/acme/app", "")]).starts_with("line 2: [[exempt]] \"ghcr.io/acme/app\"")
+        );
+        assert!(error_for(&[("ghcr.io/acme/app", &digest)]).contains("needs `digest` and `until`"));
+        assert!(error_for(&[("ghcr.io/acme/tools/*", "")]).contains("needs `digest` and `until`"));
+        assert!(error_for(&[("quay.io/a", ""), ("quay.io/a", "")]).starts_with("line 6: "));
+        assert!(error_for(&[("nginx", "")]).contains("names no registry host"));
+        assert!(error_for(&[("quay.io/a", "forever = true")]).contains("forever"));
+        assert!(ClusterSettings::parse("version = 2", &sample_policy()).is_err());
+        let parse_with =
+            |text: &str| ClusterSettings::parse(&format!("version = 1\n{text}"), &sample_policy());
         let shop = "mode = \"audit\"\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n";
-        let read = modes(shop).unwrap();
-        assert_eq!((read.mode("shop"), read.mode("other")), (Mode::Enforce, Mode::Audit));
-        assert_eq!(modes("").unwrap().mode("shop"), Mode::Warn);
-        let on_nodes = |text: &str| Cluster::node_mode(&format!("version = 1\n{text}")).unwrap();
+        let read = parse_with(shop).unwrap();
+        assert_eq!(
+            (read.namespace_mode("shop"), read.namespace_mode("other")),
+            (EnforcementMode::Enforce, EnforcementMode::Audit)
+        );
+        assert_eq!(parse_with("").unwrap().namespace_mode("shop"), EnforcementMode::Warn);
+        let on_nodes =
+            |text: &str| ClusterSettings::parse_node_mode(&format!("version = 1\n{text}")).unwrap();
         assert_eq!(
             (on_nodes("mode = \"enforce\""), on_nodes("node = \"enforce\"")),
-            (Mode::Warn, Mode::Enforce)
+            (EnforcementMode::Warn, EnforcementMode::Enforce)
         );
         // The mode for nodes is readable even if an exemption conflicts with the policy.
         assert_eq!(
             on_nodes("node = \"enforce\"\n[[exempt]]\nrepository = \"a\"\nreason = \"b\""),
-            Mode::Enforce
+            EnforcementMode::Enforce
         );
-        assert!(Cluster::node_mode("node = \"enforce\"").is_err(), "no version");
-        let hours = |text: &str| modes(text).unwrap().stale().as_hours();
+        assert!(ClusterSettings::parse_node_mode("node = \"enforce\"").is_err(), "no version");
+        let hours = |text: &str| parse_with(text).unwrap().stale_period().as_hours();
         assert_eq!((hours(""), hours("stale = \"3d\"")), (24, 72));
         for bad in [
             "mode = \"off\"",
@@ -400,9 +445,9 @@ mod tests {
             "[[namespace]]\nname = \"shop-*\"\nmode = \"warn\"",
             "[[namespace]]\nname = \"a\"",
         ] {
-            assert!(modes(bad).is_err(), "{bad}");
+            assert!(parse_with(bad).is_err(), "{bad}");
         }
-        assert!(modes(&shop.replace("mode = \"audit\"\n", "").repeat(2)).is_err(), "twice");
-        assert!(cluster(&[("quay.io/a", ""), ("quay.io/a", &digest)]).is_ok());
+        assert!(parse_with(&shop.replace("mode = \"audit\"\n", "").repeat(2)).is_err(), "twice");
+        assert!(parse_with_exemptions(&[("quay.io/a", ""), ("quay.io/a", &digest)]).is_ok());
     }
 }

@@ -9,19 +9,19 @@ pub(super) struct JsonAndComments {
 }
 
 /// Removes the comments, and the commas at the end of lists and objects.
-pub(super) fn without_comments(text: &str) -> JsonAndComments {
+pub(super) fn split_json_and_comments(text: &str) -> JsonAndComments {
     let (mut json, mut comments, mut rest) = (String::with_capacity(text.len()), String::new(), text);
     while let Some(first) = rest.chars().next() {
-        let comment = if rest.starts_with("//") {
+        let comment_length = if rest.starts_with("//") {
             Some(rest.find('\n').unwrap_or(rest.len()))
         } else if rest.starts_with("/*") {
             Some(rest.get(2..).and_then(|inner| inner.find("*/")).map_or(rest.len(), |at| at + 4))
         } else {
             None
         };
-        let length = if first == '"' { string(rest) } else { first.len_utf8() };
-        let (part, after) = rest.split_at_checked(comment.unwrap_or(length)).unwrap_or((rest, ""));
-        if comment.is_some() {
+        let length = if first == '"' { string_literal_length(rest) } else { first.len_utf8() };
+        let (part, after) = rest.split_at_checked(comment_length.unwrap_or(length)).unwrap_or((rest, ""));
+        if comment_length.is_some() {
             comments.push_str(part);
             comments.push('\n');
         } else {
@@ -37,7 +37,7 @@ pub(super) fn without_comments(text: &str) -> JsonAndComments {
 }
 
 /// The bytes of the string at the beginning of a text, with its quotes.
-fn string(text: &str) -> usize {
+fn string_literal_length(text: &str) -> usize {
     let mut is_escaped = false;
     for (at, byte) in text.bytes().enumerate().skip(1) {
         match byte {
@@ -61,7 +61,7 @@ mod tests {
     fn comments_and_last_commas_go() {
         let text =
             "/* a */ {\n  \"a\": [1, 2, /* b */ ], // \"kind\": 1\n  \"b\": \"// \\\" /* c */,\",\n}\n// d";
-        let JsonAndComments { json, comments } = without_comments(text);
+        let JsonAndComments { json, comments } = split_json_and_comments(text);
         let expected = json!({ "a": [1, 2], "b": "// \" /* c */," });
         assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), expected);
         assert_eq!(comments, "/* a */\n/* b */\n// \"kind\": 1\n// d\n");
@@ -71,7 +71,7 @@ mod tests {
         #[test]
         fn plain_json_stays_as_it_is(texts in proptest::collection::vec(".*", 0..4)) {
             let text = json!({ "a": texts, "b": [texts] }).to_string();
-            prop_assert_eq!(without_comments(&text), JsonAndComments { json: text, comments: String::new() });
+            prop_assert_eq!(split_json_and_comments(&text), JsonAndComments { json: text, comments: String::new() });
         }
 
         #[test]
@@ -80,7 +80,7 @@ mod tests {
             comment in "[a-z\",{}/ ]{0,9}",
         ) {
             let parts = numbers.iter().map(|number| format!("{number} /*{comment}*/, //{comment}\n"));
-            let json = without_comments(&format!("[{}]", parts.collect::<String>())).json;
+            let json = split_json_and_comments(&format!("[{}]", parts.collect::<String>())).json;
             prop_assert_eq!(serde_json::from_str::<Vec<u32>>(&json).unwrap(), numbers);
         }
     }

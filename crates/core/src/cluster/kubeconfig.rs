@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::document::{DocumentError, Node};
-use super::yaml_reader::read_keys;
+use super::document::{DocumentError, DocumentNode};
+use super::yaml_reader::parse_yaml_with_keys;
 use crate::text::in_line;
 
 /// Fields of a user that would change the identity, and that only `kubectl` supports.
@@ -35,11 +35,11 @@ pub struct KubeCluster {
     /// The URL of the API server.
     pub server: String,
     /// The certificate authorities of the server.
-    pub authorities: Option<PemSource>,
+    pub certificate_authorities: Option<PemSource>,
     /// The name in the certificate of the server, if it is not the host of `server`.
     pub server_name: Option<String>,
     /// Whether any certificate of the server is accepted.
-    pub skips_verification: bool,
+    pub skips_tls_verification: bool,
     /// The URL of a proxy, which replaces the proxy of the environment.
     pub proxy: Option<String>,
 }
@@ -48,13 +48,13 @@ pub struct KubeCluster {
 #[derive(Default)]
 pub struct KubeUser {
     /// The certificate of the client, and its key.
-    pub identity: Option<(PemSource, PemSource)>,
+    pub certificate_and_key: Option<(PemSource, PemSource)>,
     /// A bearer token.
     pub token: Option<String>,
     /// A file with a bearer token. It has priority over `token`.
     pub token_file: Option<PathBuf>,
     /// A program that prints credentials. `None` if the user has other credentials.
-    pub plugin: Option<ExecPlugin>,
+    pub exec_plugin: Option<ExecPlugin>,
 }
 
 /// Certificates or a key.
@@ -77,7 +77,7 @@ pub struct ExecPlugin {
     /// The version of `ExecCredential` that the program reads and prints.
     pub api_version: String,
     /// Whether the program needs the address and the authorities of the cluster.
-    pub needs_cluster: bool,
+    pub needs_cluster_info: bool,
     /// How to install the program.
     pub install_hint: Option<String>,
 }
@@ -117,33 +117,34 @@ pub enum KubeconfigError {
 pub fn select_context(files: &[KubeconfigFile], name: Option<&str>) -> Result<KubeContext, KubeconfigError> {
     let mut documents = Vec::new();
     for KubeconfigFile { path, text } in files {
-        let read =
-            read_keys(text, |_| true).map_err(|error| KubeconfigError::Malformed(path.clone(), error))?;
-        documents.extend(read.into_iter().next().map(|document| (document, path.parent().unwrap_or(path))));
+        let parsed = parse_yaml_with_keys(text, |_| true)
+            .map_err(|error| KubeconfigError::Malformed(path.clone(), error))?;
+        documents.extend(parsed.into_iter().next().map(|document| (document, path.parent().unwrap_or(path))));
     }
-    let roots: Vec<Entry<'_>> = documents.iter().map(|(node, folder)| Entry { node, folder }).collect();
+    let roots: Vec<KubeconfigObject<'_>> =
+        documents.iter().map(|(node, folder)| KubeconfigObject { node, folder }).collect();
     let find = |kind: &'static str, name: &str| {
-        let found = roots.iter().find_map(|root| root.find(kind, name));
+        let found = roots.iter().find_map(|root| root.find_named(kind, name));
         found.ok_or_else(|| KubeconfigError::NoEntry { kind, name: name.to_owned() })
     };
-    let current = || roots.iter().find_map(|root| root.text("current-context"));
+    let current = || roots.iter().find_map(|root| root.text_field("current-context"));
     let context = find("context", name.or_else(current).ok_or(KubeconfigError::NoCurrentContext)?)?;
-    let cluster = find("cluster", context.required("cluster")?)?.to_cluster()?;
-    let user = context.text("user").map(|name| find("user", name)?.to_user()).transpose()?;
+    let cluster = find("cluster", context.require_field("cluster")?)?.to_cluster()?;
+    let user = context.text_field("user").map(|name| find("user", name)?.to_user()).transpose()?;
     Ok(KubeContext { cluster, user: user.unwrap_or_default() })
 }
 
 /// An object in a kubeconfig file, and the folder of that file.
 #[derive(Clone, Copy)]
-struct Entry<'a> {
-    node: &'a Node,
+struct KubeconfigObject<'a> {
+    node: &'a DocumentNode,
     folder: &'a Path,
 }
 
-impl<'a> Entry<'a> {
+impl<'a> KubeconfigObject<'a> {
     /// The context, cluster or user with this name.
-    fn find(self, kind: &str, name: &str) -> Option<Self> {
-        let named = self.items(&format!("{kind}s")).find(|item| item.text("name") == Some(name))?;
+    fn find_named(self, kind: &str, name: &str) -> Option<Self> {
+        let named = self.items(&format!("{kind}s")).find(|item| item.text_field("name") == Some(name))?;
         Some(named.child(kind))
     }
 
@@ -152,78 +153,82 @@ impl<'a> Entry<'a> {
     }
 
     fn items(self, key: &str) -> impl Iterator<Item = Self> + use<'a> {
-        self.node.get(key).list().unwrap_or_default().iter().map(move |node| Self { node, ..self })
+        self.node.get(key).as_list().unwrap_or_default().iter().map(move |node| Self { node, ..self })
     }
 
     /// The text of a field. An empty field counts as absent.
-    fn text(self, key: &str) -> Option<&'a str> {
-        self.node.get(key).text().filter(|text| !text.is_empty())
+    fn text_field(self, key: &str) -> Option<&'a str> {
+        self.node.get(key).as_text().filter(|text| !text.is_empty())
     }
 
-    fn string(self, key: &str) -> Option<String> {
-        self.text(key).map(str::to_owned)
+    fn string_field(self, key: &str) -> Option<String> {
+        self.text_field(key).map(str::to_owned)
     }
 
-    fn required(self, key: &'static str) -> Result<&'a str, KubeconfigError> {
-        self.text(key).ok_or(KubeconfigError::NoField(key))
+    fn require_field(self, key: &'static str) -> Result<&'a str, KubeconfigError> {
+        self.text_field(key).ok_or(KubeconfigError::NoField(key))
     }
 
     fn is_true(self, key: &str) -> bool {
-        self.text(key).is_some_and(|text| ["true", "yes", "on"].contains(&&*text.to_ascii_lowercase()))
+        self.text_field(key).is_some_and(|text| ["true", "yes", "on"].contains(&&*text.to_ascii_lowercase()))
     }
 
-    fn path(self, key: &str) -> Option<PathBuf> {
-        self.text(key).map(|path| self.folder.join(path))
+    fn path_field(self, key: &str) -> Option<PathBuf> {
+        self.text_field(key).map(|path| self.folder.join(path))
     }
 
     /// The content of the field `KEY-data`, or else the file in the field `KEY`.
-    fn pem(self, key: &'static str) -> Result<Option<PemSource>, KubeconfigError> {
-        let Some(data) = self.text(&format!("{key}-data")) else {
-            return Ok(self.path(key).map(PemSource::File));
+    fn pem_field(self, key: &'static str) -> Result<Option<PemSource>, KubeconfigError> {
+        let Some(data) = self.text_field(&format!("{key}-data")) else {
+            return Ok(self.path_field(key).map(PemSource::File));
         };
         let data = STANDARD.decode(data.split_ascii_whitespace().collect::<String>());
         data.map(|data| Some(PemSource::Data(data))).map_err(|_| KubeconfigError::NotBase64(key))
     }
 
     fn to_cluster(self) -> Result<KubeCluster, KubeconfigError> {
-        let server = self.required("server")?;
+        let server = self.require_field("server")?;
         Ok(KubeCluster {
             server: if server.contains("://") { server.to_owned() } else { format!("https://{server}") },
-            authorities: self.pem("certificate-authority")?,
-            server_name: self.string("tls-server-name"),
-            skips_verification: self.is_true("insecure-skip-tls-verify"),
-            proxy: self.string("proxy-url"),
+            certificate_authorities: self.pem_field("certificate-authority")?,
+            server_name: self.string_field("tls-server-name"),
+            skips_tls_verification: self.is_true("insecure-skip-tls-verify"),
+            proxy: self.string_field("proxy-url"),
         })
     }
 
     fn to_user(self) -> Result<KubeUser, KubeconfigError> {
-        let is_set = |key: &&str| self.text(key).is_some() || matches!(self.node.get(key), Node::Map(_));
+        let is_set =
+            |key: &&str| self.text_field(key).is_some() || matches!(self.node.get(key), DocumentNode::Map(_));
         if let Some(field) = UNSUPPORTED_USER_FIELDS.into_iter().find(is_set) {
             return Err(KubeconfigError::Unsupported(field));
         }
-        let identity = match (self.pem("client-certificate")?, self.pem("client-key")?) {
+        let certificate_and_key = match (self.pem_field("client-certificate")?, self.pem_field("client-key")?)
+        {
             (Some(_), None) => return Err(KubeconfigError::NoField("client-key")),
             (certificate, key) => certificate.zip(key),
         };
-        let (token, token_file) = (self.string("token"), self.path("tokenFile"));
-        let needs_plugin = is_set(&"exec") && identity.is_none() && token.is_none() && token_file.is_none();
-        let plugin = needs_plugin.then(|| self.child("exec").to_plugin()).transpose()?;
-        Ok(KubeUser { identity, token, token_file, plugin })
+        let (token, token_file) = (self.string_field("token"), self.path_field("tokenFile"));
+        let needs_plugin =
+            is_set(&"exec") && certificate_and_key.is_none() && token.is_none() && token_file.is_none();
+        let exec_plugin = needs_plugin.then(|| self.child("exec").to_plugin()).transpose()?;
+        Ok(KubeUser { certificate_and_key, token, token_file, exec_plugin })
     }
 
     fn to_plugin(self) -> Result<ExecPlugin, KubeconfigError> {
-        let command = self.required("command")?;
-        let to_variable = |item: Self| Some((item.string("name")?, item.string("value").unwrap_or_default()));
+        let command = self.require_field("command")?;
+        let to_variable =
+            |item: Self| Some((item.string_field("name")?, item.string_field("value").unwrap_or_default()));
         Ok(ExecPlugin {
             program: if command.contains('/') { self.folder.join(command) } else { command.into() },
             arguments: self
                 .items("args")
-                .map(|item| item.node.text().unwrap_or_default().to_owned())
+                .map(|item| item.node.as_text().unwrap_or_default().to_owned())
                 .collect(),
             variables: self.items("env").filter_map(to_variable).collect(),
-            api_version: self.required("apiVersion")?.to_owned(),
-            needs_cluster: self.is_true("provideClusterInfo"),
-            install_hint: self.string("installHint"),
+            api_version: self.require_field("apiVersion")?.to_owned(),
+            needs_cluster_info: self.is_true("provideClusterInfo"),
+            install_hint: self.string_field("installHint"),
         })
     }
 }
@@ -235,7 +240,7 @@ mod tests {
 
     use super::*;
 
-    const CONFIG: &str = "\
+    const KUBECONFIG: &str = "\
 kind: Config
 current-context: shop
 contexts:
@@ -257,7 +262,7 @@ users:
       env: [{ name: PROFILE, value: shop }]
 ";
 
-    fn select(texts: &[&str], name: Option<&str>) -> Result<KubeContext, String> {
+    fn select_from_texts(texts: &[&str], name: Option<&str>) -> Result<KubeContext, String> {
         let file = |(number, text): (usize, &&str)| KubeconfigFile {
             path: format!("/{number}/config").into(),
             text: (*text).to_owned(),
@@ -268,26 +273,34 @@ users:
 
     #[test]
     fn a_context_selects_its_cluster_and_user() {
-        let KubeContext { cluster, user } = select(&[CONFIG], None).unwrap();
+        let KubeContext { cluster, user } = select_from_texts(&[KUBECONFIG], None).unwrap();
         assert_eq!(cluster.server, "https://one.test:6443");
-        assert!(cluster.authorities == Some(PemSource::File("/0/ca.crt".into())));
-        assert_eq!((cluster.server_name.as_deref(), cluster.skips_verification), (Some("kubernetes"), false));
+        assert!(cluster.certificate_authorities == Some(PemSource::File("/0/ca.crt".into())));
+        assert_eq!(
+            (cluster.server_name.as_deref(), cluster.skips_tls_verification),
+            (Some("kubernetes"), false)
+        );
         let identity = (PemSource::Data(b"a".to_vec()), PemSource::File("/keys/admin.key".into()));
-        assert!(user.identity == Some(identity) && user.plugin.is_none());
+        assert!(user.certificate_and_key == Some(identity) && user.exec_plugin.is_none());
 
-        let plugin = select(&[CONFIG], Some("cloud")).unwrap().user.plugin.unwrap();
+        let plugin = select_from_texts(&[KUBECONFIG], Some("cloud")).unwrap().user.exec_plugin.unwrap();
         assert_eq!(plugin.program, Path::new("/0/bin/login"));
         assert_eq!(plugin.arguments, ["get-token", ""]);
         assert_eq!(plugin.variables, [("PROFILE".to_owned(), "shop".to_owned())]);
-        assert!(select(&[CONFIG], Some("anonymous")).unwrap().user.identity.is_none());
+        assert!(
+            select_from_texts(&[KUBECONFIG], Some("anonymous")).unwrap().user.certificate_and_key.is_none()
+        );
     }
 
     #[test]
     fn the_first_file_with_a_name_applies() {
         let first = "current-context: cloud\nusers: [{ name: plugin, user: { tokenFile: token } }]";
-        let KubeContext { cluster, user } = select(&["", first, CONFIG], None).unwrap();
+        let KubeContext { cluster, user } = select_from_texts(&["", first, KUBECONFIG], None).unwrap();
         assert_eq!(user.token_file, Some("/1/token".into()));
-        assert!(user.plugin.is_none() && cluster.authorities == Some(PemSource::File("/2/ca.crt".into())));
+        assert!(
+            user.exec_plugin.is_none()
+                && cluster.certificate_authorities == Some(PemSource::File("/2/ca.crt".into()))
+        );
     }
 
     #[test]
@@ -303,7 +316,7 @@ users:
             ("exec: null", "auth-provider: { name: oidc }", "has `auth-provider`"),
             ("users:", "users: [", "`/0/config` is not a kubeconfig file"),
         ] {
-            let error = select(&[&CONFIG.replace(from, to)], None).err().unwrap();
+            let error = select_from_texts(&[&KUBECONFIG.replace(from, to)], None).err().unwrap();
             assert!(error.contains(cause), "{to}: {error}");
         }
     }
@@ -319,8 +332,8 @@ users:
                 "clusters": [{ "name": "b", "cluster": { "server": "https://one.test" } }],
                 "users": [{ "name": "c", "user": { "token": token } }],
             });
-            for text in [config.to_string(), crate::cluster::yaml::documents(&[config])] {
-                prop_assert_eq!(select(&[&text], None).unwrap().user.token, Some(token.clone()));
+            for text in [config.to_string(), crate::cluster::yaml::to_yaml_documents(&[config])] {
+                prop_assert_eq!(select_from_texts(&[&text], None).unwrap().user.token, Some(token.clone()));
             }
         }
     }

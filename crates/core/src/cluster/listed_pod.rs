@@ -4,9 +4,9 @@ use jiff::Timestamp;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 
-use super::document::Node;
-use super::object::workload;
-use super::{Answer, Use, Workload};
+use super::document::DocumentNode;
+use super::object::parse_workload;
+use super::{AdmissionDecision, ImageUse, Workload};
 use crate::oci::Digest;
 use crate::text::in_line;
 
@@ -24,9 +24,9 @@ pub struct ListedPod {
 
 impl<'de> Deserialize<'de> for ListedPod {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let pod = Node::deserialize(deserializer)?;
-        let uid = pod.below(&["metadata", "uid"]).text().map(str::to_owned);
-        let found = uid.zip(workload("Pod", &pod)).map(|(uid, workload)| Self { uid, workload });
+        let pod = DocumentNode::deserialize(deserializer)?;
+        let uid = pod.get_path(&["metadata", "uid"]).as_text().map(str::to_owned);
+        let found = uid.zip(parse_workload("Pod", &pod)).map(|(uid, workload)| Self { uid, workload });
         found.ok_or_else(|| serde::de::Error::custom("an item is not a Pod with a `uid`"))
     }
 }
@@ -44,16 +44,24 @@ pub struct PodEvent {
 
 impl ListedPod {
     /// The Event about one image of this Pod. `None` if the image may run, or if the answer is not known.
-    pub fn event_about(&self, image: &Use, answer: Answer, why: &str, now: Timestamp) -> Option<PodEvent> {
-        let reason = match answer {
-            Answer::Refused(_) => "ImageRefused",
-            Answer::Uncovered => "ImageWithoutRule",
-            Answer::Met(_) | Answer::Exempt(_) | Answer::Undecided(_) => return None,
+    pub fn warning_event(
+        &self,
+        image: &ImageUse,
+        decision: AdmissionDecision,
+        explanation: &str,
+        now: Timestamp,
+    ) -> Option<PodEvent> {
+        let reason = match decision {
+            AdmissionDecision::Refused(_) => "ImageRefused",
+            AdmissionDecision::Uncovered => "ImageWithoutRule",
+            AdmissionDecision::Met(_) | AdmissionDecision::Exempt(_) | AdmissionDecision::Undecided(_) => {
+                return None;
+            }
         };
         let namespace = self.workload.namespace.clone()?;
         let identity = Digest::of(format!("{} {reason} {}", self.uid, image.written).as_bytes());
         let name = format!("quorate.{}", data_encoding::HEXLOWER.encode(identity.as_bytes().get(..16)?));
-        let mut message = in_line(&format!("{}: {why}", image.written));
+        let mut message = in_line(&format!("{}: {explanation}", image.written));
         while message.len() > MAX_MESSAGE_BYTES {
             message.pop();
         }
@@ -82,7 +90,7 @@ mod tests {
     use super::*;
     use crate::error::Kind;
 
-    fn list(uid: &str) -> ListedPod {
+    fn listed_pod(uid: &str) -> ListedPod {
         let metadata = json!({ "name": "web", "namespace": "shop", "uid": uid, "resourceVersion": "1" });
         let spec = json!({ "containers": [{ "name": "app", "image": "app:1" }] });
         serde_json::from_value(json!({ "metadata": metadata, "spec": spec })).unwrap()
@@ -91,19 +99,26 @@ mod tests {
     #[test]
     fn each_pod_has_one_event_for_an_image_that_may_not_run() {
         let event = |uid, answer, why: &str| {
-            let pod = list(uid);
-            pod.event_about(&pod.workload.uses[0], answer, why, Timestamp::UNIX_EPOCH)
+            let pod = listed_pod(uid);
+            pod.warning_event(&pod.workload.uses[0], answer, why, Timestamp::UNIX_EPOCH)
         };
         let digest = Digest::of(b"");
-        let refused = event("1", Answer::Refused(digest), "a\ndissent").unwrap();
+        let refused = event("1", AdmissionDecision::Refused(digest), "a\ndissent").unwrap();
         assert_eq!(refused.object["message"], "app:1: a dissent");
         assert_eq!(refused.object["lastTimestamp"], "1970-01-01T00:00:00Z");
-        let later = event("1", Answer::Refused(digest), &"ä".repeat(2_000)).unwrap();
+        let later = event("1", AdmissionDecision::Refused(digest), &"ä".repeat(2_000)).unwrap();
         assert_eq!(later.name, refused.name);
         assert!(later.object["message"].as_str().unwrap().len() <= MAX_MESSAGE_BYTES);
-        assert_ne!(event("2", Answer::Refused(digest), "").unwrap().name, refused.name);
-        assert_eq!(event("1", Answer::Uncovered, "").unwrap().object["reason"], "ImageWithoutRule");
-        for answer in [Answer::Met(digest), Answer::Exempt(None), Answer::Undecided(Kind::Undecided)] {
+        assert_ne!(event("2", AdmissionDecision::Refused(digest), "").unwrap().name, refused.name);
+        assert_eq!(
+            event("1", AdmissionDecision::Uncovered, "").unwrap().object["reason"],
+            "ImageWithoutRule"
+        );
+        for answer in [
+            AdmissionDecision::Met(digest),
+            AdmissionDecision::Exempt(None),
+            AdmissionDecision::Undecided(Kind::Undecided),
+        ] {
             assert!(event("1", answer, "").is_none());
         }
         assert!(serde_json::from_value::<ListedPod>(json!({ "spec": {} })).is_err());

@@ -40,8 +40,10 @@ pub mod review;
 pub mod yaml;
 mod yaml_reader;
 
-pub use answer::Answer;
+pub use answer::AdmissionDecision;
 pub use document::DocumentError;
-pub use file::{Cluster, Exemption, Mode, Standing, standing};
-pub use name::Pulled;
-pub use object::{ObjectError, Objects, Role, Running, Use, Workload};
+pub use file::{ClusterSettings, EnforcementMode, Exemption, ImageCoverage, find_image_coverage};
+pub use name::ImagePull;
+pub use object::{ImageRole, ImageUse, KubernetesObjectError, KubernetesObjects, RunningImageId, Workload};
+
+pub use crate::compat::renamed::cluster::root::*;

@@ -1,11 +1,12 @@
 //! Expands image names in manifests to full references, as the kubelet does.
 
+pub use crate::compat::renamed::cluster::name::*;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{Digest, Reference, Tag, TagOrDigest};
 
 /// Why an image name in a manifest is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NameError {
+pub enum ImageNameError {
     /// The name is missing or empty.
     #[error("it names no image")]
     Missing,
@@ -25,15 +26,15 @@ pub enum NameError {
 ///
 /// # Errors
 /// When `image` is not a valid image name.
-pub fn written_out(image: &str) -> Result<Reference, NameError> {
+pub fn expand_image_name(image: &str) -> Result<Reference, ImageNameError> {
     if image.is_empty() {
-        return Err(NameError::Missing);
+        return Err(ImageNameError::Missing);
     }
     if ["{{", "${", "$("].iter().any(|sign| image.contains(sign)) {
-        return Err(NameError::Template(image.chars().take(200).collect()));
+        return Err(ImageNameError::Template(image.chars().take(200).collect()));
     }
-    if let Some((scheme, _)) = image.split_once("://").filter(|(scheme, _)| is_scheme(scheme)) {
-        return Err(NameError::Address(scheme.to_owned()));
+    if let Some((scheme, _)) = image.split_once("://").filter(|(scheme, _)| is_url_scheme(scheme)) {
+        return Err(ImageNameError::Address(scheme.to_owned()));
     }
     let name = image.split_once('@').map_or(image, |(name, _)| name);
     // Only hosts may have capital letters.
@@ -46,7 +47,7 @@ pub fn written_out(image: &str) -> Result<Reference, NameError> {
 }
 
 /// Whether `text` is a URL scheme, such as `https` or `docker-pullable`.
-fn is_scheme(text: &str) -> bool {
+fn is_url_scheme(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphabetic())
         && text.len() <= 32
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.'))
@@ -59,21 +60,21 @@ fn has_tag(name: &str) -> bool {
 
 /// An image that a node has resolved and is about to pull.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pulled {
+pub struct ImagePull {
     /// The image, by its digest.
     pub image: Reference,
     /// The requested tag, if the name had one.
     pub tag: Option<Tag>,
 }
 
-impl Pulled {
+impl ImagePull {
     /// Combines `name` with the digest that the node resolved. A digest in `name` is ignored.
     ///
     /// # Errors
     /// When `name` is not a valid image name.
-    pub fn parse(name: &str, digest: Digest) -> Result<Self, NameError> {
+    pub fn parse(name: &str, digest: Digest) -> Result<Self, ImageNameError> {
         let name = name.split('@').next().unwrap_or_default();
-        let Reference { repository, target } = written_out(name)?;
+        let Reference { repository, target } = expand_image_name(name)?;
         let tag = match target {
             TagOrDigest::Tag(tag) if has_tag(name) => Some(tag),
             _ => None,
@@ -96,19 +97,19 @@ mod tests {
             ("localhost:5000/app".to_owned(), "localhost:5000/app", None),
             ("nginx:1.27".to_owned(), "docker.io/library/nginx", Some("1.27")),
         ] {
-            let pulled = Pulled::parse(&name, digest).unwrap();
+            let pulled = ImagePull::parse(&name, digest).unwrap();
             let tag = tag.map(|tag| tag.parse().unwrap());
             assert_eq!(pulled.image.to_string(), format!("{repository}@{digest}"), "{name}");
             assert_eq!(pulled.tag, tag, "{name}");
         }
-        assert!(Pulled::parse("", digest).is_err());
+        assert!(ImagePull::parse("", digest).is_err());
     }
 
     /// The expected values follow distribution/reference v0.6.
     #[test]
     fn names_are_written_out_as_the_kubelet_does() {
         let digest = format!("sha256:{}", "a".repeat(64));
-        for (image, whole) in [
+        for (image, expanded) in [
             ("nginx", "docker.io/library/nginx:latest"),
             ("nginx:1.27", "docker.io/library/nginx:1.27"),
             ("acme/app", "docker.io/acme/app:latest"),
@@ -122,7 +123,11 @@ mod tests {
             (&format!("nginx@{digest}"), &format!("docker.io/library/nginx@{digest}")),
             (&format!("ghcr.io/acme/app:1@{digest}"), &format!("ghcr.io/acme/app@{digest}")),
         ] {
-            assert_eq!(written_out(image).map(|image| image.to_string()).as_deref(), Ok(whole), "{image}");
+            assert_eq!(
+                expand_image_name(image).map(|image| image.to_string()).as_deref(),
+                Ok(expanded),
+                "{image}"
+            );
         }
     }
 
@@ -138,15 +143,15 @@ mod tests {
             "nginx@sha256:0",
             "ACME/app",
         ] {
-            assert!(matches!(written_out(bad), Err(NameError::Reference(_))), "{bad:?}");
+            assert!(matches!(expand_image_name(bad), Err(ImageNameError::Reference(_))), "{bad:?}");
         }
         for scheme in ["https", "docker", "docker-pullable"] {
             let address = format!("{scheme}://ghcr.io/acme/app:1");
-            assert_eq!(written_out(&address), Err(NameError::Address(scheme.to_owned())));
+            assert_eq!(expand_image_name(&address), Err(ImageNameError::Address(scheme.to_owned())));
         }
-        assert_eq!(written_out(""), Err(NameError::Missing));
+        assert_eq!(expand_image_name(""), Err(ImageNameError::Missing));
         for template in ["{{ .Values.image }}", "ghcr.io/acme/app:${TAG}", "app:$(TAG)"] {
-            assert_eq!(written_out(template), Err(NameError::Template(template.to_owned())));
+            assert_eq!(expand_image_name(template), Err(ImageNameError::Template(template.to_owned())));
         }
     }
 }

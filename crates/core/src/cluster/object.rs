@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use std::rc::Rc;
 
-use super::document::{DocumentError, Node};
-use super::json_with_comments::{JsonAndComments, without_comments};
-use super::name::{NameError, written_out};
+use super::document::{DocumentError, DocumentNode};
+use super::json_with_comments::{JsonAndComments, split_json_and_comments};
+use super::name::{ImageNameError, expand_image_name};
 use super::yaml_reader;
+pub use crate::compat::renamed::cluster::object::*;
 use crate::oci::{Digest, Reference, TagOrDigest};
 
 /// The maximum number of objects and image references in one text, including repetitions.
-const MAX_USES: usize = 300_000;
+const MAX_OBJECTS_AND_IMAGES: usize = 300_000;
 
 /// The API groups of the built-in workloads.
 const WORKLOAD_GROUPS: [&str; 4] = ["", "apps", "batch", "extensions"];
@@ -45,7 +46,7 @@ const POD_SPEC_PATHS: [&[&str]; 4] = [
 
 /// The Kubernetes objects in a text.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Objects {
+pub struct KubernetesObjects {
     /// How many objects there are, of any kind.
     pub count: usize,
     /// The objects that use images.
@@ -69,14 +70,14 @@ pub struct Workload {
     /// Whether the Pods run before their node is ready, as network plugins do.
     pub starts_nodes: bool,
     /// The images, in the order of the object.
-    pub uses: Vec<Use>,
+    pub uses: Vec<ImageUse>,
 }
 
 /// An image that an object uses.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Use {
+pub struct ImageUse {
     /// How the object uses the image.
-    pub role: Role,
+    pub role: ImageRole,
     /// The name of the container or volume.
     pub name: String,
     /// The index in the list of containers or volumes.
@@ -84,11 +85,11 @@ pub struct Use {
     /// The image as it is written.
     pub written: String,
     /// The full reference, or why the name is invalid.
-    pub image: Result<Reference, NameError>,
+    pub image: Result<Reference, ImageNameError>,
     /// The byte range of the name in the manifest, if it is known.
     pub at: Option<Range<usize>>,
     /// The running image, according to the Pod's status.
-    pub running: Option<Running>,
+    pub running: Option<RunningImageId>,
     /// Whether `kubectl apply` of the object can start the image by its name, although a node runs one. `status`
     /// is text that the author of a manifest can write.
     #[doc(hidden)]
@@ -97,7 +98,7 @@ pub struct Use {
 
 /// How an object uses an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Role {
+pub enum ImageRole {
     /// A container.
     Container,
     /// An init container or a sidecar.
@@ -110,7 +111,7 @@ pub enum Role {
 
 /// How a node names the image that it runs.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Running {
+pub enum RunningImageId {
     /// By the digest of its manifest or index.
     Image(Digest),
     /// By the digest of its config, which several manifests can share.
@@ -121,7 +122,7 @@ pub enum Running {
 
 /// Why the objects in a text cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ObjectError {
+pub enum KubernetesObjectError {
     /// Not YAML or JSON.
     #[error(transparent)]
     Document(#[from] DocumentError),
@@ -129,11 +130,11 @@ pub enum ObjectError {
     #[error("document {0} contains an object that has no `kind`")]
     NoKind(usize),
     /// The text has too many objects and images.
-    #[error("it names more than {MAX_USES} images")]
+    #[error("it names more than {MAX_OBJECTS_AND_IMAGES} images")]
     TooMany,
 }
 
-impl Role {
+impl ImageRole {
     /// All roles.
     pub const ALL: [Self; 4] = [Self::Container, Self::Init, Self::Ephemeral, Self::Volume];
 
@@ -148,7 +149,7 @@ impl Role {
     }
 
     /// The keys for this role in the `spec` and the `status` of a Pod.
-    fn fields(self) -> (&'static str, &'static str) {
+    fn spec_and_status_keys(self) -> (&'static str, &'static str) {
         match self {
             Self::Container => ("containers", "containerStatuses"),
             Self::Init => ("initContainers", "initContainerStatuses"),
@@ -162,59 +163,65 @@ impl Role {
 ///
 /// # Errors
 /// When the text cannot be read, or a document has no `kind`.
-pub fn objects(text: &str) -> Result<Objects, ObjectError> {
-    complete(read(text, false)?)
+pub fn parse_objects(text: &str) -> Result<KubernetesObjects, KubernetesObjectError> {
+    require_no_skipped_documents(parse_objects_and_list_skipped(text, false)?)
 }
 
-/// Like [`objects`], but also finds the byte range of each image in JSON.
+/// Like [`parse_objects`], but also finds the byte range of each image in JSON.
 ///
 /// # Errors
-/// See [`objects`].
-pub fn objects_in_place(text: &str) -> Result<Objects, ObjectError> {
-    complete(read(text, true)?)
+/// See [`parse_objects`].
+pub fn parse_objects_with_spans(text: &str) -> Result<KubernetesObjects, KubernetesObjectError> {
+    require_no_skipped_documents(parse_objects_and_list_skipped(text, true)?)
 }
 
 /// An error if a document was skipped.
 #[doc(hidden)]
-pub fn complete((objects, skipped): (Objects, Vec<usize>)) -> Result<Objects, ObjectError> {
-    skipped.first().map_or(Ok(objects), |number| Err(ObjectError::NoKind(*number)))
+pub fn require_no_skipped_documents(
+    (objects, skipped): (KubernetesObjects, Vec<usize>),
+) -> Result<KubernetesObjects, KubernetesObjectError> {
+    skipped.first().map_or(Ok(objects), |number| Err(KubernetesObjectError::NoKind(*number)))
 }
 
 /// The objects in a text, and the numbers of the documents without a `kind`, of which `kubectl` applies nothing.
 #[doc(hidden)]
-pub fn read(text: &str, in_place: bool) -> Result<(Objects, Vec<usize>), ObjectError> {
-    let documents = if in_place { yaml_reader::documents(text) } else { documents(text) }?;
-    let (mut reader, mut skipped) = (Reader::default(), Vec::new());
+pub fn parse_objects_and_list_skipped(
+    text: &str,
+    with_spans: bool,
+) -> Result<(KubernetesObjects, Vec<usize>), KubernetesObjectError> {
+    let documents =
+        if with_spans { yaml_reader::parse_yaml_documents(text) } else { parse_json_or_yaml(text) }?;
+    let (mut reader, mut skipped) = (WorkloadCollector::default(), Vec::new());
     for (document, number) in documents.iter().zip(1..) {
-        reader.number = number;
+        reader.document_number = number;
         let objects = match &**document {
             // Templates often render documents that only have comments.
-            Node::Nothing => &[],
-            Node::List(items) => items.as_slice(),
+            DocumentNode::Null => &[],
+            DocumentNode::List(items) => items.as_slice(),
             _ => std::slice::from_ref(document),
         };
-        if objects.iter().all(|object| kind(object).is_some()) {
-            objects.iter().try_for_each(|object| reader.take(object, None))?;
+        if objects.iter().all(|object| object_kind(object).is_some()) {
+            objects.iter().try_for_each(|object| reader.add_object(object, None))?;
         } else {
             skipped.push(number);
         }
     }
-    Ok((reader.found, skipped))
+    Ok((reader.objects, skipped))
 }
 
 /// The documents in a text: YAML, or JSON documents one after another.
 ///
 /// # Errors
 /// When the text cannot be read, is nested deeper than 100 levels, or `kubectl` would read other objects.
-fn documents(text: &str) -> Result<Vec<Rc<Node>>, DocumentError> {
+fn parse_json_or_yaml(text: &str) -> Result<Vec<Rc<DocumentNode>>, DocumentError> {
     if text.trim_start().starts_with(['{', '[']) {
-        let json = serde_json::Deserializer::from_str(text).into_iter::<Node>();
-        if let Ok(all) = json.map(|node| node.map(Rc::new)).collect() {
-            return Ok(all);
+        let json = serde_json::Deserializer::from_str(text).into_iter::<DocumentNode>();
+        if let Ok(parsed) = json.map(|node| node.map(Rc::new)).collect() {
+            return Ok(parsed);
         }
     }
     // Flow-style YAML also starts with a bracket.
-    yaml_reader::documents(text)
+    yaml_reader::parse_yaml_documents(text)
 }
 
 /// Whether `kubectl` can find a `kind` in a text that cannot be read here.
@@ -224,8 +231,8 @@ pub fn may_have_kind(text: &str) -> bool {
     let escapes = ["\\x", "\\u", "\\U", "\\\n", "\\\r"];
     let has_kind = |text: &str| {
         // If a word follows, as in `kind of` or `kindest`, the scalar is not the key `kind`.
-        let is_whole = |after: &str| !after.trim_start_matches(' ').starts_with(char::is_alphanumeric);
-        text.split("kind").skip(1).any(is_whole)
+        let is_whole_word = |after: &str| !after.trim_start_matches(' ').starts_with(char::is_alphanumeric);
+        text.split("kind").skip(1).any(is_whole_word)
             || escapes.iter().any(|escape| text.contains(escape))
             || (text.contains('!') && (text.contains("binary") || text.contains('%')))
     };
@@ -233,60 +240,68 @@ pub fn may_have_kind(text: &str) -> bool {
         return false;
     }
     // Settings such as `tasks.json` can have a `kind` further below.
-    let JsonAndComments { json, comments } = without_comments(text);
-    let settings = serde_json::from_str::<Node>(&json).ok().filter(|node| matches!(node, Node::Map(_)));
-    settings.is_none_or(|settings| settings.has("kind") || has_kind(&comments))
+    let JsonAndComments { json, comments } = split_json_and_comments(text);
+    let settings =
+        serde_json::from_str::<DocumentNode>(&json).ok().filter(|node| matches!(node, DocumentNode::Map(_)));
+    settings.is_none_or(|settings| settings.has_key("kind") || has_kind(&comments))
 }
 
-fn kind(object: &Node) -> Option<&str> {
-    object.get("kind").text().filter(|kind| !kind.is_empty())
+fn object_kind(object: &DocumentNode) -> Option<&str> {
+    object.get("kind").as_text().filter(|kind| !kind.is_empty())
 }
 
 #[derive(Default)]
-struct Reader {
-    number: usize,
-    uses: usize,
-    found: Objects,
+struct WorkloadCollector {
+    document_number: usize,
+    item_count: usize,
+    objects: KubernetesObjects,
 }
 
-impl Reader {
+impl WorkloadCollector {
     /// Adds an object and its `items`. Items without a kind inherit it from the list.
-    fn take(&mut self, object: &Node, listed: Option<&str>) -> Result<(), ObjectError> {
+    fn add_object(
+        &mut self,
+        object: &DocumentNode,
+        inherited_kind: Option<&str>,
+    ) -> Result<(), KubernetesObjectError> {
         // Objects count too: aliases can expand a short text to many nested lists.
-        self.uses += 1;
-        let kind = kind(object).or(listed).ok_or(ObjectError::NoKind(self.number))?;
+        self.item_count += 1;
+        let kind = object_kind(object)
+            .or(inherited_kind)
+            .ok_or(KubernetesObjectError::NoKind(self.document_number))?;
         // `kubectl` applies the `items` of any object, whatever its kind.
-        if object.has("items") {
-            let each = Some(kind.strip_suffix("List").unwrap_or(kind)).filter(|each| !each.is_empty());
-            let items = object.get("items").list().unwrap_or_default();
-            items.iter().try_for_each(|item| self.take(item, each))?;
+        if object.has_key("items") {
+            let item_kind =
+                Some(kind.strip_suffix("List").unwrap_or(kind)).filter(|item_kind| !item_kind.is_empty());
+            let items = object.get("items").as_list().unwrap_or_default();
+            items.iter().try_for_each(|item| self.add_object(item, item_kind))?;
         } else if kind != "List" {
-            self.found.count += 1;
+            self.objects.count += 1;
         }
-        let workload = workload(kind, object);
-        let is_unchecked = workload.is_none() || has_further_images(object);
+        let workload = parse_workload(kind, object);
+        let is_unchecked = workload.is_none() || has_images_outside_containers(object);
         if let Some(workload) = workload {
-            self.uses += workload.uses.len();
-            self.found.workloads.push(workload);
+            self.item_count += workload.uses.len();
+            self.objects.workloads.push(workload);
         }
         // A `Template` of OpenShift may have the group of Kubernetes.
-        let is_custom = !is_built_in(object) || kind == "Template";
-        if is_unchecked && is_custom && kind != "List" && !object.has("items") {
-            *self.found.unchecked.entry(kind.to_owned()).or_default() += 1;
+        let is_custom = !has_built_in_api_group(object) || kind == "Template";
+        if is_unchecked && is_custom && kind != "List" && !object.has_key("items") {
+            *self.objects.unchecked.entry(kind.to_owned()).or_default() += 1;
         }
-        if self.uses > MAX_USES { Err(ObjectError::TooMany) } else { Ok(()) }
+        if self.item_count > MAX_OBJECTS_AND_IMAGES { Err(KubernetesObjectError::TooMany) } else { Ok(()) }
     }
 }
 
 /// The group of an object's `apiVersion`. Empty for the core group.
-fn group(object: &Node) -> &str {
-    let version = object.get("apiVersion").text().unwrap_or_default();
+fn api_group(object: &DocumentNode) -> &str {
+    let version = object.get("apiVersion").as_text().unwrap_or_default();
     version.split_once('/').map_or("", |(group, _)| group)
 }
 
 /// Whether the object has an API group of Kubernetes itself.
-fn is_built_in(object: &Node) -> bool {
-    let group = group(object);
+fn has_built_in_api_group(object: &DocumentNode) -> bool {
+    let group = api_group(object);
     WORKLOAD_GROUPS.contains(&group)
         || matches!(group, "autoscaling" | "policy")
         || GROUPS_WITHOUT_IMAGES.iter().any(|known| {
@@ -295,85 +310,98 @@ fn is_built_in(object: &Node) -> bool {
 }
 
 /// Whether the operator of a custom resource runs images in addition to the images in its lists of containers.
-fn has_further_images(object: &Node) -> bool {
-    let lacks_image = |one: &Rc<Node>| one.get("image").text().is_none_or(|image| image.trim().is_empty());
+fn has_images_outside_containers(object: &DocumentNode) -> bool {
+    let lacks_image = |container: &Rc<DocumentNode>| {
+        container.get("image").as_text().is_none_or(|image| image.trim().is_empty())
+    };
     let mut lists =
-        POD_SPEC_PATHS.into_iter().filter_map(|place| object.below(place).get("containers").list());
-    object.get("spec").has("image") || lists.any(|list| list.is_empty() || list.iter().any(lacks_image))
+        POD_SPEC_PATHS.into_iter().filter_map(|path| object.get_path(path).get("containers").as_list());
+    object.get("spec").has_key("image") || lists.any(|list| list.is_empty() || list.iter().any(lacks_image))
 }
 
 /// The object as a workload, if it is a Pod or has a Pod template.
-pub(super) fn workload(kind: &str, object: &Node) -> Option<Workload> {
-    let known = WORKLOAD_GROUPS.contains(&group(object));
-    let mut is_whole = true;
-    let place: Option<&[&str]> = match kind {
-        "Pod" if known => Some(&["spec"]),
-        "PodTemplate" if known => Some(&["template", "spec"]),
-        "CronJob" if known => Some(&["spec", "jobTemplate", "spec", "template", "spec"]),
+pub(super) fn parse_workload(kind: &str, object: &DocumentNode) -> Option<Workload> {
+    let is_workload_group = WORKLOAD_GROUPS.contains(&api_group(object));
+    let mut is_known_kind = true;
+    let pod_spec_path: Option<&[&str]> = match kind {
+        "Pod" if is_workload_group => Some(&["spec"]),
+        "PodTemplate" if is_workload_group => Some(&["template", "spec"]),
+        "CronJob" if is_workload_group => Some(&["spec", "jobTemplate", "spec", "template", "spec"]),
         "Deployment" | "ReplicaSet" | "ReplicationController" | "StatefulSet" | "DaemonSet" | "Job"
-            if known =>
+            if is_workload_group =>
         {
             Some(&["spec", "template", "spec"])
         }
         _ => {
-            is_whole = false;
-            POD_SPEC_PATHS.into_iter().find(|place| object.below(place).get("containers").list().is_some())
+            is_known_kind = false;
+            POD_SPEC_PATHS
+                .into_iter()
+                .find(|path| object.get_path(path).get("containers").as_list().is_some())
         }
     };
-    let (pod, metadata) = (object.below(place?), object.get("metadata"));
-    let status = if kind == "Pod" { object.get("status") } else { &Node::Nothing };
-    let mut uses: Vec<Use> = Role::ALL.into_iter().flat_map(|role| used(role, pod, status)).collect();
+    let (pod, metadata) = (object.get_path(pod_spec_path?), object.get("metadata"));
+    let status = if kind == "Pod" { object.get("status") } else { &DocumentNode::Null };
+    let mut uses: Vec<ImageUse> =
+        ImageRole::ALL.into_iter().flat_map(|role| list_image_uses(role, pod, status)).collect();
     if !is_from_cluster(metadata) {
-        for one in &mut uses {
-            one.can_start = one.running.is_some();
+        for image_use in &mut uses {
+            image_use.can_start = image_use.running.is_some();
         }
     }
-    if !is_whole {
+    if !is_known_kind {
         // The operator adds missing images when it creates the Pod.
-        uses.retain(|one| !one.written.trim().is_empty());
+        uses.retain(|image_use| !image_use.written.trim().is_empty());
         if uses.is_empty() {
             return None;
         }
     }
     if uses.is_empty() {
         // A partial object, such as a kustomize patch.
-        uses.push(Use::of(Role::Container, 0, "", &Node::Nothing));
+        uses.push(ImageUse::from_node(ImageRole::Container, 0, "", &DocumentNode::Null));
     }
-    let text = |key: &str| metadata.get(key).text().map(str::to_owned);
+    let text = |key: &str| metadata.get(key).as_text().map(str::to_owned);
     let name = text("name").or_else(|| text("generateName").map(|name| name + "*")).unwrap_or_default();
-    let maker = if kind == "Pod" { maker(metadata) } else { None };
+    let controller = if kind == "Pod" { find_controller(metadata) } else { None };
     let (kind, namespace) = (kind.to_owned(), text("namespace"));
-    Some(Workload { kind, namespace, name, maker, starts_nodes: starts_nodes(pod), uses })
+    Some(Workload {
+        kind,
+        namespace,
+        name,
+        maker: controller,
+        starts_nodes: runs_before_node_is_ready(pod),
+        uses,
+    })
 }
 
 /// Whether an object was printed by a cluster. With these fields `kubectl apply` can only change an object that is
 /// there, and creates none.
-fn is_from_cluster(metadata: &Node) -> bool {
-    let [uid, version] = ["uid", "resourceVersion"].map(|key| metadata.get(key).text().unwrap_or_default());
+fn is_from_cluster(metadata: &DocumentNode) -> bool {
+    let [uid, version] =
+        ["uid", "resourceVersion"].map(|key| metadata.get(key).as_text().unwrap_or_default());
     let is_number = version.bytes().all(|byte| byte.is_ascii_digit());
     !uid.is_empty() && is_number && version.parse::<u64>().is_ok_and(|version| version > 0)
 }
 
 /// Whether a Pod uses the host network and tolerates nodes that are not ready.
-fn starts_nodes(pod: &Node) -> bool {
-    let tolerates = |one: &Rc<Node>| {
-        let field = |key: &str| one.get(key).text().unwrap_or_default();
-        let taint = match field("key") {
+fn runs_before_node_is_ready(pod: &DocumentNode) -> bool {
+    let tolerates_not_ready = |toleration: &Rc<DocumentNode>| {
+        let field = |key: &str| toleration.get(key).as_text().unwrap_or_default();
+        let matches_taint = match field("key") {
             "" => field("operator") == "Exists",
             key => key == "node.kubernetes.io/not-ready",
         };
-        taint && matches!(field("effect"), "" | "NoSchedule")
+        matches_taint && matches!(field("effect"), "" | "NoSchedule")
     };
-    let tolerations = pod.get("tolerations").list().unwrap_or_default();
-    pod.get("hostNetwork").text() == Some("true") && tolerations.iter().any(tolerates)
+    let tolerations = pod.get("tolerations").as_list().unwrap_or_default();
+    pod.get("hostNetwork").as_text() == Some("true") && tolerations.iter().any(tolerates_not_ready)
 }
 
 /// The controller of a Pod. For the `ReplicaSet` of a Deployment, returns the Deployment.
-fn maker(metadata: &Node) -> Option<(String, String)> {
-    let owners = metadata.get("ownerReferences").list()?;
-    let owner = owners.iter().find(|owner| owner.get("controller").text() == Some("true"))?;
-    let (kind, name) = (owner.get("kind").text()?, owner.get("name").text()?);
-    let hash = metadata.get("labels").get("pod-template-hash").text();
+fn find_controller(metadata: &DocumentNode) -> Option<(String, String)> {
+    let owners = metadata.get("ownerReferences").as_list()?;
+    let owner = owners.iter().find(|owner| owner.get("controller").as_text() == Some("true"))?;
+    let (kind, name) = (owner.get("kind").as_text()?, owner.get("name").as_text()?);
+    let hash = metadata.get("labels").get("pod-template-hash").as_text();
     let deployment = hash.and_then(|hash| name.strip_suffix(hash)?.strip_suffix('-'));
     Some(match deployment.filter(|_| kind == "ReplicaSet") {
         Some(deployment) => ("Deployment".to_owned(), deployment.to_owned()),
@@ -382,71 +410,73 @@ fn maker(metadata: &Node) -> Option<(String, String)> {
 }
 
 /// The images that a Pod uses in one role.
-fn used(role: Role, pod: &Node, status: &Node) -> Vec<Use> {
-    let (key, statuses) = role.fields();
-    let all = pod.get(key).list().unwrap_or_default().iter().enumerate();
-    if role == Role::Volume {
-        let images = all.filter(|(_, volume)| matches!(volume.get("image"), Node::Map(_)));
-        let one = |(number, volume): (usize, &Rc<Node>)| {
-            Use::of(role, number, name(volume), volume.below(&["image", "reference"]))
+fn list_image_uses(role: ImageRole, pod: &DocumentNode, status: &DocumentNode) -> Vec<ImageUse> {
+    let (key, statuses) = role.spec_and_status_keys();
+    let entries = pod.get(key).as_list().unwrap_or_default().iter().enumerate();
+    if role == ImageRole::Volume {
+        let images = entries.filter(|(_, volume)| matches!(volume.get("image"), DocumentNode::Map(_)));
+        let to_image_use = |(number, volume): (usize, &Rc<DocumentNode>)| {
+            ImageUse::from_node(role, number, name_field(volume), volume.get_path(&["image", "reference"]))
         };
-        return images.map(one).collect();
+        return images.map(to_image_use).collect();
     }
-    let statuses = status.get(statuses).list().unwrap_or_default().iter();
-    let ids = statuses.filter_map(|status| Some((name(status), (status.get("imageID").text()?, status))));
-    let ids: HashMap<&str, (&str, &Rc<Node>)> = ids.filter(|(_, (id, _))| !id.is_empty()).collect();
-    let one = |(number, container): (usize, &Rc<Node>)| {
-        let named = Use::of(role, number, name(container), container.get("image"));
-        let Some((id, status)) = ids.get(&*named.name) else { return named };
+    let statuses = status.get(statuses).as_list().unwrap_or_default().iter();
+    let ids =
+        statuses.filter_map(|status| Some((name_field(status), (status.get("imageID").as_text()?, status))));
+    let ids: HashMap<&str, (&str, &Rc<DocumentNode>)> = ids.filter(|(_, (id, _))| !id.is_empty()).collect();
+    let to_image_use = |(number, container): (usize, &Rc<DocumentNode>)| {
+        let image_use = ImageUse::from_node(role, number, name_field(container), container.get("image"));
+        let Some((id, status)) = ids.get(&*image_use.name) else { return image_use };
         // The spec can name another image than the status.
-        let can_start = written_out(status.get("image").text().unwrap_or_default()) != named.image;
-        Use { running: Some(running(id)), can_start, ..named }
+        let can_start =
+            expand_image_name(status.get("image").as_text().unwrap_or_default()) != image_use.image;
+        ImageUse { running: Some(parse_image_id(id)), can_start, ..image_use }
     };
-    all.map(one).collect()
+    entries.map(to_image_use).collect()
 }
 
-fn name(node: &Node) -> &str {
-    node.get("name").text().unwrap_or_default()
+fn name_field(node: &DocumentNode) -> &str {
+    node.get("name").as_text().unwrap_or_default()
 }
 
 /// Parses the `imageID` of a container status.
-fn running(id: &str) -> Running {
+fn parse_image_id(id: &str) -> RunningImageId {
     // dockershim and cri-dockerd add these prefixes.
     let id = id.strip_prefix("docker-pullable://").or_else(|| id.strip_prefix("docker://")).unwrap_or(id);
-    let read = match id.rsplit_once('@') {
-        Some((_, digest)) => digest.parse().map(Running::Image),
-        None if id.contains(':') => id.parse().map(Running::Config),
-        None => format!("sha256:{id}").parse().map(Running::Config),
+    let parsed = match id.rsplit_once('@') {
+        Some((_, digest)) => digest.parse().map(RunningImageId::Image),
+        None if id.contains(':') => id.parse().map(RunningImageId::Config),
+        None => format!("sha256:{id}").parse().map(RunningImageId::Config),
     };
-    read.unwrap_or_else(|_| Running::Other(id.chars().take(200).collect()))
+    parsed.unwrap_or_else(|_| RunningImageId::Other(id.chars().take(200).collect()))
 }
 
-impl Use {
+impl ImageUse {
     /// The JSON pointer of the image in a Pod.
-    pub fn pointer(&self) -> String {
-        let (key, _) = self.role.fields();
-        let image = if self.role == Role::Volume { "image/reference" } else { "image" };
+    pub fn json_pointer(&self) -> String {
+        let (key, _) = self.role.spec_and_status_keys();
+        let image = if self.role == ImageRole::Volume { "image/reference" } else { "image" };
         format!("/spec/{key}/{}/{image}", self.number)
     }
 
     /// Whether the image is named only by a tag, which can move.
-    pub fn names_tag(&self) -> bool {
+    pub fn is_named_by_tag(&self) -> bool {
         self.image.as_ref().is_ok_and(|image| matches!(image.target, TagOrDigest::Tag(_)))
     }
 
     /// A container image for which only the name is known.
-    pub(super) fn named(written: String) -> Self {
-        let image = written_out(&written);
-        let (role, name, number) = (Role::Container, String::new(), 0);
+    pub(super) fn from_image_name(written: String) -> Self {
+        let image = expand_image_name(&written);
+        let (role, name, number) = (ImageRole::Container, String::new(), 0);
         Self { role, name, number, written, image, at: None, running: None, can_start: false }
     }
 
-    fn of(role: Role, number: usize, name: &str, image: &Node) -> Self {
+    fn from_node(role: ImageRole, index: usize, name: &str, image: &DocumentNode) -> Self {
         let (written, at) = match image {
-            Node::Text(text) => (text.text.clone(), text.at.clone()),
+            DocumentNode::Scalar(text) => (text.text.clone(), text.span.clone()),
             _ => (String::new(), None),
         };
-        Self { role, name: name.to_owned(), number, at, ..Self::named(written) }
+        Self { role, name: name.to_owned(), number: index, at, ..Self::from_image_name(written) }
     }
 }
 
@@ -457,21 +487,25 @@ mod tests {
     use super::*;
 
     /// Each object with the images that it uses: `kind namespace/name: role image…`.
-    fn seen(text: &str) -> Vec<String> {
-        let [all, placed] = [objects, objects_in_place].map(|read| read(text).unwrap().workloads);
+    fn summarize_workloads(text: &str) -> Vec<String> {
+        let [workloads, placed] =
+            [parse_objects, parse_objects_with_spans].map(|read| read(text).unwrap().workloads);
         // Both parsers find the same objects.
         for (one, placed) in
-            all.iter().zip(&placed).flat_map(|(one, placed)| one.uses.iter().zip(&placed.uses))
+            workloads.iter().zip(&placed).flat_map(|(one, placed)| one.uses.iter().zip(&placed.uses))
         {
             let held = placed.at.clone().map_or("", |at| &text[at]);
             assert_eq!((held.trim_matches(['"', '\'']), &placed.image), (one.written.as_str(), &one.image));
         }
-        let shown = |workload: &Workload| {
-            let uses = workload.uses.iter().map(|one| format!(" {} {}", one.role.as_str(), one.written));
+        let summarize = |workload: &Workload| {
+            let uses = workload
+                .uses
+                .iter()
+                .map(|image_use| format!(" {} {}", image_use.role.as_str(), image_use.written));
             let namespace = workload.namespace.as_deref().unwrap_or("-");
             format!("{} {namespace}/{}:{}", workload.kind, workload.name, uses.collect::<String>())
         };
-        all.iter().map(shown).collect()
+        workloads.iter().map(summarize).collect()
     }
 
     #[test]
@@ -499,13 +533,17 @@ mod tests {
         ] {
             let object = format!("{kind}\nmetadata: {{name: web, namespace: shop}}\n{spec}\n");
             let name = kind.rsplit(' ').next().unwrap();
-            assert_eq!(seen(&object), [format!("{name} shop/web: container app:1")], "{object}");
+            assert_eq!(
+                summarize_workloads(&object),
+                [format!("{name} shop/web: container app:1")],
+                "{object}"
+            );
         }
-        assert!(seen("apiVersion: v1\nkind: Service\nspec: {ports: []}").is_empty());
+        assert!(summarize_workloads("apiVersion: v1\nkind: Service\nspec: {ports: []}").is_empty());
         // A patch without an image.
         let patch =
-            objects("apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}").unwrap().workloads;
-        assert_eq!(patch[0].uses[0].image, Err(NameError::Missing));
+            parse_objects("apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}").unwrap().workloads;
+        assert_eq!(patch[0].uses[0].image, Err(ImageNameError::Missing));
     }
 
     #[test]
@@ -524,7 +562,8 @@ mod tests {
             ("argoproj.io/v1alpha1", "Rollout", format!("template: {{spec: {{{sidecar}}}}}"), false),
             ("gateway.networking.k8s.io/v1", "HTTPRoute", String::new(), false),
         ] {
-            let found = objects(&format!("apiVersion: {version}\nkind: {kind}\nspec: {{{spec}}}")).unwrap();
+            let found =
+                parse_objects(&format!("apiVersion: {version}\nkind: {kind}\nspec: {{{spec}}}")).unwrap();
             assert_eq!(found.unchecked.contains_key(kind), is_unchecked, "{kind}");
         }
     }
@@ -534,7 +573,10 @@ mod tests {
         let pod = "kind: Pod\nmetadata: {generateName: web-}\nspec:\n  initContainers: [{image: 'init:1'}]\n  \
                    containers:\n  - image: \"app:1\"\n  ephemeralContainers: [{image: debug}]\n  volumes:\n  \
                    - emptyDir: {}\n  - {name: m, image: {reference: models:1}}\n";
-        assert_eq!(seen(pod), ["Pod -/web-*: container app:1 init init:1 ephemeral debug volume models:1"]);
+        assert_eq!(
+            summarize_workloads(pod),
+            ["Pod -/web-*: container app:1 init init:1 ephemeral debug volume models:1"]
+        );
     }
 
     #[test]
@@ -543,62 +585,77 @@ mod tests {
             format!(r#"{{"metadata":{{"name":"{name}"}},"spec":{{"containers":[{{"image":"a"}}]}}}}"#)
         };
         let items = format!(r#"{{"kind":"PodList","items":[{},{}]}}"#, pod("a"), pod("b"));
-        assert_eq!(seen(&items), ["Pod -/a: container a", "Pod -/b: container a"]);
+        assert_eq!(summarize_workloads(&items), ["Pod -/a: container a", "Pod -/b: container a"]);
         let whole = pod("c").replacen('{', r#"{"kind":"Pod","#, 1);
         let list =
             format!("# first\n---\nkind: List\nitems:\n- {whole}\n---\n# nothing\n---\n{whole}\n...\n");
-        assert_eq!(seen(&list), ["Pod -/c: container a", "Pod -/c: container a"]);
+        assert_eq!(summarize_workloads(&list), ["Pod -/c: container a", "Pod -/c: container a"]);
         // One JSON document after another, as `kubectl` prints several.
-        assert_eq!(objects(&format!("{whole}\n{whole}{items}")).unwrap().count, 4);
-        assert_eq!(objects(&format!("[{whole}]")).unwrap().count, 1);
-        assert_eq!(objects("kind: Pod\n---\nimage: {repository: a}"), Err(ObjectError::NoKind(2)));
-        assert_eq!(objects(""), Ok(Objects::default()));
-        assert_eq!(read("kind: Pod\n---\na: b", false).unwrap().1, [2]);
+        assert_eq!(parse_objects(&format!("{whole}\n{whole}{items}")).unwrap().count, 4);
+        assert_eq!(parse_objects(&format!("[{whole}]")).unwrap().count, 1);
+        assert_eq!(
+            parse_objects("kind: Pod\n---\nimage: {repository: a}"),
+            Err(KubernetesObjectError::NoKind(2))
+        );
+        assert_eq!(parse_objects(""), Ok(KubernetesObjects::default()));
+        assert_eq!(parse_objects_and_list_skipped("kind: Pod\n---\na: b", false).unwrap().1, [2]);
         // `kubectl` applies the `items` of every kind.
-        assert_eq!(seen(&format!("kind: ConfigMap\nitems: [{whole}]")), ["Pod -/c: container a"]);
-        assert_eq!(objects("kind: List\nitems: [{metadata: {}}]"), Err(ObjectError::NoKind(1)));
+        assert_eq!(
+            summarize_workloads(&format!("kind: ConfigMap\nitems: [{whole}]")),
+            ["Pod -/c: container a"]
+        );
+        assert_eq!(
+            parse_objects("kind: List\nitems: [{metadata: {}}]"),
+            Err(KubernetesObjectError::NoKind(1))
+        );
     }
 
     #[test]
     fn running_images_come_from_the_status() {
         let hex = "b".repeat(64);
         let digest: Digest = format!("sha256:{hex}").parse().unwrap();
-        for (id, runs) in [
-            (format!("ghcr.io/acme/app@sha256:{hex}"), Some(Running::Image(digest))),
-            (format!("docker-pullable://ghcr.io/acme/app@sha256:{hex}"), Some(Running::Image(digest))),
-            (format!("docker://sha256:{hex}"), Some(Running::Config(digest))),
-            (format!("sha256:{hex}"), Some(Running::Config(digest))),
-            (hex.clone(), Some(Running::Config(digest))),
+        for (id, expected) in [
+            (format!("ghcr.io/acme/app@sha256:{hex}"), Some(RunningImageId::Image(digest))),
+            (format!("docker-pullable://ghcr.io/acme/app@sha256:{hex}"), Some(RunningImageId::Image(digest))),
+            (format!("docker://sha256:{hex}"), Some(RunningImageId::Config(digest))),
+            (format!("sha256:{hex}"), Some(RunningImageId::Config(digest))),
+            (hex.clone(), Some(RunningImageId::Config(digest))),
             (String::new(), None),
-            ("app:1".to_owned(), Some(Running::Other("app:1".to_owned()))),
+            ("app:1".to_owned(), Some(RunningImageId::Other("app:1".to_owned()))),
         ] {
             let pod = format!(
                 "kind: Pod\nspec: {{containers: [{{name: a, image: app}}, {{name: b, image: app}}]}}\n\
                  status: {{containerStatuses: [{{name: b, imageID: '{id}'}}]}}\n"
             );
-            let uses = objects(&pod).unwrap().workloads.remove(0).uses;
-            assert_eq!((&uses[0].running, &uses[1].running), (&None, &runs), "{id}");
+            let uses = parse_objects(&pod).unwrap().workloads.remove(0).uses;
+            assert_eq!((&uses[0].running, &uses[1].running), (&None, &expected), "{id}");
         }
     }
 
     #[test]
     fn pods_name_their_controller() {
-        let made = |kind: &str, name: &str, hash: &str| {
+        let controller_of = |kind: &str, name: &str, hash: &str| {
             let pod = format!(
                 "kind: Pod\nmetadata:\n  labels: {{pod-template-hash: {hash}}}\n  ownerReferences:\n  \
                  - {{kind: Node, name: n}}\n  - {{kind: {kind}, name: {name}, controller: true}}\n"
             );
-            objects(&pod).unwrap().workloads.remove(0).maker.map(|(kind, name)| format!("{kind} {name}"))
+            parse_objects(&pod)
+                .unwrap()
+                .workloads
+                .remove(0)
+                .maker
+                .map(|(kind, name)| format!("{kind} {name}"))
         };
-        assert_eq!(made("ReplicaSet", "web-5d4f", "5d4f").as_deref(), Some("Deployment web"));
-        assert_eq!(made("ReplicaSet", "web-5d4f", "77").as_deref(), Some("ReplicaSet web-5d4f"));
-        assert_eq!(made("StatefulSet", "db", "''").as_deref(), Some("StatefulSet db"));
+        assert_eq!(controller_of("ReplicaSet", "web-5d4f", "5d4f").as_deref(), Some("Deployment web"));
+        assert_eq!(controller_of("ReplicaSet", "web-5d4f", "77").as_deref(), Some("ReplicaSet web-5d4f"));
+        assert_eq!(controller_of("StatefulSet", "db", "''").as_deref(), Some("StatefulSet db"));
     }
 
     #[test]
     fn network_plugins_start_nodes() {
-        let starts =
-            |spec: &str| objects(&format!("kind: Pod\nspec: {{{spec}}}")).unwrap().workloads[0].starts_nodes;
+        let starts = |spec: &str| {
+            parse_objects(&format!("kind: Pod\nspec: {{{spec}}}")).unwrap().workloads[0].starts_nodes
+        };
         let all = "tolerations: [{operator: Exists}]";
         assert!(starts(&format!("hostNetwork: true, {all}")));
         assert!(starts(
@@ -613,7 +670,7 @@ mod tests {
 
     #[test]
     fn only_files_without_a_kind_are_for_other_tools() {
-        for (text, may) in [
+        for (text, expected) in [
             ("{ // all\n \"exclude\": [\"!a\", \"\\\\.b\"] }", false),
             ("// See\n{ \"tasks\": [{ \"group\": { \"kind\": \"build\" }, }] }", false),
             ("// See\n{ \"kind\": \"Pod\", }", true),
@@ -628,7 +685,7 @@ mod tests {
             ("kind: [", true),
             ("image: [", false),
         ] {
-            assert_eq!(may_have_kind(text), may, "{text}");
+            assert_eq!(may_have_kind(text), expected, "{text}");
         }
     }
 
@@ -640,6 +697,6 @@ mod tests {
             let ten = [below.as_str(); 10].join(", ");
             let _ = writeln!(bomb, "- &a{level} {{kind: List, items: [{ten}]}}");
         }
-        assert_eq!(objects(&bomb), Err(ObjectError::TooMany));
+        assert_eq!(parse_objects(&bomb), Err(KubernetesObjectError::TooMany));
     }
 }

@@ -4,52 +4,54 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
+pub use crate::compat::renamed::cluster::yaml::*;
+
 /// Serializes each value as one YAML document.
-pub fn documents(all: &[Value]) -> String {
+pub fn to_yaml_documents(values: &[Value]) -> String {
     let mut text = String::new();
-    for document in all {
+    for document in values {
         text.push_str("---\n");
-        block(&mut text, document, 0);
+        write_block(&mut text, document, 0);
     }
     text
 }
 
 /// Writes a value in block style.
-fn block(text: &mut String, value: &Value, indent: usize) {
+fn write_block(text: &mut String, value: &Value, indent: usize) {
     match value {
         Value::Object(fields) if !fields.is_empty() => {
             for (key, value) in fields {
-                let _ = write!(text, "{:indent$}{}:", "", scalar(key));
-                after(text, value, indent);
+                let _ = write!(text, "{:indent$}{}:", "", format_scalar(key));
+                write_value_after_key(text, value, indent);
             }
         }
         Value::Array(items) if !items.is_empty() => {
             for item in items {
                 let mut inner = String::new();
-                block(&mut inner, item, indent + 2);
+                write_block(&mut inner, item, indent + 2);
                 // The first line follows the dash.
                 let inner = inner.get(indent + 2..).unwrap_or_default();
                 let _ = write!(text, "{:indent$}- {inner}", "");
             }
         }
         other => {
-            let _ = writeln!(text, "{:indent$}{}", "", flow(other));
+            let _ = writeln!(text, "{:indent$}{}", "", format_flow_value(other));
         }
     }
 }
 
 /// Writes the value that follows a key.
-fn after(text: &mut String, value: &Value, indent: usize) {
+fn write_value_after_key(text: &mut String, value: &Value, indent: usize) {
     match value {
         Value::Object(fields) if !fields.is_empty() => {
             text.push('\n');
-            block(text, value, indent + 2);
+            write_block(text, value, indent + 2);
         }
         Value::Array(items) if !items.is_empty() => {
             text.push('\n');
-            block(text, value, indent);
+            write_block(text, value, indent);
         }
-        Value::String(lines) if is_plain_text(lines) => {
+        Value::String(lines) if fits_literal_block(lines) => {
             text.push_str(" |\n");
             for line in lines.lines() {
                 if line.is_empty() {
@@ -60,25 +62,25 @@ fn after(text: &mut String, value: &Value, indent: usize) {
             }
         }
         other => {
-            let _ = writeln!(text, " {}", flow(other));
+            let _ = writeln!(text, " {}", format_flow_value(other));
         }
     }
 }
 
-fn flow(value: &Value) -> String {
+fn format_flow_value(value: &Value) -> String {
     match value {
-        Value::String(text) => scalar(text),
+        Value::String(text) => format_scalar(text),
         // Numbers, booleans, `null`, `{}` and `[]` are the same in JSON and YAML.
         other => other.to_string(),
     }
 }
 
 /// A string as a YAML scalar, with quotes if it could be ambiguous.
-fn scalar(text: &str) -> String {
+fn format_scalar(text: &str) -> String {
     let is_plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.' | b'/');
     let is_word = text.bytes().next().is_some_and(|b| b.is_ascii_alphabetic() || b == b'/');
-    let means_more = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"];
-    if is_word && text.bytes().all(is_plain) && !means_more.contains(&text.to_ascii_lowercase().as_str()) {
+    let keywords = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"];
+    if is_word && text.bytes().all(is_plain) && !keywords.contains(&text.to_ascii_lowercase().as_str()) {
         text.to_owned()
     } else {
         Value::from(text).to_string()
@@ -86,8 +88,8 @@ fn scalar(text: &str) -> String {
 }
 
 /// Whether a literal block (`|`) preserves `text` exactly.
-fn is_plain_text(text: &str) -> bool {
-    let is_shown = |c: char| {
+fn fits_literal_block(text: &str) -> bool {
+    let is_printable = |c: char| {
         c == '\n'
             || c == '\t'
             || (!c.is_control() && !matches!(c, '\u{feff}' | '\u{85}' | '\u{2028}' | '\u{2029}'))
@@ -95,7 +97,7 @@ fn is_plain_text(text: &str) -> bool {
     text.ends_with('\n')
         && !text.ends_with("\n\n")
         && !text.starts_with([' ', '\n', '\t'])
-        && text.chars().all(is_shown)
+        && text.chars().all(is_printable)
 }
 
 #[cfg(test)]
@@ -107,7 +109,7 @@ mod tests {
     use super::*;
 
     /// The scalars and brackets of a document, according to an independent YAML parser.
-    fn read(text: &str) -> Vec<String> {
+    fn parse_events(text: &str) -> Vec<String> {
         let events = Parser::new_from_str(text).map(|event| event.unwrap().0);
         let shown = events.filter_map(|event| match event {
             Event::Scalar { value, .. } => Some(format!("={value}")),
@@ -127,7 +129,7 @@ mod tests {
         });
         let text = "---\nkind: Deployment\nlist:\n- args:\n  - \"--x\"\n  - \"1\"\n  name: a\n- b\nnone: {}\nodd: \"a: b #c\"\n\
                     \"on\": \"yes\"\nport: 8443\ntext: |\n  a\n\n    b: c\n";
-        assert_eq!(documents(&[value]), text);
+        assert_eq!(to_yaml_documents(&[value]), text);
     }
 
     proptest! {
@@ -141,7 +143,7 @@ mod tests {
             expected.extend(["]", "=b", "{", "=c"].map(str::to_owned));
             expected.extend(all.last().map(|text| format!("={text}")));
             expected.extend(["]", "]"].map(str::to_owned));
-            prop_assert_eq!(read(&documents(&[value])), expected);
+            prop_assert_eq!(parse_events(&to_yaml_documents(&[value])), expected);
         }
     }
 }

@@ -4,6 +4,7 @@
 
 pub(crate) mod anchor;
 pub(crate) mod attestation;
+pub(crate) mod cluster;
 pub(crate) mod monitor;
 pub(crate) mod nix;
 pub(crate) mod oci;

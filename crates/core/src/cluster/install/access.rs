@@ -2,36 +2,36 @@
 
 use serde_json::{Value, json};
 
-use super::{AUDIT, Installation, NAME, labels};
+use super::{AUDIT_JOB_NAME, WEBHOOK_NAME, WebhookInstallation, app_labels};
 
 const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 const RBAC_VERSION: &str = "rbac.authorization.k8s.io/v1";
 
-impl Installation {
+impl WebhookInstallation {
     /// The resource for kept votes, and the webhook's account, which can use no other resource.
-    pub(super) fn vote_store(&self) -> [Value; 4] {
+    pub(super) fn vote_store_objects(&self) -> [Value; 4] {
         let rules = json!([{
             "apiGroups": ["quorate.dev"],
             "resources": ["cacheentries"],
             "verbs": ["get", "list", "watch", "create", "update", "delete"],
         }]);
-        let [role, binding] = self.role_with_binding("Role", &self.metadata(NAME), &rules);
-        [cache_entry_definition(), self.service_account(NAME), role, binding]
+        let [role, binding] = self.role_with_binding("Role", &self.object_metadata(WEBHOOK_NAME), &rules);
+        [cache_entry_definition(), self.service_account(WEBHOOK_NAME), role, binding]
     }
 
     /// The account of the `audit` job, which lists Pods and writes Events in all namespaces.
-    pub(super) fn audit_account(&self) -> [Value; 3] {
+    pub(super) fn audit_account_objects(&self) -> [Value; 3] {
         let rules = json!([
             { "apiGroups": [""], "resources": ["pods"], "verbs": ["list"] },
             { "apiGroups": [""], "resources": ["events"], "verbs": ["create", "patch"] },
         ]);
-        let metadata = json!({ "name": AUDIT, "labels": labels(AUDIT) });
+        let metadata = json!({ "name": AUDIT_JOB_NAME, "labels": app_labels(AUDIT_JOB_NAME) });
         let [role, binding] = self.role_with_binding("ClusterRole", &metadata, &rules);
-        [self.service_account(AUDIT), role, binding]
+        [self.service_account(AUDIT_JOB_NAME), role, binding]
     }
 
     fn service_account(&self, name: &str) -> Value {
-        json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": self.metadata(name) })
+        json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": self.object_metadata(name) })
     }
 
     /// A `Role` or `ClusterRole`, and its binding to the service account of the same name.
@@ -52,16 +52,16 @@ impl Installation {
 
 /// The custom resource in which the replicas keep votes.
 fn cache_entry_definition() -> Value {
-    let text = json!({ "type": "string" });
+    let string_schema = json!({ "type": "string" });
     let fields = json!({
-        "subject": text, "dissent": { "type": "boolean" }, "data": text, "certificate": text, "signature": text,
+        "subject": string_schema, "dissent": { "type": "boolean" }, "data": string_schema, "certificate": string_schema, "signature": string_schema,
     });
     let schema =
         json!({ "type": "object", "properties": { "spec": { "type": "object", "properties": fields } } });
     json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
-        "metadata": { "name": "cacheentries.quorate.dev", "labels": labels(NAME) },
+        "metadata": { "name": "cacheentries.quorate.dev", "labels": app_labels(WEBHOOK_NAME) },
         "spec": {
             "group": "quorate.dev",
             "scope": "Namespaced",

@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use super::{CERTIFICATE, Installation, NAME, list_unchecked_namespaces};
+use super::{CERTIFICATE_SECRET_NAME, WEBHOOK_NAME, WebhookInstallation, list_unchecked_namespaces};
 
 /// The condition, in CEL, that a request can change an image. Other updates work while the webhook is down.
 const MAY_CHANGE_IMAGES: &str = "request.operation != 'UPDATE' || (\
@@ -12,7 +12,7 @@ const MAY_CHANGE_IMAGES: &str = "request.operation != 'UPDATE' || (\
     request.resource.resource == 'cronjobs' ? object.spec.jobTemplate != oldObject.spec.jobTemplate : \
     object.spec.template != oldObject.spec.template)";
 
-impl Installation {
+impl WebhookInstallation {
     /// The mutating and the validating configuration.
     pub(super) fn webhook_configurations(&self) -> [Value; 2] {
         // Includes the server's defaults. Otherwise every `kubectl apply` reports a change.
@@ -23,7 +23,7 @@ impl Installation {
             })
         };
         let pods = rule("", &["pods", "pods/ephemeralcontainers"]);
-        let mut mutating = self.webhook("mutate", std::slice::from_ref(&pods));
+        let mut mutating = self.webhook_entry("mutate", std::slice::from_ref(&pods));
         mutating["reinvocationPolicy"] = "IfNeeded".into();
         let workloads = [
             pods,
@@ -32,38 +32,41 @@ impl Installation {
             rule("batch", &["cronjobs", "jobs"]),
         ];
         [
-            self.configuration("MutatingWebhookConfiguration", &mutating),
-            self.configuration("ValidatingWebhookConfiguration", &self.webhook("validate", &workloads)),
+            self.webhook_configuration("MutatingWebhookConfiguration", &mutating),
+            self.webhook_configuration(
+                "ValidatingWebhookConfiguration",
+                &self.webhook_entry("validate", &workloads),
+            ),
         ]
     }
 
-    fn configuration(&self, kind: &str, webhook: &Value) -> Value {
+    fn webhook_configuration(&self, kind: &str, webhook: &Value) -> Value {
         // Without this annotation, AKS edits the namespace selector.
         let mut annotations = json!({ "admissions.enforcer/disabled": "true" });
-        if self.authority.is_none() {
+        if self.ca_bundle.is_none() {
             annotations["cert-manager.io/inject-ca-from"] =
-                format!("{}/{CERTIFICATE}", self.namespace).into();
+                format!("{}/{CERTIFICATE_SECRET_NAME}", self.namespace).into();
         }
         json!({
             "apiVersion": "admissionregistration.k8s.io/v1",
             "kind": kind,
-            "metadata": { "name": NAME, "annotations": annotations },
+            "metadata": { "name": WEBHOOK_NAME, "annotations": annotations },
             "webhooks": [webhook],
         })
     }
 
-    fn webhook(&self, path: &str, rules: &[Value]) -> Value {
-        let mut client = json!({
-            "service": { "name": NAME, "namespace": self.namespace, "path": format!("/{path}"), "port": 443 },
+    fn webhook_entry(&self, path: &str, rules: &[Value]) -> Value {
+        let mut client_config = json!({
+            "service": { "name": WEBHOOK_NAME, "namespace": self.namespace, "path": format!("/{path}"), "port": 443 },
         });
-        if let Some(authority) = &self.authority {
-            client["caBundle"] = STANDARD.encode(authority).into();
+        if let Some(authority) = &self.ca_bundle {
+            client_config["caBundle"] = STANDARD.encode(authority).into();
         }
-        let unchecked = list_unchecked_namespaces(&self.namespace, &self.left_out);
+        let unchecked = list_unchecked_namespaces(&self.namespace, &self.excluded_namespaces);
         json!({
             "name": format!("{path}.quorate.dev"),
             "admissionReviewVersions": ["v1"],
-            "clientConfig": client,
+            "clientConfig": client_config,
             "failurePolicy": if self.fails_closed { "Fail" } else { "Ignore" },
             "matchConditions": [{ "name": "may-change-images", "expression": MAY_CHANGE_IMAGES }],
             "matchPolicy": "Equivalent",

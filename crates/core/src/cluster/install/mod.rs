@@ -11,14 +11,15 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 pub use crate::compat::cluster_install::Install;
+pub use crate::compat::renamed::cluster::install::*;
 use crate::oci::Reference;
 
 /// The name of the webhook's objects.
-pub const NAME: &str = "quorate";
+pub const WEBHOOK_NAME: &str = "quorate";
 /// The Secret with the certificate of the server, as `kubectl create secret tls` makes it.
-pub const CERTIFICATE: &str = "quorate-webhook";
+pub const CERTIFICATE_SECRET_NAME: &str = "quorate-webhook";
 /// The name of the objects of the `CronJob` that runs `audit`.
-const AUDIT: &str = "quorate-audit";
+const AUDIT_JOB_NAME: &str = "quorate-audit";
 /// The namespace of the cluster's own components. The webhook never checks it.
 const SYSTEM_NAMESPACE: &str = "kube-system";
 /// The priority class of the webhook's Pods. Other Pods depend on them.
@@ -27,7 +28,7 @@ const PRIORITY_CLASS: &str = "system-cluster-critical";
 /// The settings of a webhook installation.
 #[derive(Debug)]
 #[doc(hidden)]
-pub struct Installation {
+pub struct WebhookInstallation {
     /// The image of quorate, by its digest.
     pub image: Reference,
     /// The namespace of the webhook itself.
@@ -35,9 +36,9 @@ pub struct Installation {
     /// The contents of the `ConfigMap` by path: the policy, the files that it names, and other settings.
     pub files: BTreeMap<String, Vec<u8>>,
     /// The CA certificates of the webhook, in PEM. If `None`, cert-manager injects them.
-    pub authority: Option<String>,
+    pub ca_bundle: Option<String>,
     /// Namespaces that are never checked, in addition to `kube-system` and the webhook's namespace.
-    pub left_out: Vec<String>,
+    pub excluded_namespaces: Vec<String>,
     /// Whether the API server refuses objects while the webhook is unreachable.
     pub fails_closed: bool,
     /// The port on which the webhook's Pods listen.
@@ -50,7 +51,7 @@ pub struct Installation {
     pub audit_arguments: Option<Vec<String>>,
 }
 
-impl Installation {
+impl WebhookInstallation {
     /// The mount path of the `ConfigMap`.
     pub const SETTINGS_FOLDER: &'static str = "/etc/quorate";
     /// The mount path of the Secret with the certificate of the server.
@@ -67,32 +68,32 @@ impl Installation {
     pub const STATUS_PORT: u16 = 8080;
 
     /// The objects, in the order in which they must be applied.
-    pub fn objects(&self) -> Vec<Value> {
+    pub fn kubernetes_objects(&self) -> Vec<Value> {
         let mut objects = Vec::new();
         // The Pod security level and the quota would also apply to the cluster's own Pods.
-        if !is_built_in(&self.namespace) {
+        if !is_built_in_namespace(&self.namespace) {
             objects.push(self.restricted_namespace());
         }
         if self.namespace != SYSTEM_NAMESPACE {
-            objects.push(self.quota());
+            objects.push(self.resource_quota());
         }
-        objects.extend(self.vote_store());
+        objects.extend(self.vote_store_objects());
         objects.extend([self.config_map(), self.deployment()]);
         objects.extend(self.services());
         objects.push(self.disruption_budget());
         objects.extend(self.webhook_configurations());
         if let Some(arguments) = &self.monitor_arguments {
-            objects.extend(self.monitor_job(arguments));
+            objects.extend(self.monitor_job_objects(arguments));
         }
         if let Some(arguments) = &self.audit_arguments {
-            objects.extend(self.audit_account());
+            objects.extend(self.audit_account_objects());
             objects.push(self.audit_job(arguments));
         }
         objects
     }
 
-    fn metadata(&self, name: &str) -> Value {
-        json!({ "name": name, "namespace": self.namespace, "labels": labels(name) })
+    fn object_metadata(&self, name: &str) -> Value {
+        json!({ "name": name, "namespace": self.namespace, "labels": app_labels(name) })
     }
 
     fn restricted_namespace(&self) -> Value {
@@ -104,11 +105,11 @@ impl Installation {
     }
 
     /// The quota for the webhook's priority class. GKE refuses such Pods without a quota.
-    fn quota(&self) -> Value {
+    fn resource_quota(&self) -> Value {
         json!({
             "apiVersion": "v1",
             "kind": "ResourceQuota",
-            "metadata": self.metadata(NAME),
+            "metadata": self.object_metadata(WEBHOOK_NAME),
             "spec": {
                 "hard": { "pods": "100" },
                 "scopeSelector": {
@@ -126,8 +127,7 @@ impl Installation {
                 Err(_) => binary.insert(config_map_key(path), STANDARD.encode(bytes).into()),
             };
         }
-        let mut map =
-            json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": self.metadata(NAME), "data": data });
+        let mut map = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": self.object_metadata(WEBHOOK_NAME), "data": data });
         if !binary.is_empty() {
             map["binaryData"] = binary.into();
         }
@@ -143,15 +143,15 @@ impl Installation {
             json!({
                 "apiVersion": "v1",
                 "kind": "Service",
-                "metadata": self.metadata(NAME),
-                "spec": { "selector": labels(NAME), "ports": ports },
+                "metadata": self.object_metadata(WEBHOOK_NAME),
+                "spec": { "selector": app_labels(WEBHOOK_NAME), "ports": ports },
             }),
             // A headless Service resolves to the addresses of all ready replicas.
             json!({
                 "apiVersion": "v1",
                 "kind": "Service",
-                "metadata": { "name": Self::REPLICAS_SERVICE, "namespace": self.namespace, "labels": labels(NAME) },
-                "spec": { "clusterIP": "None", "selector": labels(NAME), "ports": [{ "port": self.port }] },
+                "metadata": { "name": Self::REPLICAS_SERVICE, "namespace": self.namespace, "labels": app_labels(WEBHOOK_NAME) },
+                "spec": { "clusterIP": "None", "selector": app_labels(WEBHOOK_NAME), "ports": [{ "port": self.port }] },
             }),
         ]
     }
@@ -160,8 +160,8 @@ impl Installation {
         json!({
             "apiVersion": "policy/v1",
             "kind": "PodDisruptionBudget",
-            "metadata": self.metadata(NAME),
-            "spec": { "minAvailable": 1, "selector": { "matchLabels": labels(NAME) } },
+            "metadata": self.object_metadata(WEBHOOK_NAME),
+            "spec": { "minAvailable": 1, "selector": { "matchLabels": app_labels(WEBHOOK_NAME) } },
         })
     }
 }
@@ -169,9 +169,9 @@ impl Installation {
 /// All namespaces that a webhook in `namespace` never checks. Its own Pods, DNS and the network must be able to
 /// start while the webhook is down.
 #[doc(hidden)]
-pub fn list_unchecked_namespaces<'a>(namespace: &'a str, left_out: &'a [String]) -> Vec<&'a str> {
+pub fn list_unchecked_namespaces<'a>(namespace: &'a str, excluded: &'a [String]) -> Vec<&'a str> {
     let mut unchecked = vec![namespace];
-    for name in [SYSTEM_NAMESPACE].into_iter().chain(left_out.iter().map(String::as_str)) {
+    for name in [SYSTEM_NAMESPACE].into_iter().chain(excluded.iter().map(String::as_str)) {
         if !name.is_empty() && !unchecked.contains(&name) {
             unchecked.push(name);
         }
@@ -180,12 +180,12 @@ pub fn list_unchecked_namespaces<'a>(namespace: &'a str, left_out: &'a [String])
 }
 
 /// Whether Kubernetes or OpenShift creates the namespace.
-fn is_built_in(namespace: &str) -> bool {
+fn is_built_in_namespace(namespace: &str) -> bool {
     matches!(namespace, "default" | "openshift")
         || ["kube-", "openshift-"].iter().any(|prefix| namespace.starts_with(prefix))
 }
 
-fn labels(name: &str) -> Value {
+fn app_labels(name: &str) -> Value {
     json!({ "app.kubernetes.io/name": name })
 }
 

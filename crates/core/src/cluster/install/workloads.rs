@@ -2,24 +2,28 @@
 
 use serde_json::{Value, json};
 
-use super::{AUDIT, CERTIFICATE, Installation, NAME, PRIORITY_CLASS, config_map_key, labels};
+use super::{
+    AUDIT_JOB_NAME, CERTIFICATE_SECRET_NAME, PRIORITY_CLASS, WEBHOOK_NAME, WebhookInstallation, app_labels,
+    config_map_key,
+};
 use crate::oci::Digest;
 
 /// The name of the objects of the `CronJob` that runs `monitor`.
-const MONITOR: &str = "quorate-monitor";
+const MONITOR_JOB_NAME: &str = "quorate-monitor";
 /// The Secret with logins for registries, as `kubectl create secret docker-registry` makes it.
-const LOGINS: &str = "quorate-registry";
+const REGISTRY_SECRET_NAME: &str = "quorate-registry";
 /// The user in the image of quorate.
-const USER: u32 = 65532;
+const CONTAINER_USER_ID: u32 = 65532;
 
-impl Installation {
+impl WebhookInstallation {
     pub(super) fn deployment(&self) -> Value {
-        let certificate = json!({ "name": "certificate", "secret": { "secretName": CERTIFICATE } });
+        let certificate =
+            json!({ "name": "certificate", "secret": { "secretName": CERTIFICATE_SECRET_NAME } });
         let votes = json!({ "name": "heard", "emptyDir": { "sizeLimit": "512Mi" } });
         let volumes = [(certificate, Self::CERTIFICATE_FOLDER), (votes, Self::VOTES_FOLDER)];
-        let mut pod = self.pod(Some(NAME), &self.webhook_arguments, &volumes);
+        let mut pod = self.pod_spec(Some(WEBHOOK_NAME), &self.webhook_arguments, &volumes);
 
-        let get = |path: &str| json!({ "path": path, "port": "status" });
+        let http_get = |path: &str| json!({ "path": path, "port": "status" });
         let container = &mut pod["containers"][0];
         container["ports"] = json!([
             { "name": "webhook", "containerPort": self.port },
@@ -27,9 +31,9 @@ impl Installation {
         ]);
         // The webhook listens only after it has its trusted root and the kept votes.
         container["startupProbe"] =
-            json!({ "httpGet": get("/healthz"), "periodSeconds": 1, "failureThreshold": 300 });
-        container["livenessProbe"] = json!({ "httpGet": get("/healthz") });
-        container["readinessProbe"] = json!({ "httpGet": get("/readyz") });
+            json!({ "httpGet": http_get("/healthz"), "periodSeconds": 1, "failureThreshold": 300 });
+        container["livenessProbe"] = json!({ "httpGet": http_get("/healthz") });
+        container["readinessProbe"] = json!({ "httpGet": http_get("/readyz") });
 
         pod["priorityClassName"] = PRIORITY_CLASS.into();
         pod["terminationGracePeriodSeconds"] = 40.into();
@@ -45,11 +49,11 @@ impl Installation {
             "topologyKey": "kubernetes.io/hostname",
             "whenUnsatisfiable": "DoNotSchedule",
             "nodeTaintsPolicy": "Honor",
-            "labelSelector": { "matchLabels": labels(NAME) },
+            "labelSelector": { "matchLabels": app_labels(WEBHOOK_NAME) },
             "matchLabelKeys": ["pod-template-hash"],
         }]);
 
-        let mut metadata = json!({ "labels": labels(NAME) });
+        let mut metadata = json!({ "labels": app_labels(WEBHOOK_NAME) });
         if let Some(certificates) = self.files.get(Self::CA_FILE) {
             // The webhook reads the certificates only at startup, so a change must replace the Pods.
             metadata["annotations"] = json!({ "quorate.dev/ca-file": Digest::of(certificates) });
@@ -57,43 +61,43 @@ impl Installation {
         json!({
             "apiVersion": "apps/v1",
             "kind": "Deployment",
-            "metadata": self.metadata(NAME),
+            "metadata": self.object_metadata(WEBHOOK_NAME),
             "spec": {
                 "replicas": 2,
-                "selector": { "matchLabels": labels(NAME) },
+                "selector": { "matchLabels": app_labels(WEBHOOK_NAME) },
                 "template": { "metadata": metadata, "spec": pod },
             },
         })
     }
 
     /// The volume claim for the state of the monitor, and the `CronJob` that runs `monitor`.
-    pub(super) fn monitor_job(&self, arguments: &[String]) -> [Value; 2] {
+    pub(super) fn monitor_job_objects(&self, arguments: &[String]) -> [Value; 2] {
         let claim = json!({
             "apiVersion": "v1",
             "kind": "PersistentVolumeClaim",
-            "metadata": self.metadata(MONITOR),
+            "metadata": self.object_metadata(MONITOR_JOB_NAME),
             "spec": { "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "64Mi" } } },
         });
-        let state = json!({ "name": "state", "persistentVolumeClaim": { "claimName": MONITOR } });
-        let mut pod = self.pod(None, arguments, &[(state, Self::MONITOR_FOLDER)]);
+        let state = json!({ "name": "state", "persistentVolumeClaim": { "claimName": MONITOR_JOB_NAME } });
+        let mut pod = self.pod_spec(None, arguments, &[(state, Self::MONITOR_FOLDER)]);
         // A new disk belongs to root.
-        pod["securityContext"]["fsGroup"] = USER.into();
-        [claim, self.cron_job(MONITOR, pod)]
+        pod["securityContext"]["fsGroup"] = CONTAINER_USER_ID.into();
+        [claim, self.cron_job(MONITOR_JOB_NAME, pod)]
     }
 
     /// The `CronJob` that runs `audit`.
     pub(super) fn audit_job(&self, arguments: &[String]) -> Value {
-        self.cron_job(AUDIT, self.pod(Some(AUDIT), arguments, &[]))
+        self.cron_job(AUDIT_JOB_NAME, self.pod_spec(Some(AUDIT_JOB_NAME), arguments, &[]))
     }
 
     /// A `CronJob` that runs a Pod once every ten minutes, and fails if the Pod fails.
     fn cron_job(&self, name: &str, mut pod: Value) -> Value {
         pod["restartPolicy"] = "Never".into();
-        let template = json!({ "metadata": { "labels": labels(name) }, "spec": pod });
+        let template = json!({ "metadata": { "labels": app_labels(name) }, "spec": pod });
         json!({
             "apiVersion": "batch/v1",
             "kind": "CronJob",
-            "metadata": self.metadata(name),
+            "metadata": self.object_metadata(name),
             "spec": {
                 "schedule": "*/10 * * * *",
                 "concurrencyPolicy": "Forbid",
@@ -103,16 +107,20 @@ impl Installation {
         })
     }
 
-    /// The spec of an unprivileged Pod with settings, logins and a cache. Without a service `account`, the Pod
-    /// gets no token. `more_volumes` has additional volumes and their mount paths.
-    fn pod(&self, account: Option<&str>, arguments: &[String], more_volumes: &[(Value, &str)]) -> Value {
+    /// The spec of an unprivileged Pod with settings, logins and a cache. Without a service `service_account`, the Pod
+    /// gets no token. `extra_volumes` has additional volumes and their mount paths.
+    fn pod_spec(
+        &self,
+        service_account: Option<&str>,
+        arguments: &[String],
+        extra_volumes: &[(Value, &str)],
+    ) -> Value {
         let files = self.files.keys().map(|path| json!({ "key": config_map_key(path), "path": path }));
-        let files =
-            json!({ "name": "files", "configMap": { "name": NAME, "items": files.collect::<Vec<_>>() } });
+        let files = json!({ "name": "files", "configMap": { "name": WEBHOOK_NAME, "items": files.collect::<Vec<_>>() } });
         let logins = json!({
             "name": "logins",
             "secret": {
-                "secretName": LOGINS, "optional": true,
+                "secretName": REGISTRY_SECRET_NAME, "optional": true,
                 "items": [{ "key": ".dockerconfigjson", "path": "config.json" }],
             },
         });
@@ -124,7 +132,7 @@ impl Installation {
             (cache, "/var/cache/quorate"),
         ];
         let (mut volumes, mut mounts) = (Vec::new(), Vec::new());
-        for (volume, path) in usual_volumes.iter().chain(more_volumes) {
+        for (volume, path) in usual_volumes.iter().chain(extra_volumes) {
             let mut mount = json!({ "name": volume["name"], "mountPath": path });
             if volume.get("configMap").or_else(|| volume.get("secret")).is_some() {
                 mount["readOnly"] = true.into();
@@ -133,11 +141,11 @@ impl Installation {
             volumes.push(volume.clone());
         }
         let mut pod = json!({
-            "automountServiceAccountToken": account.is_some(),
+            "automountServiceAccountToken": service_account.is_some(),
             // The image of quorate may be private, too. Without the Secret, it is pulled without a login.
-            "imagePullSecrets": [{ "name": LOGINS }],
+            "imagePullSecrets": [{ "name": REGISTRY_SECRET_NAME }],
             "containers": [{
-                "name": NAME,
+                "name": WEBHOOK_NAME,
                 "image": self.image.to_string(),
                 "args": arguments,
                 "env": [
@@ -157,7 +165,7 @@ impl Installation {
             "securityContext": { "runAsNonRoot": true, "seccompProfile": { "type": "RuntimeDefault" } },
             "volumes": volumes,
         });
-        if let Some(account) = account {
+        if let Some(account) = service_account {
             pod["serviceAccountName"] = account.into();
         }
         pod
