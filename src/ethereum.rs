@@ -131,7 +131,7 @@ pub async fn operators(
         }
     }
     Err(Error::undecided(format!("no endpoint returns the operators of the contract {address}"))
-        .because(why.join("; "))
+        .caused_by(why.join("; "))
         .hint("`quorate anchor contract` prints how to deploy the contract, and its address"))
 }
 
@@ -190,7 +190,7 @@ fn combine_failures(message: String, failures: &[Error]) -> Error {
     let is_outage = !failures.is_empty() && failures.iter().all(Error::is_outage);
     let error = if is_outage { Error::outage(message) } else { Error::undecided(message) };
     let causes: Vec<String> = failures.iter().map(ToString::to_string).collect();
-    if causes.is_empty() { error } else { error.because(causes.join("; ")) }
+    if causes.is_empty() { error } else { error.caused_by(causes.join("; ")) }
 }
 
 /// The answers that arrive in time, and the reasons for missing ones. After `enough` answers, it only waits a

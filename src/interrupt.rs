@@ -84,7 +84,7 @@ impl Interrupt {
     /// Runs `work` until it is done or the run is interrupted.
     ///
     /// # Errors
-    /// The error of `work`, or [`crate::error::Kind::Interrupted`].
+    /// The error of `work`, or [`crate::error::ErrorKind::Interrupted`].
     pub async fn run<T>(&self, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
         let mut states = self.0.subscribe();
         let ended = async {

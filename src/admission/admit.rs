@@ -19,7 +19,7 @@ use super::vote_store::VoteFolder;
 use crate::clock;
 use crate::cluster::review::DecidedImage;
 use crate::cluster::{AdmissionDecision, ImagePull, ImageUse, Workload, find_image_coverage};
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::oci::{Reference, TagOrDigest};
 use crate::ops::answer::{failed, judged, unjudged};
 use crate::ops::log_check::check_logs;
@@ -27,7 +27,7 @@ use crate::ops::log_check::check_logs;
 use crate::policy::ContractRule;
 use crate::policy::Verdict;
 use crate::registry::Registry;
-use crate::report::verdict::Note;
+use crate::report::verdict::VerdictNoteCode;
 
 /// The size limit of a page of cached votes for another replica, in bytes.
 pub const MAX_SHARED_PAGE_BYTES: usize = 32 << 20;
@@ -127,7 +127,7 @@ impl AdmissionGuard {
             }
             Err(error) => DecidedImage {
                 one,
-                answer: AdmissionDecision::Undecided(Kind::Request),
+                answer: AdmissionDecision::Undecided(ErrorKind::Request),
                 why: error.to_string(),
                 late: false,
             },
@@ -176,7 +176,7 @@ impl AdmissionGuard {
             Ok(verdict) => {
                 let mut judged = judged(&verdict);
                 if judged.0.is_allowed() && votes.image.completeness == ReadCompleteness::WithoutOrigin {
-                    Note::OriginUnread.text().clone_into(&mut judged.1);
+                    VerdictNoteCode::OriginUnread.text().clone_into(&mut judged.1);
                 }
                 // An exemption may be for the digest that the tag names.
                 let exempt = || unjudged(find_coverage(Some(verdict.digest)));

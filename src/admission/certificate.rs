@@ -74,7 +74,7 @@ impl CertificateFolder {
         let server_key = KeyPair::generate().map_err(generation_error)?;
         let mut server_params = self::certificate_params("quorate webhook", now, expiry)?;
         let dns = Ia5String::try_from(server_name).map_err(|error| {
-            Error::request(format!("`{server_name}` is not a valid server name")).because(error)
+            Error::invalid_request(format!("`{server_name}` is not a valid server name")).caused_by(error)
         })?;
         server_params.subject_alt_names = vec![SanType::DnsName(dns)];
         server_params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
@@ -86,9 +86,8 @@ impl CertificateFolder {
             .pem();
         if !is_issued_by(certificate.as_bytes(), &authority) {
             let why = format!("`ca.crt` in `{}` is not the authority of `ca.key`", self.0.display());
-            return Err(
-                Error::request(why).hint("use another folder: `quorate` creates a new authority there")
-            );
+            return Err(Error::invalid_request(why)
+                .hint("use another folder: `quorate` creates a new authority there"));
         }
         if new_authority {
             self.write_file("ca.crt", &authority, false)?;
@@ -107,18 +106,19 @@ impl CertificateFolder {
             let bytes = path.exists().then(|| files::read(&path)).transpose();
             bytes.map_err(|error| file_error("read", &path, error))
         };
-        let invalid =
-            |name: &str, what| Error::request(format!("`{}` is not {what}", self.file_path(name).display()));
+        let invalid = |name: &str, what| {
+            Error::invalid_request(format!("`{}` is not {what}", self.file_path(name).display()))
+        };
         let certificate = read("ca.crt")?;
         if certificate.as_deref().is_some_and(|certificate| certificate_expiry(certificate).is_none()) {
             return Err(invalid("ca.crt", "a certificate"));
         }
         let key = match read("ca.key")? {
             Some(key) => KeyPair::from_pem(&String::from_utf8_lossy(&key))
-                .map_err(|error| invalid("ca.key", "a key").because(error))?,
+                .map_err(|error| invalid("ca.key", "a key").caused_by(error))?,
             None if certificate.is_some() => {
                 let why = format!("`{}` has a `ca.crt` without its `ca.key`", self.0.display());
-                return Err(Error::request(why).hint(
+                return Err(Error::invalid_request(why).hint(
                     "put the key there, or use another folder; a new authority must first be installed in the cluster",
                 ));
             }
@@ -192,11 +192,11 @@ fn certificate_params(
 }
 
 fn generation_error(error: rcgen::Error) -> Error {
-    Error::undecided("cannot make the certificate").because(error)
+    Error::undecided("cannot make the certificate").caused_by(error)
 }
 
 fn file_error(action: &str, path: &Path, error: std::io::Error) -> Error {
-    Error::request(format!("cannot {action} `{}`", path.display())).because(error)
+    Error::invalid_request(format!("cannot {action} `{}`", path.display())).caused_by(error)
 }
 
 #[cfg(test)]

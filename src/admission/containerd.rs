@@ -20,7 +20,7 @@ use crate::registry::{self, Registry};
 /// When the folder cannot be read.
 pub fn read_verifier_folder(folder: &Path) -> Result<Vec<ImageVerifierFile>, Error> {
     let read_error =
-        |error| Error::undecided(format!("cannot read the folder `{}`", folder.display())).because(error);
+        |error| Error::undecided(format!("cannot read the folder `{}`", folder.display())).caused_by(error);
     let entries = match fs::read_dir(folder) {
         Err(error) if error.kind() == NotFound => return Ok(Vec::new()),
         entries => entries.map_err(read_error)?,
@@ -68,7 +68,7 @@ pub(crate) async fn probe_configured_hosts(
             containerd.host_config_folders(&host).into_iter().find(|folder| Path::new(folder).is_dir())?;
         let connection_error = match registry.digest_now(&image).await {
             Err(error @ (registry::Error::Unreachable { .. } | registry::Error::Timeout { .. })) => {
-                Some(Error::from(error).with_causes())
+                Some(Error::from(error).to_string_with_causes())
             }
             _ => None,
         };

@@ -125,7 +125,7 @@ impl WebhookInstallRequest<'_> {
         let excluded = self.excluded_namespaces.iter().map(String::as_str).filter(|name| !name.is_empty());
         excluded.chain([self.namespace]).try_for_each(check_namespace_name)?;
         if !matches!(self.image.target, TagOrDigest::Digest(_)) {
-            return Err(Error::request(format!(
+            return Err(Error::invalid_request(format!(
                 "`--image` needs a digest, because tags can move: `{}`",
                 self.image
             ))
@@ -159,8 +159,11 @@ impl WebhookInstallRequest<'_> {
             // The webhook does the same check at startup.
             let options = Options { ca_file: Some(path.to_owned()), ..Options::default() };
             Registry::new(options).map_err(|error| {
-                Error::request(format!("`{}` has no certificate that the webhook can use", path.display()))
-                    .because(error)
+                Error::invalid_request(format!(
+                    "`{}` has no certificate that the webhook can use",
+                    path.display()
+                ))
+                .caused_by(error)
             })?;
         }
         let mut options =
@@ -178,8 +181,11 @@ impl WebhookInstallRequest<'_> {
     /// The options that only `webhook serve` has.
     fn server_options(&self) -> Result<Vec<String>, Error> {
         if self.port == WebhookInstallation::STATUS_PORT {
-            return Err(Error::request(format!("the webhook needs the port {} for its status", self.port))
-                .hint("give `--port` another one, such as 10250"));
+            return Err(Error::invalid_request(format!(
+                "the webhook needs the port {} for its status",
+                self.port
+            ))
+            .hint("give `--port` another one, such as 10250"));
         }
         let mut options = vec![
             ("--certificate", format!("{}/tls.crt", WebhookInstallation::CERTIFICATE_FOLDER)),
@@ -216,7 +222,7 @@ impl ConfigMapFiles {
         if self.0.get(name).is_some_and(|other| *other != bytes) {
             let message =
                 format!("the policy names a file `{name}`, which differs from `{}`", path.display());
-            return Err(Error::request(message).hint("rename the file that the policy names"));
+            return Err(Error::invalid_request(message).hint("rename the file that the policy names"));
         }
         self.0.insert(name.to_owned(), bytes);
         Ok(vec![option.to_owned(), format!("{}/{name}", WebhookInstallation::SETTINGS_FOLDER)])
@@ -224,7 +230,7 @@ impl ConfigMapFiles {
 
     fn check_size(&self) -> Result<(), Error> {
         if self.0.values().map(Vec::len).sum::<usize>() > MAX_CONFIG_MAP_BYTES {
-            return Err(Error::request("the files are larger than a ConfigMap may be: 1 MiB")
+            return Err(Error::invalid_request("the files are larger than a ConfigMap may be: 1 MiB")
                 .hint("give `--ca-file` only the certificates of your registries"));
         }
         Ok(())
@@ -236,7 +242,7 @@ fn read_authority_certificate(path: &Path) -> Result<String, Error> {
     refuse_private_key(path)?;
     let text = String::from_utf8(read_option_file(path)?).unwrap_or_default();
     if certificate_expiry(text.as_bytes()).is_none() {
-        return Err(Error::request(format!("`{}` is not a certificate", path.display()))
+        return Err(Error::invalid_request(format!("`{}` is not a certificate", path.display()))
             .hint("use the `ca.crt` of `quorate webhook certificate`"));
     }
     Ok(text)
@@ -245,8 +251,11 @@ fn read_authority_certificate(path: &Path) -> Result<String, Error> {
 /// Refuses a file with a private key: everyone who can read the objects could read it.
 fn refuse_private_key(path: &Path) -> Result<(), Error> {
     if String::from_utf8_lossy(&read_option_file(path)?).contains("PRIVATE KEY") {
-        return Err(Error::request(format!("`{}` is not a certificate, but a private key", path.display()))
-            .hint("give a file that only has certificates, such as `ca.crt`"));
+        return Err(Error::invalid_request(format!(
+            "`{}` is not a certificate, but a private key",
+            path.display()
+        ))
+        .hint("give a file that only has certificates, such as `ca.crt`"));
     }
     Ok(())
 }

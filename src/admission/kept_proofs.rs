@@ -3,7 +3,7 @@
 use crate::anchor::log::verify_release_proof;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::pack::{ImagePart, ImageParts};
-use crate::ops::log_check::{collect_repository_names, log_proofs, proofs_in, read};
+use crate::ops::log_check::{collect_log_proofs, collect_repository_names, proofs_in, read};
 use crate::policy::{Policy, ReleaseLogRule, Verdict};
 use crate::registry::Registry;
 use crate::tlog::InclusionProof;
@@ -25,7 +25,7 @@ pub(super) async fn add_log_proofs(
     parts: &mut ImageParts,
 ) {
     let repository = &verdict.repository;
-    let (names, known_proofs) = (collect_repository_names(policy, verdict), log_proofs(parts));
+    let (names, known_proofs) = (collect_repository_names(policy, verdict), collect_log_proofs(parts));
     let proves = |proof: &InclusionProof, anchor: &ReleaseLogRule| {
         verify_release_proof(proof, verdict.digest, &names, anchor).is_ok()
     };

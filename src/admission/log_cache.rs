@@ -11,7 +11,7 @@ use super::vote_cache::{READ_TIMEOUT, REGISTRY_RETRY_AFTER, RulesGeneration, Vot
 use crate::anchor::ReleaseLog;
 use crate::cluster::ClusterSettings;
 use crate::cluster::file::DEFAULT_STALE_PERIOD;
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::oci::{Reference, Tag};
 #[cfg(feature = "anchor-evm")]
 use crate::ops::log_check::ContractAnswer;
@@ -85,7 +85,7 @@ impl ReleaseLogCache {
         match (&*problem, old) {
             (ReleaseLogProblem::Unavailable(error), Some(log)) if error.is_outage() => Ok(log),
             (ReleaseLogProblem::Unavailable(error), _) => {
-                Err(ReleaseLogProblem::Unavailable(error.repeated()))
+                Err(ReleaseLogProblem::Unavailable(error.duplicate()))
             }
             (ReleaseLogProblem::Refused(refusal), _) => Err(ReleaseLogProblem::Refused(refusal.clone())),
         }
@@ -175,8 +175,8 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
         match self.votes.get_or_fetch_votes(self.generation, image, self.namespace, self.deadline).await {
             Ok(found) => Ok(Some(found.image.judge_as_leaving(&self.generation.rules, tag))),
             // The registry has no such image.
-            Err(error) if error.kind() == Kind::Request => Ok(None),
-            Err(error) => Err(error.repeated()),
+            Err(error) if error.kind() == ErrorKind::Request => Ok(None),
+            Err(error) => Err(error.duplicate()),
         }
     }
 

@@ -210,7 +210,7 @@ async fn reply_with_votes(read: impl FnOnce() -> Vec<u8> + Send + 'static) -> Se
 /// Reads a file that an option names.
 fn read_option_file(path: &Path) -> Result<Vec<u8>, Error> {
     files::read(path)
-        .map_err(|error| Error::request(format!("cannot read `{}`", path.display())).because(error))
+        .map_err(|error| Error::invalid_request(format!("cannot read `{}`", path.display())).caused_by(error))
 }
 
 /// The name of the most severe answer.

@@ -103,8 +103,8 @@ impl WebhookReloader<'_> {
     fn reload_certificate(&mut self) -> Result<(), Error> {
         let path = self.certificate_files.certificate;
         let not_used_error = |error: Error| {
-            Error::request(format!("the new certificate `{}` is not used", path.display()))
-                .because(error)
+            Error::invalid_request(format!("the new certificate `{}` is not used", path.display()))
+                .caused_by(error)
                 .hint(
                     "replace the certificate and its key together; until then, the webhook uses the old ones",
                 )
@@ -144,7 +144,9 @@ mod tests {
     fn an_error_is_printed_once_until_it_changes() {
         let mut filter = RepeatedErrorFilter::default();
         let mut printed = |nth: usize, text: Option<&str>| {
-            filter.pass_on_nth_occurrence(nth, text.map(Error::request)).map(|error| error.to_string())
+            filter
+                .pass_on_nth_occurrence(nth, text.map(Error::invalid_request))
+                .map(|error| error.to_string())
         };
         assert_eq!(printed(1, Some("a")).as_deref(), Some("a"));
         assert_eq!(printed(1, Some("a")), None);

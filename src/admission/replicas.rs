@@ -46,11 +46,11 @@ pub(crate) struct ReplicaClient {
 
 impl ReplicaClient {
     pub(crate) fn new(replica_key: Arc<ReplicaKey>) -> Result<Self, Error> {
-        let failed = || Error::request("cannot create a client for the other replicas");
+        let failed = || Error::invalid_request("cannot create a client for the other replicas");
         let provider = Arc::new(ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
-            .map_err(|error| failed().because(error))?
+            .map_err(|error| failed().caused_by(error))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(ReplicaServerVerifier {
                 key: replica_key.clone(),
@@ -58,7 +58,7 @@ impl ReplicaClient {
             }))
             .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(replica_key.certified_key.clone())));
         let http = http::client_builder(config, CONNECT_TIMEOUT).no_proxy().build();
-        let http = http.map_err(|error| failed().because(error))?;
+        let http = http.map_err(|error| failed().caused_by(error))?;
         Ok(Self { http, replica_key })
     }
 

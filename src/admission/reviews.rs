@@ -219,7 +219,7 @@ fn enforcement_mode(namespace: &str, rules: &AdmissionRules) -> EnforcementMode 
 mod tests {
     use super::*;
     use crate::cluster::object::parse_objects;
-    use crate::error::Kind;
+    use crate::error::ErrorKind;
 
     #[test]
     fn validation_does_not_repeat_the_wait_for_a_tag() {
@@ -227,7 +227,7 @@ mod tests {
             .unwrap()
             .workloads
             .remove(0);
-        let answer = AdmissionDecision::Undecided(Kind::Undecided);
+        let answer = AdmissionDecision::Undecided(ErrorKind::Undecided);
         let (tags, time) = (TimedOutTags::default(), Duration::from_secs(9));
         tags.record_undecided(&[DecidedImage { one: &pod.uses[0], answer, why: String::new(), late: false }]);
         assert_eq!(

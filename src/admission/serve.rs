@@ -120,7 +120,9 @@ pub(crate) async fn serve_webhook(
 impl WebhookServeRequest<'_> {
     fn resolve_votes_folder(&self) -> Result<PathBuf, Error> {
         let folder = self.votes_folder.map(Path::to_owned).or_else(|| files::cache("webhook"));
-        folder.ok_or_else(|| Error::request("there is no cache folder for votes").hint("add `--keep FOLDER`"))
+        folder.ok_or_else(|| {
+            Error::invalid_request("there is no cache folder for votes").hint("add `--keep FOLDER`")
+        })
     }
 }
 
@@ -177,7 +179,7 @@ impl WebhookServers {
         for (server, purpose) in [(&reviews, "reviews"), (&status, "status")] {
             let address = server
                 .local_address()
-                .map_err(|error| Error::undecided("the socket is gone").because(error))?;
+                .map_err(|error| Error::undecided("the socket is gone").caused_by(error))?;
             printer.talk(&format!("{purpose}: listening on {address}"));
         }
         Ok(Self { reviews, status })

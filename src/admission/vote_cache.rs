@@ -27,8 +27,8 @@ use crate::oci::pack::ImageParts;
 use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
 use crate::ops::context::{Context, Judged};
 use crate::ops::expected::expected;
-use crate::ops::gather::{assess, resolve};
-use crate::ops::log_check::log_proofs;
+use crate::ops::gather::{resolve, verify_image_parts};
+use crate::ops::log_check::collect_log_proofs;
 use crate::policy::{Candidate, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::Registry;
 use crate::sync::lock;
@@ -126,7 +126,7 @@ impl CachedImage {
         Self {
             candidate,
             evidence,
-            proofs: log_proofs(parts),
+            proofs: collect_log_proofs(parts),
             size_bytes,
             read_at: None,
             completeness: ReadCompleteness::Complete,
@@ -378,7 +378,7 @@ impl VoteCache {
         let kept = self.find_in_memory(generation, &by_digest).or_else(|| {
             let KeptVotes { about: header, parts } = self.folder.get(&by_digest)?;
             let AdmissionRules { policy, trusts, .. } = &*generation.rules;
-            let gathered = assess(&image.repository, &parts, Vec::new(), policy, trusts);
+            let gathered = verify_image_parts(&image.repository, &parts, Vec::new(), policy, trusts);
             let revision = summary.map_or(0, |summary| summary.revision);
             let kept =
                 CachedImage::new(gathered.candidate, gathered.evidence, &parts, header.answered, revision);
@@ -530,13 +530,13 @@ impl VoteCache {
             tags,
         };
         let VoteSelection { bundles_to_keep: bundles, bundles_to_remove } =
-            select_votes_to_keep(&parts, &stored_bundles, &gathered.proven, MAX_ENTRY_BYTES);
+            select_votes_to_keep(&parts, &stored_bundles, &gathered.verified_bundles, MAX_ENTRY_BYTES);
         if !bundles.is_empty() {
             let kept = KeptVotes {
                 about: header,
                 parts: ImageParts { root: parts.root.clone(), children: parts.children.clone(), bundles },
             };
-            let has_dissent = has_dissent_or_conflict(&verdict, &gathered.proven);
+            let has_dissent = has_dissent_or_conflict(&verdict, &gathered.verified_bundles);
             // Before any request learns of them.
             let written = self
                 .write_votes(NewVotes { kept, bundles_to_remove, has_dissent, origin: VoteOrigin::Registry })

@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::oci::Digest;
 use crate::oci::pack::ImageParts;
 use crate::ops::expected::expected;
-use crate::ops::gather::{Gathered, Proven, assess};
+use crate::ops::gather::{GatheredImage, VerifiedBundle, verify_image_parts};
 use crate::policy::{VerdictPurpose, decide};
 
 /// A time that is further in the future is ignored. It would keep old votes usable for too long.
@@ -65,7 +65,7 @@ pub(super) fn import_foreign_dissent(
     }
     let mut kept = copy_without_votes(kept);
     kept.parts.bundles =
-        verified.proven.into_iter().map(|vote| (Digest::of(&vote.bundle), vote.bundle)).collect();
+        verified.proven.into_iter().map(|vote| (Digest::of(&vote.bundle_bytes), vote.bundle_bytes)).collect();
     import_replica_votes(folder, rules, SharedVotes { kept, has_dissent: true })
 }
 
@@ -97,14 +97,14 @@ fn forget_future_times(header: &mut KeptVotesHeader) {
 }
 
 struct VerifiedVotes {
-    proven: Vec<Proven>,
+    proven: Vec<VerifiedBundle>,
     has_dissent: bool,
 }
 
 fn verify_kept_votes(rules: &AdmissionRules, kept: &KeptVotes) -> VerifiedVotes {
     let (AdmissionRules { policy, trusts, .. }, repository) = (rules, &kept.about.repository);
-    let Gathered { candidate, evidence, proven } =
-        assess(repository, &kept.parts, Vec::new(), policy, trusts);
+    let GatheredImage { candidate, evidence, verified_bundles: proven } =
+        verify_image_parts(repository, &kept.parts, Vec::new(), policy, trusts);
     let has_dissent =
         expected(policy, repository, None, None, VerdictPurpose::Verify).is_ok_and(|expected| {
             has_dissent_or_conflict(&decide(policy, &candidate, &evidence, clock::now(), &expected), &proven)

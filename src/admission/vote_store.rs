@@ -148,8 +148,8 @@ impl VoteFolder {
     /// When the folder cannot be created, read or written.
     pub fn open(path: &Path) -> Result<Self, Error> {
         let storage_error = |error: std::io::Error| {
-            Error::request(format!("cannot store votes in `{}`", path.display()))
-                .because(error)
+            Error::invalid_request(format!("cannot store votes in `{}`", path.display()))
+                .caused_by(error)
                 .hint("name a writable folder with `--keep`")
         };
         fs::create_dir_all(path).map_err(storage_error)?;
@@ -207,7 +207,7 @@ impl VoteFolder {
     /// Like [`Self::read_votes`], but the image does not count as used.
     pub(super) fn peek_votes(&self, image: &Reference) -> Result<Option<KeptVotes>, Error> {
         self.read_vote_file(image).map_err(|error| {
-            Error::undecided(format!("the stored votes on `{image}` cannot be read")).because(error)
+            Error::undecided(format!("the stored votes on `{image}` cannot be read")).caused_by(error)
         })
     }
 
@@ -261,7 +261,7 @@ impl VoteFolder {
         // Another process may use the same folder, if the file system supports locks.
         let _shared = File::create(self.path.join(".lock")).and_then(|file| file.lock().map(|()| file));
         let storage_error = |why: Box<dyn std::error::Error + Send + Sync>| {
-            Error::undecided(format!("the votes on `{image}` cannot be stored")).because(why)
+            Error::undecided(format!("the votes on `{image}` cannot be stored")).caused_by(why)
         };
         let before = self.read_vote_file(&image).map_err(|error| storage_error(error.into()))?;
         let mut merged = before.clone().unwrap_or_else(|| new.clone());

@@ -8,7 +8,7 @@ use crate::attestation::predicate::DISSENT_V1;
 use crate::cluster::kept::MAX_HEADER_BYTES;
 use crate::oci::Digest;
 use crate::oci::pack::{ImageParts, MAX_PARTS};
-use crate::ops::gather::{Proof, Proven};
+use crate::ops::gather::{AnyAttestation, VerifiedBundle};
 use crate::policy::{Verdict, VoteStatus};
 
 /// Space for the digest, size and media type of each part in a file.
@@ -28,7 +28,7 @@ pub(super) struct VoteSelection {
 pub(super) fn select_votes_to_keep(
     parts: &ImageParts,
     stored_bundles: &BTreeSet<Digest>,
-    proven: &[Proven],
+    proven: &[VerifiedBundle],
     max_bytes: usize,
 ) -> VoteSelection {
     let children_bytes: usize = parts.children.values().map(|part| stored_part_size(&part.bytes)).sum();
@@ -36,21 +36,23 @@ pub(super) fn select_votes_to_keep(
         max_bytes.saturating_sub(MAX_HEADER_BYTES + stored_part_size(&parts.root.bytes) + children_bytes);
     let max_bundles = MAX_PARTS.saturating_sub(1 + parts.children.len());
     let mut signers = group_bundles_by_signer(proven);
-    let measure = |signers: &BTreeMap<&Signer, Vec<&Proven>>| -> (usize, usize) {
+    let measure = |signers: &BTreeMap<&Signer, Vec<&VerifiedBundle>>| -> (usize, usize) {
         let bundles = signers.values().flatten();
-        bundles.fold((0, 0), |(bytes, count), vote| (bytes + stored_part_size(&vote.bundle), count + 1))
+        bundles.fold((0, 0), |(bytes, count), vote| (bytes + stored_part_size(&vote.bundle_bytes), count + 1))
     };
     let (mut bytes, mut count) = measure(&signers);
     while bytes > available_bytes || count > max_bundles {
-        let bytes_of =
-            |bundles: &Vec<&Proven>| bundles.iter().map(|vote| stored_part_size(&vote.bundle)).sum::<usize>();
+        let bytes_of = |bundles: &Vec<&VerifiedBundle>| {
+            bundles.iter().map(|vote| stored_part_size(&vote.bundle_bytes)).sum::<usize>()
+        };
         let largest = signers.values_mut().max_by_key(|bundles| bytes_of(bundles));
         let Some(removed) = largest.and_then(Vec::pop) else { break };
-        (bytes, count) = (bytes - stored_part_size(&removed.bundle), count - 1);
+        (bytes, count) = (bytes - stored_part_size(&removed.bundle_bytes), count - 1);
     }
     let kept = signers.into_values().flatten();
-    let kept: BTreeMap<_, _> = kept.map(|vote| (Digest::of(&vote.bundle), vote.bundle.clone())).collect();
-    let verified: BTreeSet<Digest> = proven.iter().map(|vote| Digest::of(&vote.bundle)).collect();
+    let kept: BTreeMap<_, _> =
+        kept.map(|vote| (Digest::of(&vote.bundle_bytes), vote.bundle_bytes.clone())).collect();
+    let verified: BTreeSet<Digest> = proven.iter().map(|vote| Digest::of(&vote.bundle_bytes)).collect();
     // Today's rules reject the other bundles of the file. Later rules may accept them, so they stay
     // while there is room.
     let rejected = stored_bundles.iter().filter_map(|digest| parts.bundles.get_key_value(digest));
@@ -65,7 +67,7 @@ pub(super) fn select_votes_to_keep(
 }
 
 /// Whether a builder dissents or has conflicting votes. A waived statement counts, because its waiver can end.
-pub(super) fn has_dissent_or_conflict(verdict: &Verdict, proven: &[Proven]) -> bool {
+pub(super) fn has_dissent_or_conflict(verdict: &Verdict, proven: &[VerifiedBundle]) -> bool {
     let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
     cells.any(|cell| matches!(cell.status, VoteStatus::Dissent | VoteStatus::Equivocation))
         || !verdict.waived.is_empty()
@@ -73,11 +75,12 @@ pub(super) fn has_dissent_or_conflict(verdict: &Verdict, proven: &[Proven]) -> b
 }
 
 /// The first and last bundle with each statement, by signer: dissents first, then by age.
-fn group_bundles_by_signer(proven: &[Proven]) -> BTreeMap<&Signer, Vec<&Proven>> {
-    let seen_times = |vote: &Proven| vote.attestation.seen().unzip();
-    let mut first_and_last: BTreeMap<(Digest, &Signer), [&Proven; 2]> = BTreeMap::new();
+fn group_bundles_by_signer(proven: &[VerifiedBundle]) -> BTreeMap<&Signer, Vec<&VerifiedBundle>> {
+    let seen_times = |vote: &VerifiedBundle| vote.attestation.verified_time_range().unzip();
+    let mut first_and_last: BTreeMap<(Digest, &Signer), [&VerifiedBundle; 2]> = BTreeMap::new();
     for vote in proven {
-        let [first, last] = first_and_last.entry(vote.attestation.said()).or_insert([vote, vote]);
+        let [first, last] =
+            first_and_last.entry(vote.attestation.statement_digest_and_signer()).or_insert([vote, vote]);
         if seen_times(vote).0 < seen_times(first).0 {
             *first = vote;
         }
@@ -85,11 +88,11 @@ fn group_bundles_by_signer(proven: &[Proven]) -> BTreeMap<&Signer, Vec<&Proven>>
             *last = vote;
         }
     }
-    let mut signers: BTreeMap<&Signer, Vec<&Proven>> = BTreeMap::new();
+    let mut signers: BTreeMap<&Signer, Vec<&VerifiedBundle>> = BTreeMap::new();
     for ((_, signer), [first, last]) in first_and_last {
         let bundles = signers.entry(signer).or_default();
         bundles.push(first);
-        if first.bundle != last.bundle {
+        if first.bundle_bytes != last.bundle_bytes {
             bundles.push(last);
         }
     }
@@ -99,7 +102,7 @@ fn group_bundles_by_signer(proven: &[Proven]) -> BTreeMap<&Signer, Vec<&Proven>>
     signers
 }
 
-fn is_dissent(attestation: &Proof) -> bool {
+fn is_dissent(attestation: &AnyAttestation) -> bool {
     attestation.predicate_type() == DISSENT_V1
 }
 

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use ring::rand::{SecureRandom as _, SystemRandom};
 
 use crate::error::Error;
-use crate::text::printable;
+use crate::text::strip_hidden_chars;
 
 /// Whether to write output for the CI job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -80,7 +80,7 @@ fn append(path: &Path, text: &str) -> Result<(), Error> {
         .and_then(|mut file| file.write_all(text.as_bytes()))
         .map_err(|error| {
             Error::undecided(format!("cannot write `{}` for the CI job", path.display()))
-                .because(error)
+                .caused_by(error)
                 .hint("`--ci none` writes no output for the CI job")
         })
 }
@@ -107,11 +107,11 @@ pub(super) fn annotation(error: &Error) -> String {
     for cause in error.causes() {
         let _ = write!(text, "\ncaused by: {cause}");
     }
-    if let Some(hint) = error.next() {
+    if let Some(hint) = error.hint_text() {
         let _ = write!(text, "\nhint: {hint}");
     }
     // The runner decodes these three. It finds commands of the old form (`##[`) anywhere in a line.
-    let text = printable(&text).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
+    let text = strip_hidden_chars(&text).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
     format!("::error title=quorate::{}", text.replace("##[", "## ["))
 }
 
@@ -143,8 +143,9 @@ mod tests {
 
     #[test]
     fn an_annotation_is_one_line() {
-        let error =
-            Error::no("a%b").because("c\r\n::set-output name=digest::evil\n##[add-path]/tmp").hint("d");
+        let error = Error::refusal("a%b")
+            .caused_by("c\r\n::set-output name=digest::evil\n##[add-path]/tmp")
+            .hint("d");
         assert_eq!(
             annotation(&error),
             "::error title=quorate::a%25b%0Acaused by: c%0A::set-output name=digest::evil%0A## [add-path]/tmp%0Ahint: d"

@@ -6,7 +6,7 @@
 use super::git::{self, Checkout};
 use crate::attestation::{CommitHash, to_source_uri};
 use crate::error::Error;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The parts of a build's origin that the user gave.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -68,7 +68,7 @@ pub async fn complete(given: Given, infer: bool) -> Result<Origin, Error> {
     } else {
         let checkout = checkout.as_ref().map_err(|why| {
             Error::undecided("git cannot read the current checkout")
-                .because(why.clone())
+                .caused_by(why.clone())
                 .hint("give the commit that was built: `--commit`")
         })?;
         let (commit, whence) = agreed(job.as_ref(), checkout.as_ref()).await?;
@@ -81,11 +81,11 @@ pub async fn complete(given: Given, infer: bool) -> Result<Origin, Error> {
         let time = if look { git::committed(&commit).await } else { Ok(None) };
         let time = time.map_err(|why| {
             Error::undecided(format!("git cannot read the time of the commit {commit}"))
-                .because(why)
+                .caused_by(why)
                 .hint("give the release order: `--sequence`")
         })?;
         let sequence = time.ok_or_else(|| {
-            Error::request("`--sequence` must be given")
+            Error::invalid_request("`--sequence` must be given")
                 .hint("the usual value is the output of `git show --no-patch --format=%ct COMMIT`")
         })?;
         notes.push(format!("sequence {sequence}, the committer time of the commit"));
@@ -125,21 +125,20 @@ pub async fn complete(given: Given, infer: bool) -> Result<Origin, Error> {
 async fn agreed(job: Option<&Job>, checkout: Option<&Checkout>) -> Result<(CommitHash, String), Error> {
     let of_job = job.and_then(|job| job.commit.as_ref().map(|commit| (commit, job.system)));
     match (of_job, checkout) {
-        (Some((commit, system)), Some(checkout)) if *commit != checkout.head => Err(Error::request(format!(
-            "the {system} job is for {commit}, but {} is checked out",
-            checkout.head
-        ))
+        (Some((commit, system)), Some(checkout)) if *commit != checkout.head => Err(Error::invalid_request(
+            format!("the {system} job is for {commit}, but {} is checked out", checkout.head),
+        )
         .hint("name the commit that was built with `--commit`")),
         (_, Some(checkout)) if checkout.changed => {
             let (head, files) = (&checkout.head, changed_files().await);
-            Err(Error::request(format!("the checkout has changes that are not in {head}: {files}")).hint(
+            Err(Error::invalid_request(format!("the checkout has changes that are not in {head}: {files}")).hint(
                 "undo or commit them, and build again; if the build was not made from them, give `--commit`",
             ))
         }
         (Some((commit, system)), Some(_)) => Ok((commit.clone(), format!("{system} and the checkout"))),
         (Some((commit, system)), None) => Ok((commit.clone(), system.to_owned())),
         (None, Some(checkout)) => Ok((checkout.head.clone(), "the checkout".to_owned())),
-        (None, None) => Err(Error::request("`--commit` must be given")
+        (None, None) => Err(Error::invalid_request("`--commit` must be given")
             .hint("or run `quorate` in the checkout that was built, or in its CI job")),
     }
 }
@@ -149,7 +148,7 @@ async fn changed_files() -> String {
     const MAX_LISTED: usize = 5;
     let files = git::changed_files().await;
     let listed: Vec<String> =
-        files.iter().take(MAX_LISTED).map(|file| format!("`{}`", in_line(file))).collect();
+        files.iter().take(MAX_LISTED).map(|file| format!("`{}`", to_printable_line(file))).collect();
     listed.join(", ") + if files.len() > MAX_LISTED { " and more" } else { "" }
 }
 

@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::git;
 use crate::files;
-use crate::project::{Forge, Home, NewFile, Pieces};
+use crate::project::{Forge, ForgeRepository, GeneratedFile, WorkflowSource};
 
 /// A file of this repository, by its path from the top.
 macro_rules! text_of {
@@ -55,7 +55,7 @@ const FORGEJO: [(&str, &str); 7] = [
 
 /// Copies for a project whose jobs cannot use the files in the repository of quorate. The jobs download the program from
 /// `archives`.
-pub(crate) fn copies(forge: Forge, archives: Option<&str>) -> Vec<NewFile> {
+pub(crate) fn copies(forge: Forge, archives: Option<&str>) -> Vec<GeneratedFile> {
     let (files, folder) = match forge {
         Forge::GitHub => (&GITHUB[..], ".github/quorate/"),
         Forge::GitLab => (&GITLAB[..], ""),
@@ -68,16 +68,17 @@ pub(crate) fn copies(forge: Forge, archives: Option<&str>) -> Vec<NewFile> {
             .replace("released_archives=''", &archives)
             // A project does not have the source of quorate.
             .replace("SOURCE: ${{ github.action_path }}/../../..", "SOURCE: \"\"");
-        NewFile { path, text }
+        GeneratedFile { path, text }
     };
     files.iter().map(copy).collect()
 }
 
 /// The released archives that a commit of quorate lists, each as `SHA256=URL`. A program cannot contain its own digest, so
 /// they are read from the repository.
-pub(crate) async fn released_archives(origin: &Pieces) -> Option<String> {
+pub(crate) async fn released_archives(origin: &WorkflowSource) -> Option<String> {
     let file = ".github/actions/setup/setup.sh";
-    let line = git::remote_line(origin.home().url(), origin.commit(), file, "^released_archives=").await?;
+    let line =
+        git::remote_line(origin.repository().url(), origin.commit(), file, "^released_archives=").await?;
     let archives = line.strip_prefix("released_archives='")?.strip_suffix('\'')?;
     // The text becomes a part of shell scripts.
     let is_plain = archives.chars().all(|c| c.is_ascii_alphanumeric() || " =:/._-".contains(c));
@@ -91,7 +92,7 @@ struct Installed {
 }
 
 /// The public repository and the commit that this program was installed from, if they are known.
-pub(crate) async fn installed_from() -> Option<Pieces> {
+pub(crate) async fn installed_from() -> Option<WorkflowSource> {
     // Published programs are built by `.ci/dist`, and depend only on the commit.
     let address = env!("CARGO_PKG_REPOSITORY");
     if let Some(revision) = option_env!("QUORATE_REVISION").filter(|_| address.starts_with("https://")) {
@@ -107,7 +108,7 @@ pub(crate) async fn installed_from() -> Option<Pieces> {
         Source::Repository(pieces) => Some(pieces),
         Source::Folder(folder) => {
             let (url, commit) = git::published(&folder).await?;
-            format!("{}@{commit}", url.parse::<Home>().ok()?.url()).parse().ok()
+            format!("{}@{commit}", url.parse::<ForgeRepository>().ok()?.url()).parse().ok()
         }
     }
 }
@@ -115,7 +116,7 @@ pub(crate) async fn installed_from() -> Option<Pieces> {
 /// From where cargo installed a program.
 #[derive(Debug, PartialEq, Eq)]
 enum Source {
-    Repository(Pieces),
+    Repository(WorkflowSource),
     Folder(PathBuf),
 }
 
@@ -144,7 +145,7 @@ mod tests {
                 serde_json::json!({"installs": {"just 1.0.0 (registry+x)": {}, name: {"bins": ["quorate"]}}});
             source(list.to_string().as_bytes())
         };
-        let pieces: Pieces = format!("github.com/OWNER/quorate@{COMMIT}").parse().unwrap();
+        let pieces: WorkflowSource = format!("github.com/OWNER/quorate@{COMMIT}").parse().unwrap();
         for url in [
             "https://github.com/OWNER/quorate",
             "https://user:secret@github.com/OWNER/quorate?branch=main",

@@ -216,7 +216,7 @@ impl Command for Arguments {
 async fn transaction(image: &Reference, rules: &Rules, session: &Session) -> Result<Finished, Error> {
     let policy = rules.policy_at_hand(session)?;
     if policy.contracts_for(&image.repository).is_empty() {
-        return Err(Error::request("the policy has no contract for this image")
+        return Err(Error::invalid_request("the policy has no contract for this image")
             .hint("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));
     }
     let registry = session.registry(timeouts::ANCHOR)?;
@@ -249,7 +249,7 @@ fn contract(quorum: usize, policy: &Policy) -> Result<Finished, Error> {
 /// The registry client for the release logs of a policy.
 fn begun(session: &Session, policy: &Policy, access: Access) -> Result<Registry, Error> {
     if policy.release_logs().is_empty() {
-        return Err(Error::request("the policy has no release log").hint(ADD_LOG));
+        return Err(Error::invalid_request("the policy has no release log").hint(ADD_LOG));
     }
     let registry = session.registry(timeouts::ANCHOR)?;
     for anchor in policy.release_logs() {
@@ -266,7 +266,7 @@ const ADD_LOG: &str =
 pub(super) fn log_keys(sources: &[KeySource], passphrase: &str) -> Result<Vec<KeyPair>, Error> {
     let read = |source: &KeySource| {
         if source.is_empty() {
-            return Err(Error::request("the key of the release log is empty").hint(
+            return Err(Error::invalid_request("the key of the release log is empty").hint(
                 "a CI job gets an empty value if a secret is not available to its branch, fork or environment",
             ));
         }
@@ -278,8 +278,10 @@ pub(super) fn log_keys(sources: &[KeySource], passphrase: &str) -> Result<Vec<Ke
         if pair.public().algorithm() == KeyAlgorithm::Ed25519 {
             return Ok(pair);
         }
-        Err(Error::request(format!("the key `{source}` is not an Ed25519 key, which a release log needs"))
-            .hint("`quorate anchor key LOG FILE` creates one"))
+        Err(Error::invalid_request(format!(
+            "the key `{source}` is not an Ed25519 key, which a release log needs"
+        ))
+        .hint("`quorate anchor key LOG FILE` creates one"))
     };
     sources.iter().map(read).collect()
 }
@@ -292,22 +294,25 @@ pub(super) fn anchoring(
 ) -> Result<Anchoring, Error> {
     let anchoring = Anchoring { keys };
     if anchors.is_empty() {
-        return Err(Error::request("the policy has no release log for this image").hint(ADD_LOG));
+        return Err(Error::invalid_request("the policy has no release log for this image").hint(ADD_LOG));
     }
     if !anchoring.signs(anchors) {
         let logs: Vec<String> = anchors.iter().map(|anchor| format!("`{}`", anchor.key())).collect();
-        return Err(Error::request(format!("the key does not belong to the log {}", logs.join(", ")))
-            .hint("use the key of this log; `quorate anchor key LOG FILE` prints the public line of a key"));
+        return Err(Error::invalid_request(format!(
+            "the key does not belong to the log {}",
+            logs.join(", ")
+        ))
+        .hint("use the key of this log; `quorate anchor key LOG FILE` prints the public line of a key"));
     }
     for known in anchors.iter().flat_map(|anchor| anchor.log.witnesses()) {
         let Some(url) = &known.url else { continue };
         let url = super::signing::address(url).map_err(|why| {
-            Error::request(format!("the URL of the witness `{}` is invalid: {why}", known.witness))
+            Error::invalid_request(format!("the URL of the witness `{}` is invalid: {why}", known.witness))
         })?;
         secure(&url, &session.plain_http_hosts())?;
     }
     if anchors.iter().any(|anchor| anchor.log.witnesses().iter().all(|known| known.url.is_none())) {
-        return Err(Error::request("the log file has no URL of a witness")
+        return Err(Error::invalid_request("the log file has no URL of a witness")
             .hint("add the URL after the key: `witness NAME KEY https://…`"));
     }
     Ok(anchoring)
@@ -323,12 +328,13 @@ fn key(log: &str, file: &Path, passphrase: &str) -> Result<Finished, Error> {
     let name = log.split('#').next().unwrap_or_default();
     let named = name.parse::<crate::oci::Repository>().ok().and_then(|_| LogKey::new(log, pair.public()));
     let line = named.map(|key| key.to_verifier_key()).ok_or_else(|| {
-        Error::request(format!("`{log}` is not a valid name of a log"))
+        Error::invalid_request(format!("`{log}` is not a valid name of a log"))
             .hint("use the repository of the log, such as `ghcr.io/acme/app`")
     })?;
     if let Some(pem) = new_pem {
-        files::write_new(file, pem.as_bytes(), true)
-            .map_err(|error| Error::request(format!("cannot write `{}`", shown(file))).because(error))?;
+        files::write_new(file, pem.as_bytes(), true).map_err(|error| {
+            Error::invalid_request(format!("cannot write `{}`", shown(file))).caused_by(error)
+        })?;
     }
     Ok(Finished::success(KeyReport::Log { key: pair.public().clone(), private_file: shown(file), line }))
 }

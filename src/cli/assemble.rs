@@ -14,7 +14,7 @@ use super::session::{OutputFormat, Session};
 use super::timeouts;
 use super::typed::{AnyPlatform, List, members, named, plain};
 use crate::attestation::CommitHash;
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::files;
 use crate::files::build_outputs;
 use crate::oci::handover::ImageSource;
@@ -160,7 +160,7 @@ impl Destination {
         match &self.store {
             ImageStore::Repository(repository) => Ok(repository),
             ImageStore::Layout(_) => {
-                Err(Error::request(format!("`{}` is a layout, not a repository", self.store))
+                Err(Error::invalid_request(format!("`{}` is a layout, not a repository", self.store))
                     .hint("name the images as SOURCE, or use a repository as TARGET"))
             }
         }
@@ -229,7 +229,7 @@ fn seconds(text: &str) -> Result<Timestamp, String> {
 /// The image with the tag of the index and this ending.
 fn one_of(repository: &Repository, tag: &Tag, ending: &str) -> Result<ImageSource, Error> {
     let tag = format!("{tag}-{ending}").parse().map_err(|error: ReferenceError| {
-        Error::request(format!("`{tag}-{ending}` is not a valid tag")).because(error)
+        Error::invalid_request(format!("`{tag}-{ending}` is not a valid tag")).caused_by(error)
     })?;
     Ok(ImageLocation::Registry(repository.at_tag(tag)).into())
 }
@@ -247,7 +247,7 @@ impl Command for Arguments {
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
         if self.raw && session.options.output == OutputFormat::Json {
-            return Err(Error::request("`--raw` and `--output json` cannot be combined")
+            return Err(Error::invalid_request("`--raw` and `--output json` cannot be combined")
                 .hint("leave one option out; `-o json` lists every image of the index"));
         }
         // Without images, the policy determines them, also the policy in the current folder.
@@ -271,7 +271,7 @@ impl Command for Arguments {
         }
         let differ = self.names_no_image() && self.platforms.is_empty() && !have_one_set_of_platforms(&rules);
         let result = run(&registry, request).await.map_err(|error| match error.kind() {
-            Kind::Request if differ => error.hint(OTHER_PLATFORMS),
+            ErrorKind::Request if differ => error.hint(OTHER_PLATFORMS),
             _ => error,
         })?;
         let error = match &result {
@@ -287,8 +287,8 @@ impl Command for Arguments {
                 if self.dry_run { None } else { self.write_files(done).err() }
             }
             Report::Refused(refusal) => Some(
-                Error::no(format!("the images do not fit together ({})", refusal.fault.code()))
-                    .because(refusal.detail.clone())
+                Error::refusal(format!("the images do not fit together ({})", refusal.fault.code()))
+                    .caused_by(refusal.detail.clone())
                     .hint(refusal.fault.hint()),
             ),
         };
@@ -301,11 +301,12 @@ impl Arguments {
     /// The request, with notes.
     fn request(&self, rules: &[&ImageRule]) -> Result<(Request, Vec<String>), Error> {
         let repository = || self.target.repository();
-        let wrong = |error| Error::request("an annotation cannot be set").because(error);
+        let wrong = |error| Error::invalid_request("an annotation cannot be set").caused_by(error);
         let mut annotations = Annotations::default();
         for annotation in &self.annotations {
             annotations.add(annotation).map_err(|error| {
-                Error::request(format!("the annotation `{annotation}` cannot be set")).because(error)
+                Error::invalid_request(format!("the annotation `{annotation}` cannot be set"))
+                    .caused_by(error)
             })?;
         }
         if let Some(time) = self.commit_time {
@@ -386,7 +387,7 @@ impl Arguments {
             None => rules.iter().flat_map(|rule| rule.required.keys().cloned()).collect(),
         };
         let Some((repository, tag)) = self.base()?.filter(|_| !required.is_empty()) else {
-            return Err(Error::request("there are no images for the index").hint(
+            return Err(Error::invalid_request("there are no images for the index").hint(
                 "name them after TARGET; or use a policy and a TARGET with a tag, whose images then have the tags \
                  `TAG-amd64` and so on",
             ));
@@ -399,8 +400,10 @@ impl Arguments {
     fn base(&self) -> Result<Option<(&Repository, &Tag)>, Error> {
         match &self.from_tags {
             Some(Reference { repository, target: TagOrDigest::Tag(tag) }) => Ok(Some((repository, tag))),
-            Some(base) => Err(Error::request(format!("`--from-tags` needs a tag, and `{base}` has none"))
-                .hint("name images with a digest as SOURCE")),
+            Some(base) => {
+                Err(Error::invalid_request(format!("`--from-tags` needs a tag, and `{base}` has none"))
+                    .hint("name images with a digest as SOURCE"))
+            }
             None => Ok(self.target.repository().ok().zip(self.target.tag.as_ref())),
         }
     }
@@ -412,7 +415,7 @@ impl Arguments {
             return Ok(Vec::new());
         }
         let (repository, tag) = base.ok_or_else(|| {
-            Error::request("`--arch` needs a tag for its suffixes")
+            Error::invalid_request("`--arch` needs a tag for its suffixes")
                 .hint("add a tag to TARGET, or add `--from-tags`")
         })?;
         arch.iter().map(|Ending(arch)| one_of(repository, tag, arch)).collect()
@@ -444,7 +447,7 @@ impl Arguments {
                         done.image(),
                         path.display()
                     ))
-                    .because(error)
+                    .caused_by(error)
                 })?;
             }
         }

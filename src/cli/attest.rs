@@ -133,7 +133,7 @@ impl Command for Arguments {
             }
             let several = builds.len() > 1;
             if several && (self.record_dissent || self.bundle_out.is_some()) {
-                return Err(Error::request(
+                return Err(Error::invalid_request(
                     "`--record-dissent` and `--bundle-out` need the build of a single system",
                 ));
             }
@@ -175,7 +175,7 @@ impl Command for Arguments {
                 Report::Already(_) => {}
                 Report::Differs(difference) => {
                     let why = format!("the build differs from the pushed image ({})", difference.reason);
-                    error = Some(Error::no(why).hint(difference.hint.to_owned()));
+                    error = Some(Error::refusal(why).hint(difference.hint.to_owned()));
                 }
                 Report::Unfinished(unfinished) => error = error.or_else(|| Some(unfinished.error.clone())),
             }
@@ -221,7 +221,7 @@ impl Arguments {
         let key = self.public_key.as_deref().map(public_key).transpose()?;
         let policy = self.policy.as_deref().map(files::policy).transpose()?;
         if key.is_none() && policy.is_none() {
-            return Err(Error::request("the signer of `--bundle` is not known")
+            return Err(Error::invalid_request("the signer of `--bundle` is not known")
                 .hint("add `--public-key` or `--policy`"));
         }
         // A policy without the key cannot verify it.
@@ -266,7 +266,7 @@ impl Arguments {
 fn writable(path: &Path) -> Result<(), Error> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
     if path.is_dir() || folder.is_some_and(|folder| !folder.is_dir()) {
-        return Err(Error::request(format!("`--bundle-out` cannot be written to `{}`", shown(path)))
+        return Err(Error::invalid_request(format!("`--bundle-out` cannot be written to `{}`", shown(path)))
             .hint("use the path of a file in an existing folder"));
     }
     Ok(())

@@ -20,7 +20,7 @@ use crate::cluster::{
     AdmissionDecision, ClusterSettings, ImageCoverage, KubernetesObjectError, KubernetesObjects, Workload,
     find_image_coverage,
 };
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::files;
 use crate::files::manifests;
 use crate::files::manifests::Manifest;
@@ -32,7 +32,7 @@ use crate::ops::verify::{Request, Source};
 use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
 use crate::report::audit::{self as report, Audit, AuditReport, ExemptReport};
-use crate::text::unmarked;
+use crate::text::decode_byte_order_mark;
 
 /// Check the images of a cluster or of manifests
 ///
@@ -101,7 +101,7 @@ impl PodOptions {
             KubernetesLogin::from_kubeconfig_or_pod(self.kubeconfig.as_deref(), self.context.as_deref())
                 .await
                 .map_err(|error| {
-                    let hint = error.next().unwrap_or("check the kubeconfig");
+                    let hint = error.hint_text().unwrap_or("check the kubeconfig");
                     let hint = format!("{hint}. To check manifests, name their files");
                     error.hint(hint)
                 })?;
@@ -177,7 +177,7 @@ impl Arguments {
             .filter_map(|one| self.found(one, session).transpose())
             .collect::<Result<_, _>>()?;
         if found.iter().all(|one| one.objects.count == 0) {
-            return Err(Error::request("the input has no objects")
+            return Err(Error::invalid_request("the input has no objects")
                 .hint("with a pipe, check the command before `quorate`"));
         }
         Ok(found)
@@ -190,7 +190,7 @@ impl Arguments {
         session: &Session,
     ) -> Result<Option<InputFile>, Error> {
         // With `--pin`, a byte-order mark stays in the file.
-        let bytes = if self.pin { bytes } else { unmarked(bytes) };
+        let bytes = if self.pin { bytes } else { decode_byte_order_mark(bytes) };
         let name = shown(&path);
         let skipped = || {
             session.note(&format!("skipping `{name}`: it has no Kubernetes object"));
@@ -205,7 +205,9 @@ impl Arguments {
             {
                 return skipped();
             }
-            Err(error) => return Err(Error::request(format!("`{name}` is not UTF-8")).because(error)),
+            Err(error) => {
+                return Err(Error::invalid_request(format!("`{name}` is not UTF-8")).caused_by(error));
+            }
         };
         let read = parse_objects_and_list_skipped(&text, self.pin);
         let is_for_others = match &read {
@@ -237,7 +239,7 @@ impl Arguments {
             } else {
                 "or let `kubectl` read the file: `kubectl create --dry-run=client -o yaml -f FILE | quorate audit -`"
             };
-            Error::request(format!("cannot read the objects of `{name}`")).because(error).hint(hint)
+            Error::invalid_request(format!("cannot read the objects of `{name}`")).caused_by(error).hint(hint)
         })?;
         Ok(Some(InputFile { path, text, objects }))
     }
@@ -294,8 +296,8 @@ fn pin(found: &[InputFile], audit: &Audit, notes: &mut Vec<String>) -> Result<Op
             }
         }
         let text = pins.apply_to(&one.text).map_err(|error| {
-            Error::request(format!("cannot add digests to `{}`", shown(&one.path)))
-                .because(error)
+            Error::invalid_request(format!("cannot add digests to `{}`", shown(&one.path)))
+                .caused_by(error)
                 .hint("add the digest by hand, or write the image as one string")
         })?;
         written.push((&one.path, text, pins.len()));
@@ -308,7 +310,7 @@ fn pin(found: &[InputFile], audit: &Audit, notes: &mut Vec<String>) -> Result<Op
             notes.extend(report::refusals(audit));
         } else if count > 0 {
             files::write(path, text.as_bytes()).map_err(|error| {
-                Error::undecided(format!("cannot write `{}`", shown(path))).because(error)
+                Error::undecided(format!("cannot write `{}`", shown(path))).caused_by(error)
             })?;
             let digests = if count == 1 { "digest" } else { "digests" };
             notes.push(format!("added {count} {digests} to `{}`", shown(path)));
@@ -389,9 +391,9 @@ fn refusal(audit: &Audit) -> Option<Error> {
             (kind, "the output has the error of each image; the other results are valid")
         }
         AdmissionDecision::Uncovered => {
-            (Kind::No, "`quorate audit --exempt` prints an exemption for each repository without a rule")
+            (ErrorKind::No, "`quorate audit --exempt` prints an exemption for each repository without a rule")
         }
-        _ => (Kind::No, "`quorate verify IMAGE` shows its votes"),
+        _ => (ErrorKind::No, "`quorate verify IMAGE` shows its votes"),
     };
     let count = audit.images.iter().filter(|image| !image.answer.is_allowed()).count();
     let what = format!("{count} of {} images would not run", audit.images.len());

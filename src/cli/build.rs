@@ -134,7 +134,7 @@ impl BuildArguments {
         let mut builds = self.builds(self.builder.as_deref(), registry, printer).await?;
         match (builds.pop(), builds.is_empty()) {
             (Some(build), true) => Ok(build),
-            _ => Err(Error::request("only the build of one system is allowed here")),
+            _ => Err(Error::invalid_request("only the build of one system is allowed here")),
         }
     }
 
@@ -181,12 +181,12 @@ impl BuildArguments {
         let (Some(builder), false) = (builder, systems.is_empty()) else {
             let options = [("`--builder`", builder.is_none()), ("`--system`", systems.is_empty())];
             let missing: Vec<_> = options.iter().filter(|(_, is)| *is).map(|(option, _)| *option).collect();
-            return Err(Error::request(format!("{} must be given", missing.join(" and "))).hint(
+            return Err(Error::invalid_request(format!("{} must be given", missing.join(" and "))).hint(
                 "`--builder` is the name in the policy; `--result x86_64-linux=PATH` also sets the system",
             ));
         };
         if let Some(target) = self.target.as_ref().filter(|target| NixSystem::is_named_in_attribute(target)) {
-            return Err(Error::request(format!("`--target {target}` contains a system"))
+            return Err(Error::invalid_request(format!("`--target {target}` contains a system"))
                 .hint("use a name without the system: all platforms of a release have the same target"));
         }
         let given = Given {
@@ -218,8 +218,9 @@ impl BuildArguments {
             };
             // An invalid statement must not be signed.
             let readable = build.to_predicate();
-            readable
-                .map_err(|why| Error::request(format!("these values do not make a valid vote: {why}")))?;
+            readable.map_err(|why| {
+                Error::invalid_request(format!("these values do not make a valid vote: {why}"))
+            })?;
             builds.push(build);
         }
         Ok(builds)
@@ -249,7 +250,9 @@ impl BuildArguments {
     fn remarks(&self, system: NixSystem) -> Result<BuildRemarks, Error> {
         let digest = |path: &PathBuf| match files::read(path) {
             Ok(bytes) => Ok(Digest::of(&bytes).to_string()),
-            Err(error) => Err(Error::request(format!("cannot read `{}`", shown(path))).because(error)),
+            Err(error) => {
+                Err(Error::invalid_request(format!("cannot read `{}`", shown(path))).caused_by(error))
+            }
         };
         let closure = self.of("--closure-manifest", &self.closure_manifest, system)?;
         let caches = |list: &String| list.split_whitespace().map(str::to_owned).collect();
@@ -284,13 +287,13 @@ impl BuildArguments {
         system: NixSystem,
     ) -> Result<Option<&'a T>, Error> {
         if self.system.is_none() && values.iter().any(|of| of.system.is_none()) {
-            return Err(Error::request(format!("`{option}` has no system"))
+            return Err(Error::invalid_request(format!("`{option}` has no system"))
                 .hint(format!("write `{option} SYSTEM=…`, or add `--system`")));
         }
         let mut about = values.iter().filter(|of| of.system.or(self.system) == Some(system));
         match (about.next(), about.next()) {
             (found, None) => Ok(found.map(|of| &of.value)),
-            _ => Err(Error::request(format!("`{option}` is given twice for {system}"))),
+            _ => Err(Error::invalid_request(format!("`{option}` is given twice for {system}"))),
         }
     }
 }
@@ -300,18 +303,19 @@ impl SystemBuild<'_> {
     /// image ID, unless one is given: the metadata of buildx differs in each run.
     fn nar_hash(&self, config_digest: Digest) -> Result<NarHash, Error> {
         let computed = self.result.map(Built::path).map(|path| {
-            let failed = |error| Error::request(format!("cannot hash `{}`", shown(path))).because(error);
+            let failed =
+                |error| Error::invalid_request(format!("cannot hash `{}`", shown(path))).caused_by(error);
             tree::store_path(path).and_then(|path| tree::nar_hash(&path)).map_err(failed)
         });
         match (self.nar_hash, computed.transpose()?) {
             (Some(given), Some(computed)) if given != computed => {
-                Err(Error::request(format!("`--nar-hash` is {given}, but `--result` has {computed}")))
+                Err(Error::invalid_request(format!("`--nar-hash` is {given}, but `--result` has {computed}")))
             }
             (_, Some(hash)) | (Some(hash), None) => Ok(hash),
             (None, None) if self.metadata.is_some() => Ok(pushed_config::hash_image_id(config_digest)),
-            (None, None) => {
-                Err(Error::request("one of `--result`, `--nar-hash` and `--build-metadata` is required"))
-            }
+            (None, None) => Err(Error::invalid_request(
+                "one of `--result`, `--nar-hash` and `--build-metadata` is required",
+            )),
         }
     }
 
@@ -330,11 +334,11 @@ impl SystemBuild<'_> {
                     None => None,
                 };
                 return match (given, read) {
-                    (Some(given), Some(read)) if given != read => Err(Error::request(format!(
+                    (Some(given), Some(read)) if given != read => Err(Error::invalid_request(format!(
                         "`--config-digest` is {given}, but `--build-metadata` has {read}"
                     ))),
                     (given, read) => read.or(given).ok_or_else(|| {
-                        Error::request("the image configuration of the build is not known").hint(
+                        Error::invalid_request("the image configuration of the build is not known").hint(
                             "add one of `--result`, `--built-image`, `--build-metadata` and `--config-digest`",
                         )
                     }),
@@ -346,7 +350,7 @@ impl SystemBuild<'_> {
             None => built.config_digest(registry, system).await?,
         };
         match (given, computed) {
-            (Some(given), Some(computed)) if given != computed => Err(Error::request(format!(
+            (Some(given), Some(computed)) if given != computed => Err(Error::invalid_request(format!(
                 "`--config-digest` is {given}, but `{option}` has {computed}"
             ))
             .hint("leave out `--config-digest`; it must come from your own build, not from the registry")),

@@ -54,7 +54,7 @@ impl Command for Arguments {
         }
         let compared = compare(&registry, &self.one, &self.other).await?;
         let error = (!compared.iter().all(report::is_same)).then(|| {
-            Error::no("the images differ")
+            Error::refusal("the images differ")
                 .hint("apply the fixes, and compare again; `quorate explain CODE` describes a cause")
         });
         Ok(Finished::new(report::CompareReport(compared), error))

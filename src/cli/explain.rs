@@ -28,7 +28,7 @@ impl Command for Arguments {
         let report = match &self.code {
             None => ExplainReport::list_all(),
             Some(code) => ExplainReport::find(code).ok_or_else(|| {
-                Error::request(format!("there is no reason code `{code}`"))
+                Error::invalid_request(format!("there is no reason code `{code}`"))
                     .hint("`quorate explain` lists all codes")
             })?,
         };

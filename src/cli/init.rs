@@ -20,12 +20,13 @@ use crate::http::service::Service;
 use crate::oci::{NixSystem, Platform, Reference, Repository};
 use crate::ops::init::{self, BuilderKey, Checkout, ForgeApi, PrivateSigstore, checkout, free, home, plan};
 use crate::project::{
-    BUILDKIT_VERSION, Derived, Extras, FlakeImage, Forge, Home, Latest, LinkedSources, NewBuild, NewFile,
-    OldJobs, POLICY, Package, Pieces, Project, ProjectError, RequiredSettings, SIGNING_CONFIG, TRUSTED_ROOT,
+    BUILDKIT_VERSION, BuildMethod, DerivedSetting, ExistingCiJobs, FlakeImage, FlakePackage, Forge,
+    ForgeRepository, GeneratedFile, LatestTagState, LinkedSources, OptionalProjectSettings, POLICY_PATH,
+    ProjectError, ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, WorkflowSource,
 };
 use crate::report::init::{self as report, ForgeChanges, InitAdvice, ShownSetting};
 use crate::terminal::{Printer, is_attended};
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The most questions of a run. If more values are missing, it lists the options instead.
 const MAX_QUESTIONS: usize = 3;
@@ -53,7 +54,7 @@ pub(super) struct Arguments {
     forge: Option<Forge>,
     /// Source repository, such as `https://github.com/acme/app` [default: remote `origin`]
     #[arg(long, value_name = "URI", env = "QUORATE_SOURCE_URI")]
-    source_uri: Option<Home>,
+    source_uri: Option<ForgeRepository>,
     /// Repository of the image [default: as the old workflow, or the forge's registry]
     #[arg(long, value_name = "REPOSITORY", value_parser = named::<Repository>, env = "QUORATE_IMAGE")]
     image: Option<Repository>,
@@ -62,14 +63,14 @@ pub(super) struct Arguments {
     platform: Vec<List<AnyPlatform>>,
     /// Flake package of the image [default: the only image of the flake]
     #[arg(long, value_name = "NAME", env = "QUORATE_PACKAGE")]
-    package: Option<Package>,
+    package: Option<FlakePackage>,
     /// Without a flake: command that builds the image as `$RESULT` [default: builds the Dockerfile]
     #[arg(long, value_name = "COMMAND", value_parser = one_line, env = "QUORATE_INIT_BUILD")]
     build: Option<String>,
     /// Repository and commit of the CI workflows of quorate [default: where this program was installed from; if that is
     /// unknown, the project gets copies]
     #[arg(long, value_name = "HOST/OWNER/quorate@COMMIT", env = "QUORATE_PIECES")]
-    pieces: Option<Pieces>,
+    pieces: Option<WorkflowSource>,
     /// Public key of the CI jobs [default: none on github.com and gitlab.com, or else a new key]
     #[arg(long, value_name = "FILE", env = "QUORATE_INIT_PUBLIC_KEY")]
     public_key: Option<PathBuf>,
@@ -92,8 +93,8 @@ pub(super) struct Arguments {
 /// The facts that `init` found in the checkout and in the environment.
 struct Detected {
     checkout: Checkout,
-    home: Home,
-    old: OldJobs,
+    home: ForgeRepository,
+    old: ExistingCiJobs,
     flake_images: Vec<FlakeImage>,
     linked_sources: LinkedSources,
     sigstore: PrivateSigstore,
@@ -101,11 +102,11 @@ struct Detected {
 
 /// The settings that `init` derives, unless the user gives them.
 struct Settings {
-    image: Derived<Repository>,
-    systems: Derived<Vec<NixSystem>>,
-    build: Derived<NewBuild>,
-    image_tag_prefix: Derived<String>,
-    latest: Latest,
+    image: DerivedSetting<Repository>,
+    systems: DerivedSetting<Vec<NixSystem>>,
+    build: DerivedSetting<BuildMethod>,
+    image_tag_prefix: DerivedSetting<String>,
+    latest: LatestTagState,
 }
 
 /// An option that must be given, and its explanation.
@@ -127,7 +128,11 @@ impl Command for Arguments {
         let settings = self.derive_settings(forge, &found, &answers, session).await?;
         let (public_key, new_key) = self.choose_key(forge, &found, &answers)?;
         let origin = if self.pieces.is_some() { None } else { installed_from().await };
-        let extras = Extras { key: public_key, job_image: answers.job_image, ..Extras::default() };
+        let extras = OptionalProjectSettings {
+            key: public_key,
+            job_image: answers.job_image,
+            ..OptionalProjectSettings::default()
+        };
         let project = self.build_project(forge, &found, &settings, extras, origin.clone())?;
         if project.build_lacks_result() {
             session.warn(
@@ -136,7 +141,7 @@ impl Command for Arguments {
             );
         }
         let mut files = plan(&project)?.to_vec();
-        if let NewBuild::Dockerfile(build) = &settings.build.value {
+        if let BuildMethod::Dockerfile(build) = &settings.build.value {
             files.push(build.render_script());
         }
         let shown = report::shown(&files);
@@ -159,7 +164,7 @@ impl Command for Arguments {
             settings: &settings.describe(&project),
             old: &found.old,
             linked_sources: &found.linked_sources,
-            has_new_script: matches!(settings.build.value, NewBuild::Dockerfile(_)),
+            has_new_script: matches!(settings.build.value, BuildMethod::Dockerfile(_)),
             latest: settings.latest,
             key_file: new_key.as_ref().map(|key| key.file.as_path()),
             forge_changes: &forge_changes,
@@ -198,13 +203,14 @@ impl Arguments {
     /// The forge, and the values that cannot be derived.
     async fn ask_for_missing(&self, found: &Detected, session: &Session) -> Result<(Forge, Answers), Error> {
         let (top, prompt) = (&found.checkout.top, Prompt(is_attended().then_some(session.printer)));
-        let forge = self.forge.or_else(|| Forge::of(&found.home)).or_else(|| init::detect_forge(top));
+        let forge =
+            self.forge.or_else(|| Forge::from_known_host(&found.home)).or_else(|| init::detect_forge(top));
         let (forge, questions) = match forge {
             Some(forge) => (forge, MAX_QUESTIONS),
             None => (prompt.forge(&self.list_missing(None, found)).await?, MAX_QUESTIONS - 1),
         };
         // Existing files are an error before the first question.
-        match free(top, &[POLICY, forge.workflow()]) {
+        match free(top, &[POLICY_PATH, forge.release_workflow_path()]) {
             Err(taken) if self.dry_run => {
                 session.note(&format!("{taken}; without `--dry-run` this is an error"));
             }
@@ -242,7 +248,8 @@ impl Arguments {
             "the container image of the jobs, with bash, git, quorate, and nix or BuildKit",
         );
         if let Err(finding) = self.choose_build(image.as_ref(), found, None) {
-            let finding = finding.map(|finding| format!(" ({})", in_line(&finding))).unwrap_or_default();
+            let finding =
+                finding.map(|finding| format!(" ({})", to_printable_line(&finding))).unwrap_or_default();
             let about = "the command that builds the image as `$RESULT`; or `--package`, the flake package of the image";
             need(true, "--build", &format!("{about}{finding}"));
         }
@@ -255,12 +262,16 @@ impl Arguments {
         image: Option<&Repository>,
         found: &Detected,
         answer: Option<&str>,
-    ) -> Result<Derived<NewBuild>, Option<String>> {
+    ) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
         let answered_image = found.flake_images.iter().find(|image| Some(image.package.as_str()) == answer);
         let package = self.package.as_ref().or(answered_image.map(|image| &image.package));
         match (self.build.as_deref().or(answer.filter(|_| answered_image.is_none())), package) {
-            (Some(command), _) => Ok(Derived::from_option(NewBuild::Command(command.to_owned()), "--build")),
-            (None, Some(package)) => Ok(Derived::from_option(NewBuild::Flake(package.clone()), "--package")),
+            (Some(command), _) => {
+                Ok(DerivedSetting::from_option(BuildMethod::Command(command.to_owned()), "--build"))
+            }
+            (None, Some(package)) => {
+                Ok(DerivedSetting::from_option(BuildMethod::Flake(package.clone()), "--package"))
+            }
             (None, None) => {
                 let read_file = |path: &str| init::read_checkout_file(&found.checkout.top, path).ok();
                 found.old.select_release_jobs(image).derive_build(&found.flake_images, read_file)
@@ -276,15 +287,15 @@ impl Arguments {
         session: &Session,
     ) -> Result<Settings, Error> {
         let given = self.image.clone().or_else(|| answers.image.clone());
-        let image = given.map(|image| Derived::from_option(image, "--image"));
+        let image = given.map(|image| DerivedSetting::from_option(image, "--image"));
         let image = image.or_else(|| found.old.derive_image(forge, &found.home));
-        let image = image.ok_or_else(|| Error::request("`--image` is missing"))?;
+        let image = image.ok_or_else(|| Error::invalid_request("`--image` is missing"))?;
         let build = self.choose_build(Some(&image.value), found, answers.build.as_deref());
         let build = build.map_err(|finding| {
-            Error::request("`--build` or `--package` is missing").hint(finding.unwrap_or_default())
+            Error::invalid_request("`--build` or `--package` is missing").hint(finding.unwrap_or_default())
         })?;
         let (latest, published) = if self.offline {
-            (Latest::Unknown, Vec::new())
+            (LatestTagState::Unknown, Vec::new())
         } else {
             init::read_latest(&session.registry(REGISTRY_TIMEOUT_SECONDS)?, &image.value).await
         };
@@ -292,7 +303,7 @@ impl Arguments {
         let systems = if self.platform.is_empty() {
             jobs.derive_systems(&published)
         } else {
-            Derived::from_option(self.parse_systems()?, "--platform")
+            DerivedSetting::from_option(self.parse_systems()?, "--platform")
         };
         let image_tag_prefix = jobs.derive_tag_prefix();
         Ok(Settings { image, systems, build, image_tag_prefix, latest })
@@ -300,8 +311,9 @@ impl Arguments {
 
     fn parse_systems(&self) -> Result<Vec<NixSystem>, Error> {
         let find_system = |AnyPlatform(platform)| {
-            NixSystem::for_platform(&platform)
-                .ok_or_else(|| Error::request(format!("`--platform`: quorate does not support {platform}")))
+            NixSystem::for_platform(&platform).ok_or_else(|| {
+                Error::invalid_request(format!("`--platform`: quorate does not support {platform}"))
+            })
         };
         members(&self.platform).into_iter().map(find_system).collect()
     }
@@ -327,41 +339,41 @@ impl Arguments {
         forge: Forge,
         Detected { checkout, home, sigstore, .. }: &Detected,
         settings: &Settings,
-        extras: Extras,
-        origin: Option<Pieces>,
-    ) -> Result<Project, Error> {
+        extras: OptionalProjectSettings,
+        origin: Option<WorkflowSource>,
+    ) -> Result<ProjectSettings, Error> {
         let (image, systems) = (settings.image.value.clone(), settings.systems.value.clone());
         let package = match &settings.build.value {
-            NewBuild::Flake(package) => package.clone(),
-            _ => self.package.clone().unwrap_or_else(|| Package::name_after(&image)),
+            BuildMethod::Flake(package) => package.clone(),
+            _ => self.package.clone().unwrap_or_else(|| FlakePackage::from_image_name(&image)),
         };
-        let extras = Extras {
+        let extras = OptionalProjectSettings {
             build: settings.build.value.command().map(str::to_owned),
-            adopt: if let Latest::Names(digest) = settings.latest { Some(digest) } else { None },
-            trusted_root: sigstore.has(TRUSTED_ROOT),
-            signing_config: sigstore.has(SIGNING_CONFIG),
+            adopt: if let LatestTagState::PointsTo(digest) = settings.latest { Some(digest) } else { None },
+            trusted_root: sigstore.has(TRUSTED_ROOT_PATH),
+            signing_config: sigstore.has(SIGNING_CONFIG_PATH),
             ..extras
         };
         let (pieces, source) = match origin {
-            Some(origin) if !forge.reaches(home, &origin) => (None, Some(origin)),
+            Some(origin) if !forge.can_use_workflows(home, &origin) => (None, Some(origin)),
             origin => (self.pieces.clone().or(origin), None),
         };
         let required = RequiredSettings { forge, home: home.clone(), image, systems, package };
-        let project =
-            Project::from_settings(required, pieces, extras).map_err(|why| settings.explain_refusal(why))?;
-        let project = project.with_tags(checkout.tags.clone()).with_source(source);
+        let project = ProjectSettings::from_settings(required, pieces, extras)
+            .map_err(|why| settings.explain_refusal(why))?;
+        let project = project.with_git_tags(checkout.tags.clone()).with_program_source(source);
         Ok(project.with_image_tag_prefix(&settings.image_tag_prefix.value))
     }
 
     /// The files of a private Sigstore, and the workflows and actions that the jobs cannot take from elsewhere.
     async fn collect_copies(
         &self,
-        project: &Project,
+        project: &ProjectSettings,
         found: &Detected,
-        origin: Option<Pieces>,
-    ) -> Vec<NewFile> {
+        origin: Option<WorkflowSource>,
+    ) -> Vec<GeneratedFile> {
         let mut files = found.sigstore.files.clone();
-        if project.has_own_pieces() {
+        if project.has_workflow_copies() {
             let archives = match origin.filter(|_| !self.offline) {
                 Some(origin) => released_archives(&origin).await,
                 None => None,
@@ -372,37 +384,41 @@ impl Arguments {
     }
 
     /// The API of the forge, if `--forge-login-env` is given.
-    async fn log_in_to_forge(&self, project: &Project, session: &Session) -> Result<Option<ForgeApi>, Error> {
+    async fn log_in_to_forge(
+        &self,
+        project: &ProjectSettings,
+        session: &Session,
+    ) -> Result<Option<ForgeApi>, Error> {
         let Some(variable) = &self.forge_login_env else { return Ok(None) };
         if !matches!(project.forge(), Forge::Forgejo | Forge::Gitea) {
-            return Err(Error::request("`--forge-login-env` only works with Forgejo and Gitea")
+            return Err(Error::invalid_request("`--forge-login-env` only works with Forgejo and Gitea")
                 .hint("leave out the option, and follow the printed steps"));
         }
         // The value may be the login itself, so the error does not show it.
         let login = read_variable(variable).map(Secret::new).ok_or_else(|| {
-            Error::request("the variable of `--forge-login-env` is not set")
+            Error::invalid_request("the variable of `--forge-login-env` is not set")
                 .hint("export a variable with `user:password`, and give the option its name")
         })?;
         let service = Service::with_client(session.registry(FORGE_TIMEOUT_SECONDS)?.http());
-        ForgeApi::log_in(service, project.home(), &login).await.map(Some)
+        ForgeApi::log_in(service, project.repository(), &login).await.map(Some)
     }
 }
 
 impl Detected {
     /// Whether the jobs cannot sign with their identity.
     fn needs_key(&self, forge: Forge) -> bool {
-        !forge.signs_without_a_key(&self.home)
+        !forge.supports_keyless_signing(&self.home)
             || !self.sigstore.files.is_empty() && !self.sigstore.has_authority
     }
 }
 
 impl Settings {
-    fn describe(&self, project: &Project) -> [ShownSetting; 5] {
+    fn describe(&self, project: &ProjectSettings) -> [ShownSetting; 5] {
         let (build, build_option) = match &self.build.value {
-            NewBuild::Flake(package) => (format!("nix build .#{}", package.as_str()), "`--package`"),
+            BuildMethod::Flake(package) => (format!("nix build .#{}", package.as_str()), "`--package`"),
             build => (build.command().unwrap_or_default().to_owned(), "`--build`"),
         };
-        let tags = project.tags();
+        let tags = project.git_tags();
         let tags_source = tags.highest_tag().map(|tag| format!("from the git tag `{tag}`"));
         let tags_source = tags_source.unwrap_or_else(|| "the default: no git tag has a version".to_owned());
         let image_tags =
@@ -411,7 +427,11 @@ impl Settings {
             ("image", self.image.with_value(self.image.value.to_string()), "`--image`"),
             ("platforms", self.systems.with_value(self.join_platforms()), "`--platform`"),
             ("build", self.build.with_value(build), build_option),
-            ("git tags", Derived::new(tags.tag("1.4.2"), tags_source), "create a git tag of the other form"),
+            (
+                "git tags",
+                DerivedSetting::new(tags.format_tag("1.4.2"), tags_source),
+                "create a git tag of the other form",
+            ),
             ("image tags", self.image_tag_prefix.with_value(image_tags), "`[[image.tag]]` in quorate.toml"),
         ]
         .map(|(name, derived, changed_by)| ShownSetting { name, derived, changed_by })
@@ -438,9 +458,9 @@ impl Settings {
             }
             _ => "choose other options".to_owned(),
         };
-        Error::request("`init` has no CI workflow for this project").because(why).hint(format!(
+        Error::invalid_request("`init` has no CI workflow for this project").caused_by(why).hint(format!(
             "{}, or write your own CI jobs with `quorate push`, `attest`, `assemble` and `promote`",
-            in_line(&choice)
+            to_printable_line(&choice)
         ))
     }
 }
@@ -518,7 +538,7 @@ impl Prompt {
                 Err(why) => question = format!("{why}\n{about}:"),
             }
         }
-        Err(Error::request(format!("`{option}` is missing")).hint(format!("the option sets {about}")))
+        Err(Error::invalid_request(format!("`{option}` is missing")).hint(format!("the option sets {about}")))
     }
 
     /// The answer to a question, or `None` at the end of the input. The run can be interrupted while it waits.
@@ -528,7 +548,7 @@ impl Prompt {
         answer
             .map_err(std::io::Error::from)
             .flatten()
-            .map_err(|error| Error::undecided("cannot read the answer").because(error))
+            .map_err(|error| Error::undecided("cannot read the answer").caused_by(error))
     }
 }
 
@@ -552,6 +572,6 @@ fn missing_options(missing: &[Missing]) -> Error {
     let verb = if missing.len() == 1 { "is" } else { "are" };
     let needs_job_image = missing.iter().any(|(option, _)| *option == "--job-image");
     let job_image = if needs_job_image { describe_job_image() } else { String::new() };
-    Error::request(format!("{} {verb} missing", options.join(", ")))
+    Error::invalid_request(format!("{} {verb} missing", options.join(", ")))
         .hint(format!("add these options:{}{job_image}", lines.concat()))
 }

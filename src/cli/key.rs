@@ -62,13 +62,13 @@ impl Command for Arguments {
                 public.push(".pub");
                 let public = PathBuf::from(public);
                 if public.exists() {
-                    return Err(Error::request(format!("`{}` exists already", shown(&public)))
+                    return Err(Error::invalid_request(format!("`{}` exists already", shown(&public)))
                         .hint("nothing was written; use another file name"));
                 }
                 let (signer, pem) = KeyPair::generate()?;
                 let write = |path: &Path, bytes: &[u8], secret: bool| {
                     files::write_new(path, bytes, secret).map_err(|error| {
-                        Error::request(format!("cannot write `{}`", shown(path))).because(error)
+                        Error::invalid_request(format!("cannot write `{}`", shown(path))).caused_by(error)
                     })
                 };
                 write(file, pem.as_bytes(), true)?;

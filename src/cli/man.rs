@@ -42,7 +42,7 @@ impl Command for Arguments {
             return Ok(Finished::success(ManReport(vec![ManPage { file: name, text: Some(text) }])));
         };
         let cannot = |path: &Path, error: std::io::Error| {
-            Error::request(format!("cannot write `{}`", shown(path))).because(error)
+            Error::invalid_request(format!("cannot write `{}`", shown(path))).caused_by(error)
         };
         std::fs::create_dir_all(folder).map_err(|error| cannot(folder, error))?;
         let mut written = Vec::new();
@@ -66,6 +66,6 @@ fn page(command: &clap::Command) -> Result<(String, Vec<u8>), Error> {
         // With an empty date, readers would show the source as the date.
         Man::new(command.clone()).date(" ").source(concat!("quorate ", env!("CARGO_PKG_VERSION")));
     let mut page = Vec::new();
-    man.render(&mut page).map_err(|error| Error::undecided("cannot write the page").because(error))?;
+    man.render(&mut page).map_err(|error| Error::undecided("cannot write the page").caused_by(error))?;
     Ok((man.get_filename(), page))
 }

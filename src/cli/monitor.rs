@@ -26,7 +26,7 @@ use crate::monitor::{MonitorState, SignatureRecord, gossip};
 use crate::oci::Repository;
 use crate::ops::monitor::{Request, run};
 use crate::report::monitor::{self as report, Round};
-use crate::text::unmarked;
+use crate::text::decode_byte_order_mark;
 
 /// Watch the logs for votes that no release explains
 ///
@@ -100,23 +100,24 @@ impl Arguments {
     /// The result of one run, and its metrics.
     async fn once(&self, session: &Session) -> Result<(Finished, String), Error> {
         if session.options.timeout.is_some_and(|timeout| Duration::from_secs(timeout) <= self.settle) {
-            return Err(
-                Error::request("`--timeout` must be longer than `--settle`").hint("use a shorter `--settle`")
-            );
+            return Err(Error::invalid_request("`--timeout` must be longer than `--settle`")
+                .hint("use a shorter `--settle`"));
         }
         let policy = self.rules.policy_at_hand(session)?;
         let registry = session.registry(timeouts::MONITOR)?;
         let trusts = self.rules.trust.load_for(&policy, &registry, session).await?;
         let (logs, _) = trusts.monitored_logs();
         if logs.is_empty() {
-            return Err(Error::request("the policy requires no log entries, so there is nothing to monitor")
-                .hint("use `transparency = \"rekor\"` in the policy"));
+            return Err(Error::invalid_request(
+                "the policy requires no log entries, so there is nothing to monitor",
+            )
+            .hint("use `transparency = \"rekor\"` in the policy"));
         }
         if let Some((name, _)) =
             members(&self.log_url).iter().find(|(name, _)| logs.iter().all(|log| log.name() != name))
         {
             let known: Vec<&str> = logs.iter().map(MonitoredLog::name).collect();
-            return Err(Error::request(format!("`--log-url`: the policy has no log `{name}`"))
+            return Err(Error::invalid_request(format!("`--log-url`: the policy has no log `{name}`"))
                 .hint(format!("use one of: {}", known.join(", "))));
         }
         let also = self.rules.evidence_from(&registry)?;
@@ -196,7 +197,7 @@ impl Arguments {
 fn refusal(round: &Round) -> Option<Error> {
     let sum = round.sum();
     if round.found() > 0 {
-        return Some(Error::no(sum).hint("`quorate explain CODE` has the fix of each finding"));
+        return Some(Error::refusal(sum).hint("`quorate explain CODE` has the fix of each finding"));
     }
     let begun: Vec<&str> = round.begun().map(|log| log.log.as_str()).collect();
     if !begun.is_empty() {
@@ -211,12 +212,12 @@ fn refusal(round: &Round) -> Option<Error> {
 }
 
 fn text(path: &Path) -> Result<String, Error> {
-    String::from_utf8(unmarked(super::option_files::read(path)?))
+    String::from_utf8(decode_byte_order_mark(super::option_files::read(path)?))
         .map_err(|error| refused(path, &error.to_string()))
 }
 
 fn refused(path: &Path, why: &str) -> Error {
-    Error::request(format!("`{}` cannot be used: {why}", shown(path)))
+    Error::invalid_request(format!("`{}` cannot be used: {why}", shown(path)))
 }
 
 /// The saved state, if there is one.
@@ -226,6 +227,6 @@ fn state(path: &Path) -> Result<Option<MonitorState>, Error> {
             refused(path, &why).hint("if the file is damaged, remove it and start again with `--first`")
         }),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(refused(path, "it cannot be read").because(error)),
+        Err(error) => Err(refused(path, "it cannot be read").caused_by(error)),
     }
 }

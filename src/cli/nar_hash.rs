@@ -27,8 +27,9 @@ impl Command for Arguments {
     const HELP: &[HelpPage] = &[HelpPage::new("nar-hash", &["path"]).without(&[NETWORK])];
 
     async fn run(&self, _: &Session) -> Result<Finished, Error> {
-        let hash = tree::nar_hash(&self.path)
-            .map_err(|error| Error::request(format!("cannot hash `{}`", shown(&self.path))).because(error))?;
+        let hash = tree::nar_hash(&self.path).map_err(|error| {
+            Error::invalid_request(format!("cannot hash `{}`", shown(&self.path))).caused_by(error)
+        })?;
         Ok(Finished::success(NarHashReport { path: shown(&self.path), hash }))
     }
 }

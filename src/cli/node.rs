@@ -169,14 +169,16 @@ impl Check {
         let cluster = self.settings.cluster().map(|path| files::cluster(&path, &policy)).transpose()?;
         let registry = self.settings.registry(session)?;
         let dump = if self.config == Path::new("-") {
-            files::stdin().map_err(|error| Error::request("cannot read stdin").because(error))?
+            files::stdin().map_err(|error| Error::invalid_request("cannot read stdin").caused_by(error))?
         } else {
             read(&self.config)?
         };
         let mut containerd = ContainerdConfig::parse(&String::from_utf8_lossy(&dump)).map_err(|error| {
-            Error::request("this is not the output of `containerd config dump` of containerd 2.1 or later")
-                .because(error)
-                .hint("run `containerd config dump | quorate node check`")
+            Error::invalid_request(
+                "this is not the output of `containerd config dump` of containerd 2.1 or later",
+            )
+            .caused_by(error)
+            .hint("run `containerd config dump | quorate node check`")
         })?;
         let needed = session.options.timeout.unwrap_or(timeouts::NODE);
         let needed = SignedDuration::from_secs(i64::try_from(needed).unwrap_or(i64::MAX));
@@ -192,7 +194,7 @@ impl Check {
             containerd::probe_configured_hosts(&containerd, &policy, &registry.with_deadline(time)).await;
         containerd.problems.extend(hosts.iter().filter_map(ContainerdHostProbe::unreachable_problem));
         let error = (!containerd.problems.is_empty()).then(|| {
-            Error::no("containerd does not check all images with quorate")
+            Error::refusal("containerd does not check all images with quorate")
                 .hint("`quorate explain CODE` has the fix of each problem")
         });
         let report = NodeCheck::new(&containerd, &policy, cluster.as_ref());
@@ -222,7 +224,7 @@ impl Verify {
         }
         let error = match answer {
             AdmissionDecision::Undecided(kind) => Error::new(kind, line),
-            _ => Error::no(line),
+            _ => Error::refusal(line),
         };
         Finished::new(report, Some(error))
     }
@@ -261,14 +263,14 @@ impl Verify {
 
     fn pulled(&self) -> Result<ImagePull, Error> {
         let (name, digest) = self.image.rsplit_once('@').ok_or_else(|| {
-            Error::request(format!("`{}` has no digest", self.image))
+            Error::invalid_request(format!("`{}` has no digest", self.image))
                 .hint("`quorate resolve IMAGE` prints the digest")
         })?;
         let digest = digest
             .parse()
-            .map_err(|error| Error::request("the digest of the image is invalid").because(error))?;
+            .map_err(|error| Error::invalid_request("the digest of the image is invalid").caused_by(error))?;
         ImagePull::parse(name, digest)
-            .map_err(|error| Error::request("the name of the image is invalid").because(error))
+            .map_err(|error| Error::invalid_request("the name of the image is invalid").caused_by(error))
     }
 }
 

@@ -8,19 +8,21 @@ use crate::files;
 
 /// The content of a file that an option names.
 pub(super) fn read(path: &Path) -> Result<Vec<u8>, Error> {
-    files::read(path).map_err(|error| Error::request(format!("cannot read `{}`", shown(path))).because(error))
+    files::read(path)
+        .map_err(|error| Error::invalid_request(format!("cannot read `{}`", shown(path))).caused_by(error))
 }
 
 /// Writes a file that an option names.
 pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), Error> {
     files::write(path, bytes)
-        .map_err(|error| Error::undecided(format!("cannot write `{}`", shown(path))).because(error))
+        .map_err(|error| Error::undecided(format!("cannot write `{}`", shown(path))).caused_by(error))
 }
 
 /// The public key in a file that an option names.
 pub(super) fn public_key(path: &Path) -> Result<PublicKey, Error> {
-    PublicKey::from_text(&pem::decode_key_file(read(path)?).unwrap_or_default())
-        .map_err(|error| Error::request(format!("`{}` is not a public key", shown(path))).because(error))
+    PublicKey::from_text(&pem::decode_key_file(read(path)?).unwrap_or_default()).map_err(|error| {
+        Error::invalid_request(format!("`{}` is not a public key", shown(path))).caused_by(error)
+    })
 }
 
 /// A path as text.

@@ -73,7 +73,7 @@ impl<'a> Outputs<'a> {
             let text = report.text(self.session.style());
             if text.is_empty() { Ok(()) } else { printer.data(&text) }
         };
-        printed.map_err(|error| Error::undecided("cannot write the result to stdout").because(error))
+        printed.map_err(|error| Error::undecided("cannot write the result to stdout").caused_by(error))
     }
 }
 
@@ -91,6 +91,6 @@ fn write_step_results(ci: &Ci, Finished { report, error, .. }: &Finished) -> Res
 
 fn write_report(file: &Path, page: &str) -> Result<(), Error> {
     files::write(file, page.as_bytes()).map_err(|error| {
-        Error::undecided(format!("cannot write the report `{}`", shown(file))).because(error)
+        Error::undecided(format!("cannot write the report `{}`", shown(file))).caused_by(error)
     })
 }

@@ -21,7 +21,7 @@ use crate::page::data::{Base64, EmptyPage, PageData};
 use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
 use crate::report::pack as report;
-use crate::report::verdict::{Note, refusal};
+use crate::report::verdict::{VerdictNoteCode, refusal};
 use crate::{clock, files};
 
 /// Save an approved image's manifests and votes in one file
@@ -95,7 +95,7 @@ impl Command for Arguments {
                 write("release page", path, page.as_bytes())
             }
         };
-        let note = |note: Note| session.note(note.text());
+        let note = |note: VerdictNoteCode| session.note(note.text());
         let report = Box::pin(pack_image(&registry, &policy, &trusts, &request, keep, note)).await?;
         Ok(match refusal(&report.verdict) {
             None => Finished::success(report).with_notes(notes),
@@ -118,7 +118,7 @@ impl Arguments {
             policy_files.insert(name.to_owned(), Base64(bytes.to_vec()));
         })?;
         let failed = || Error::undecided("cannot make the release page");
-        let text = files::read(&path).map_err(|error| failed().because(error))?;
+        let text = files::read(&path).map_err(|error| failed().caused_by(error))?;
         let now = clock::now();
         let data = PageData {
             repository: self.image.repository.to_string(),
@@ -129,15 +129,15 @@ impl Arguments {
             created: Some(now),
             current_url: self.current_url.as_ref().map(Url::to_string),
         };
-        let verdict = data.check(now).map_err(|error| failed().because(error))?.verified.verdict;
+        let verdict = data.check(now).map_err(|error| failed().caused_by(error))?.verified.verdict;
         if verdict.policy != policy.digest() {
             return Err(failed()
-                .because("the policy changed during the run")
+                .caused_by("the policy changed during the run")
                 .hint("run the same command again"));
         }
         match refusal(&verdict) {
             None => Ok(data),
-            Some(error) => Err(Error::no("the release page would refuse this image").because(error).hint("a page applies only the policy: run `quorate verify` without further options to see the reason")),
+            Some(error) => Err(Error::refusal("the release page would refuse this image").caused_by(error).hint("a page applies only the policy: run `quorate verify` without further options to see the reason")),
         }
     }
 }
@@ -145,14 +145,17 @@ impl Arguments {
 fn empty_page(path: &Path) -> Result<EmptyPage, Error> {
     let hint = "in the source of quorate, `.ci/page build FILE` creates the empty page";
     let file = files::read(path).map_err(|error| {
-        Error::request(format!("cannot read the empty page `{}`", shown(path))).because(error).hint(hint)
+        Error::invalid_request(format!("cannot read the empty page `{}`", shown(path)))
+            .caused_by(error)
+            .hint(hint)
     })?;
-    EmptyPage::parse(&file)
-        .ok_or_else(|| Error::request(format!("`{}` is not an empty release page", shown(path))).hint(hint))
+    EmptyPage::parse(&file).ok_or_else(|| {
+        Error::invalid_request(format!("`{}` is not an empty release page", shown(path))).hint(hint)
+    })
 }
 
 fn write(kind: &str, path: &Path, bytes: &[u8]) -> Result<(), Error> {
     files::write(path, bytes).map_err(|error| {
-        Error::undecided(format!("cannot write the {kind} `{}`", shown(path))).because(error)
+        Error::undecided(format!("cannot write the {kind} `{}`", shown(path))).caused_by(error)
     })
 }

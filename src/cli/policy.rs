@@ -168,7 +168,7 @@ fn check(
 ) -> Result<Finished, Error> {
     let policy = files::policy(file)?;
     if let Some(image) = image.filter(|image| policy.rules_for_repository(image).is_empty()) {
-        return Err(Error::no(format!(
+        return Err(Error::refusal(format!(
             "the policy `{}` has no rule for `{image}` ({})",
             shown(file),
             Reason::NoRule
@@ -183,7 +183,7 @@ fn check(
     let weak = report.count_weak_spots();
     if strict && weak > 0 {
         let s = if weak == 1 { "" } else { "s" };
-        let error = Error::no(format!("the policy `{}` has {weak} weak spot{s}", shown(file)))
+        let error = Error::refusal(format!("the policy `{}` has {weak} weak spot{s}", shown(file)))
             .hint("`quorate explain CODE` has the fix of each weak spot; without `--strict`, weak spots are allowed");
         return Ok(Finished::new(report, Some(error)));
     }

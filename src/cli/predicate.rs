@@ -30,7 +30,7 @@ impl Command for Arguments {
         let build = self.build.build(&session.registry(timeouts::TRANSFER)?, session.printer).await?;
         let json = build
             .to_predicate()
-            .map_err(|why| Error::request(format!("these values do not make a valid vote: {why}")))?;
+            .map_err(|why| Error::invalid_request(format!("these values do not make a valid vote: {why}")))?;
         Ok(Finished::success(PredicateReport(json)))
     }
 }

@@ -221,7 +221,7 @@ impl Command for Arguments {
             Outcome::Undecided => report.unfinished.clone(),
             Outcome::Refused => refusal(&report.verdict).or_else(|| tags_refused(&report)),
         };
-        let error = error.unwrap_or_else(|| Error::no("no tag moved: no tag can name this release"));
+        let error = error.unwrap_or_else(|| Error::refusal("no tag moved: no tag can name this release"));
         Ok(Finished::new(report, Some(error)))
     }
 }
@@ -241,7 +241,7 @@ impl Arguments {
                 Entry::Vacant(entry) => entry.insert(*old),
                 Entry::Occupied(entry) if entry.get() == old => continue,
                 Entry::Occupied(_) => {
-                    return Err(Error::request(format!("`--expect-old` has two values for `{tag}`"))
+                    return Err(Error::invalid_request(format!("`--expect-old` has two values for `{tag}`"))
                         .hint("give only the digest that the tag names now"));
                 }
             };
@@ -274,8 +274,8 @@ impl Arguments {
         tags.into_iter()
             .map(|tag| {
                 CandidateTag::new(tag.clone(), rules.iter().copied()).map_err(|error| {
-                    Error::request(format!("`--untag` cannot remove the tag `{tag}`"))
-                        .because(error)
+                    Error::invalid_request(format!("`--untag` cannot remove the tag `{tag}`"))
+                        .caused_by(error)
                         .hint("use the tag of a single platform, such as `git-<commit>-amd64`")
                 })
             })
@@ -307,9 +307,9 @@ impl FromStr for Expectation {
 fn tags_refused(report: &Report) -> Option<Error> {
     let Some(TagReport { tag, before, refusal: Some((reason, _)), .. }) = report.refused() else {
         let (reason, detail) = report.tags.iter().find_map(|tag| tag.refusal.as_ref())?;
-        return Some(Error::no(format!("no tag moved: {detail} ({reason})")).hint(reason.hint()));
+        return Some(Error::refusal(format!("no tag moved: {detail} ({reason})")).hint(reason.hint()));
     };
-    let error = Error::no(format!("no tag moved, because `{tag}` cannot move ({reason})"));
+    let error = Error::refusal(format!("no tag moved, because `{tag}` cannot move ({reason})"));
     Some(match (reason, before) {
         (Reason::TagImmutable, _) if report.is_line(tag) => error.hint(LINES),
         // On its own line, the option fits a terminal.

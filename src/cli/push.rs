@@ -181,8 +181,8 @@ impl Command for Arguments {
         let mut notes = Vec::new();
         let error = match &result {
             Report::Refused(refusal) => Some(
-                Error::no(format!("the image is not pushed ({})", refusal.fault.code()))
-                    .because(refusal.detail.clone())
+                Error::refusal(format!("the image is not pushed ({})", refusal.fault.code()))
+                    .caused_by(refusal.detail.clone())
                     .hint(refusal.fault.hint()),
             ),
             Report::Pushed(pushed) if self.dry_run => failure(pushed),
@@ -240,7 +240,7 @@ impl Arguments {
                         pushed.image(),
                         path.display()
                     ))
-                    .because(error)
+                    .caused_by(error)
                 })
         };
         let digest = pushed.manifest.digest();
@@ -264,7 +264,7 @@ impl Arguments {
 
 fn tag(prefix: &str, rest: &str) -> Result<Tag, Error> {
     format!("{prefix}{rest}").parse().map_err(|error: ReferenceError| {
-        Error::request(format!("`{prefix}{rest}` is not a valid tag")).because(error)
+        Error::invalid_request(format!("`{prefix}{rest}` is not a valid tag")).caused_by(error)
     })
 }
 
@@ -275,7 +275,7 @@ fn failure(pushed: &Pushed) -> Option<Error> {
     let message =
         format!("the image could not be pushed to {} of {} repositories", failed.len(), pushed.targets.len());
     let error = Error::new(first.kind(), message);
-    let causes = first.with_causes();
-    let hint = first.next().unwrap_or("run the same command again: it continues with the missing parts");
-    Some(error.because(causes).hint(hint))
+    let causes = first.to_string_with_causes();
+    let hint = first.hint_text().unwrap_or("run the same command again: it continues with the missing parts");
+    Some(error.caused_by(causes).hint(hint))
 }

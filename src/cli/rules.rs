@@ -80,7 +80,7 @@ impl Rules {
     /// checkout must not decide which images run.
     pub(super) fn policy(&self) -> Result<Policy, Error> {
         let Some(path) = &self.policy else {
-            return Err(Error::request("`--policy FILE` must be given").hint(
+            return Err(Error::invalid_request("`--policy FILE` must be given").hint(
                 "set the option or QUORATE_POLICY; this command does not use a policy from the current folder",
             ));
         };
@@ -91,7 +91,7 @@ impl Rules {
     pub(super) fn policy_at_hand(&self, session: &Session) -> Result<Policy, Error> {
         match at_hand(self.policy.as_deref(), session) {
             Some(path) => self.pinned(&path),
-            None => Err(Error::request("there is no policy")
+            None => Err(Error::invalid_request("there is no policy")
                 .hint("add `--policy FILE`, or run the command in the folder of `quorate.toml`")),
         }
     }
@@ -102,7 +102,7 @@ impl Rules {
             && pinned != policy.digest()
         {
             let shown = path.display();
-            return Err(Error::request(format!(
+            return Err(Error::invalid_request(format!(
                 "the policy `{shown}` has the digest {}, not the pinned {pinned}",
                 policy.digest()
             ))
@@ -125,7 +125,7 @@ impl Rules {
 /// Fails if `--evidence-from` names too many repositories.
 pub(super) fn check_evidence_from(repositories: &[Repository]) -> Result<(), Error> {
     if repositories.len() > MAX_EVIDENCE_REPOSITORIES {
-        return Err(Error::request(format!(
+        return Err(Error::invalid_request(format!(
             "`--evidence-from` names more than {MAX_EVIDENCE_REPOSITORIES} repositories"
         )));
     }

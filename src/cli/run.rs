@@ -13,10 +13,10 @@ use super::output::Outputs;
 use super::session::Session;
 use super::{AnyCommand, Cli, node};
 use crate::ci::{self, Ci};
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::report::Failure;
 use crate::terminal::{Color, Printer};
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The process ends this long after its time limit. Requests end first, with a more precise error.
 const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(2);
@@ -53,16 +53,16 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
         Some(error) => exit_code(error.kind()),
         None if is_delivered => ExitCode::SUCCESS,
         // A success without a readable result is a failure.
-        None => exit_code(Kind::Undecided),
+        None => exit_code(ErrorKind::Undecided),
     }
 }
 
-fn exit_code(kind: Kind) -> ExitCode {
+fn exit_code(kind: ErrorKind) -> ExitCode {
     ExitCode::from(match kind {
-        Kind::No => 1,
-        Kind::Request => 2,
-        Kind::Undecided => 3,
-        Kind::Interrupted => 130,
+        ErrorKind::No => 1,
+        ErrorKind::Request => 2,
+        ErrorKind::Undecided => 3,
+        ErrorKind::Interrupted => 130,
     })
 }
 
@@ -77,21 +77,21 @@ fn parse_arguments(
         Cli::with_help(is_bare || arguments.iter().any(|argument| argument == "-h")).version(version);
     if is_bare {
         let _ = write!(std::io::stderr(), "{}", command.render_help());
-        return Err(exit_code(Kind::Request));
+        return Err(exit_code(ErrorKind::Request));
     }
     let matches = command.try_get_matches_from(arguments);
     matches.and_then(|matches| Cli::from_arg_matches(&matches)).map_err(|error| {
         // Help and version are results.
         if error.exit_code() == 0 {
-            return error.print().map_or(exit_code(Kind::Undecided), |()| ExitCode::SUCCESS);
+            return error.print().map_or(exit_code(ErrorKind::Undecided), |()| ExitCode::SUCCESS);
         }
         print_argument_error(&error);
         if is_from_containerd {
             // containerd only reads stdout.
-            let line = in_line(&error.render().to_string());
+            let line = to_printable_line(&error.render().to_string());
             let _ = Printer::new(Color::Never, false, false).data(&line);
         }
-        exit_code(Kind::Request)
+        exit_code(ErrorKind::Request)
     })
 }
 
@@ -99,14 +99,14 @@ fn parse_arguments(
 /// argument that is a private key is not printed.
 fn print_argument_error(error: &clap::Error) {
     if error.render().to_string().contains("-----BEGIN") {
-        let told = Error::request("an argument contains a private key")
+        let told = Error::invalid_request("an argument contains a private key")
             .hint("other users can read arguments: use a file or `env:NAME`");
         return Printer::new(Color::Auto, false, Ci::detect(ci::Setting::Auto).is_some()).error(&told);
     }
     if Ci::detect(ci::Setting::Auto).is_some() {
         let text = error.render().to_string();
         let text = text.trim_start_matches("error: ").trim_end();
-        Printer::new(Color::Never, false, true).error(&Error::request(text));
+        Printer::new(Color::Never, false, true).error(&Error::invalid_request(text));
     } else {
         let _ = error.print();
     }
@@ -119,11 +119,11 @@ fn run_command(command: &AnyCommand, settings: &RunSettings, session: &Session) 
         // Each transfer of a copy hashes its blob on one of these threads.
         .worker_threads(std::thread::available_parallelism().map_or(2, |cores| cores.get().clamp(2, 4)))
         .build()
-        .map_err(|error| Error::undecided("quorate cannot start").because(error))?;
+        .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;
     let Session { printer, interrupt, .. } = session;
     interrupt
         .listen_until(*printer, settings.time_limit.map(|limit| limit + TIME_LIMIT_MARGIN))
-        .map_err(|error| Error::undecided("quorate cannot start").because(error))?;
+        .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;
     // A separate task, because the work may block its thread.
     let progress = settings.shows_progress.then(|| runtime.spawn(printer.progress()));
     let result = runtime.block_on(interrupt.run(command.run(session)));

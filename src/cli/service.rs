@@ -16,7 +16,7 @@ use super::session::{OutputFormat, Session};
 use super::signing::secure;
 use super::typed::time;
 use crate::admission::server::{HttpServer, RequestHandler, ServerResponse};
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::http::service::Service;
 use crate::notify;
 use crate::report::ServiceEnded;
@@ -80,7 +80,7 @@ impl ServiceArguments {
                         session.printer.error(error);
                     }
                 }
-                Err(error) if error.kind() == Kind::Interrupted => {}
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => {
                     lock(&last).text = format!("error: {error}");
                     session.printer.error(&error);
@@ -138,5 +138,8 @@ fn print(finished: &Finished, session: &Session) -> Result<(), Error> {
         }
         OutputFormat::Text => finished.report.text(session.style()),
     };
-    session.printer.data(&text).map_err(|error| Error::undecided("cannot print the findings").because(error))
+    session
+        .printer
+        .data(&text)
+        .map_err(|error| Error::undecided("cannot print the findings").caused_by(error))
 }

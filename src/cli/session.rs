@@ -139,7 +139,7 @@ impl Session {
     ) -> Result<Registry, Error> {
         for variable in &members(&self.options.creds_env) {
             let source = Source::variable(variable).map_err(|why| {
-                Error::request(format!("`--creds-env`: {why}"))
+                Error::invalid_request(format!("`--creds-env`: {why}"))
                     .hint("export the variable with `user:password`, or `:TOKEN` for an identity token")
             })?;
             credentials = credentials.with_source(source);

@@ -72,7 +72,9 @@ impl SigningArguments {
         filled(key, "--key", variable)?;
         filled(self.identity_token.as_ref(), "--identity-token", "QUORATE_IDENTITY_TOKEN")?;
         match (key, &self.identity_token) {
-            (Some(_), Some(_)) => Err(Error::request("`--key` and `--identity-token` cannot be combined")),
+            (Some(_), Some(_)) => {
+                Err(Error::invalid_request("`--key` and `--identity-token` cannot be combined"))
+            }
             (Some(KeySource::Program(path)), None) => Ok(Hand::Program(Program::new(path).await?)),
             (Some(key), None) => {
                 let pair = KeyPair::load(key, passphrase)?;
@@ -80,7 +82,7 @@ impl SigningArguments {
                 match v2.filter(|_| pair.public().algorithm() == KeyAlgorithm::Ed25519) {
                     None => Ok(Hand::Key(pair)),
                     // Rekor v2 accepts only Ed25519ph, which no verifier of these bundles supports.
-                    Some(log) => Err(Error::request(format!(
+                    Some(log) => Err(Error::invalid_request(format!(
                         "the key `{key}` is an Ed25519 key, but the log {} (Rekor v2) needs a P-256 key",
                         log.url
                     ))
@@ -93,11 +95,11 @@ impl SigningArguments {
             (None, token) => {
                 if token.as_ref().is_some_and(KeySource::is_token) {
                     // The message must not contain the token.
-                    return Err(Error::request("`--identity-token` contains the token")
+                    return Err(Error::invalid_request("`--identity-token` contains the token")
                         .hint("other users can read arguments: use a file or `env:NAME`"));
                 }
                 let fulcio = services.fulcio.clone().ok_or_else(|| {
-                    Error::request("there is no key and no certificate authority to sign with")
+                    Error::invalid_request("there is no key and no certificate authority to sign with")
                         .hint("add `--key FILE`, or `--fulcio-url URL` to sign without a key")
                 })?;
                 let tokens = token.clone().map_or(Tokens::Job, Tokens::Given);
@@ -137,7 +139,7 @@ impl SigningArguments {
                     && given.rekor_url.iter().all(|url| services.logs.iter().any(|log| log.url == *url))
                     && given.tsa_url.iter().all(|url| services.tsas.contains(url));
                 if !agrees {
-                    return Err(Error::request(
+                    return Err(Error::invalid_request(
                         "`--signing-config` and the URLs of other services cannot be combined",
                     )
                     .hint("remove the file or the URLs; variables such as QUORATE_REKOR_URL set them too"));
@@ -165,8 +167,10 @@ impl SigningArguments {
                 }
                 // A signature for a private log must not be published in another log.
                 (None, None) => {
-                    return Err(Error::request("the signing services for this trusted root are not known")
-                        .hint("add `--signing-config FILE`, or `--rekor-url URL --tsa-url URL`"));
+                    return Err(Error::invalid_request(
+                        "the signing services for this trusted root are not known",
+                    )
+                    .hint("add `--signing-config FILE`, or `--rekor-url URL --tsa-url URL`"));
                 }
             },
         };
@@ -185,7 +189,7 @@ fn filled(source: Option<&KeySource>, option: &str, variable: &str) -> Result<()
     }
     let of_variable = std::env::var_os(variable).is_some_and(|value| value.is_empty());
     let what = if of_variable { format!("the variable `{variable}`") } else { format!("`{option}`") };
-    Err(Error::request(format!("{what} is empty")).hint(
+    Err(Error::invalid_request(format!("{what} is empty")).hint(
         "a CI job gets an empty value if a secret is not available to its branch, fork or environment; to sign without a \
          key, leave the option out",
     ))
@@ -203,15 +207,15 @@ pub(super) fn address(text: &str) -> Result<Url, String> {
 pub(super) fn secure(url: &Url, plain_http: &[String]) -> Result<(), Error> {
     if !url.username().is_empty() || url.password().is_some() {
         // The message must not contain the login.
-        return Err(Error::request("the URL of a service contains a login")
+        return Err(Error::invalid_request("the URL of a service contains a login")
             .hint("remove the login: these services need none"));
     }
     let host = url.host_str().unwrap_or_default();
     match url.scheme() {
         "https" => Ok(()),
         "http" if is_allowed_for_service(url, plain_http) => Ok(()),
-        "http" => Err(Error::request(format!("`{url}` is not https"))
+        "http" => Err(Error::invalid_request(format!("`{url}` is not https"))
             .hint(format!("`--plain-http {host}` allows plain http for this host"))),
-        _ => Err(Error::request(format!("`{url}` is not https")).hint(WHOLE)),
+        _ => Err(Error::invalid_request(format!("`{url}` is not https")).hint(WHOLE)),
     }
 }

@@ -116,7 +116,8 @@ impl TrustArguments {
             (_, Some(url), Some(root)) => {
                 secure(url, &session.plain_http_hosts())?;
                 let root = files::read(root).map_err(|error| {
-                    Error::request(format!("cannot read the TUF root `{}`", root.display())).because(error)
+                    Error::invalid_request(format!("cannot read the TUF root `{}`", root.display()))
+                        .caused_by(error)
                 })?;
                 TrustSource::Tuf { url: url.clone(), root }
             }
@@ -135,8 +136,10 @@ impl TrustArguments {
                 policy::TrustedRootSource::Json(bytes) => TrustSource::Json(bytes.clone()),
                 policy::TrustedRootSource::Tuf { url, root } => {
                     let url: Url = url.parse().map_err(|error| {
-                        Error::request(format!("`tuf` in [trust.{name}] of the policy is not a URL: `{url}`"))
-                            .because(error)
+                        Error::invalid_request(format!(
+                            "`tuf` in [trust.{name}] of the policy is not a URL: `{url}`"
+                        ))
+                        .caused_by(error)
                     })?;
                     secure(&url, &session.plain_http_hosts())?;
                     TrustSource::Tuf { url, root: root.clone() }
@@ -194,7 +197,7 @@ impl TrustArguments {
             let roots = if self.only_v2 { roots.only_v2() } else { roots };
             let (trust, published) = roots.load_to_sign(&self.source(session)?, note).await?;
             if self.only_v2 && published.is_none() {
-                return Err(Error::request(
+                return Err(Error::invalid_request(
                     "the policy accepts only Rekor v2, but the trusted instance publishes no such log",
                 )
                 .hint("name the log: `--rekor-url URL --tsa-url URL`, or `--signing-config FILE`"));

@@ -134,15 +134,17 @@ impl Arguments {
     fn source(&self) -> Result<Source, Error> {
         Ok(match (&self.pack, &self.layout) {
             (Some(_), _) if self.images.len() > 1 => {
-                return Err(Error::request("`--pack` contains one image, but several are given")
+                return Err(Error::invalid_request("`--pack` contains one image, but several are given")
                     .hint("verify each image with its own offline bundle"));
             }
             (Some(pack), _) => Source::Pack(files::pack(pack)?),
             (None, Some(layout)) => Source::Layout(layout.clone()),
             (None, None) if self.evidence == Evidence::Pack => {
                 if !self.approval.rules.evidence_from.is_empty() {
-                    return Err(Error::request("`--evidence pack` and `--evidence-from` cannot be combined")
-                        .hint("leave one option out"));
+                    return Err(Error::invalid_request(
+                        "`--evidence pack` and `--evidence-from` cannot be combined",
+                    )
+                    .hint("leave one option out"));
                 }
                 Source::AttachedPack
             }
@@ -189,8 +191,8 @@ fn most_severe_error(all: &[report::Asked]) -> Option<Error> {
     match report::most_severe(all)? {
         (image, Ok(verified)) => {
             let error = refusal(&verified.verdict)?;
-            let hint = error.next().unwrap_or_default().to_owned();
-            Some(Error::no(format!("{image}: {error}")).hint(hint))
+            let hint = error.hint_text().unwrap_or_default().to_owned();
+            Some(Error::refusal(format!("{image}: {error}")).hint(hint))
         }
         (_, Err(error)) => Some(error.clone()),
     }

@@ -243,7 +243,7 @@ impl Manifests {
         if std::env::var_os("QUORATE_TUF_URL").is_some() {
             return Ok(None);
         }
-        Err(Error::request("`--tuf-url` and `--trusted-root` both name a trusted root")
+        Err(Error::invalid_request("`--tuf-url` and `--trusted-root` both name a trusted root")
             .hint("remove one of them, or the variable QUORATE_TRUSTED_ROOT"))
     }
 }
@@ -259,7 +259,9 @@ fn refuse_unused_options(session: &Session) -> Result<(), Error> {
         ("--timeout", session.options.timeout.is_some(), "QUORATE_TIMEOUT", time),
     ] {
         if is_given && std::env::var_os(variable).is_none() {
-            return Err(Error::request(format!("`{option}` has no effect on the printed objects")).hint(hint));
+            return Err(
+                Error::invalid_request(format!("`{option}` has no effect on the printed objects")).hint(hint)
+            );
         }
     }
     Ok(())

@@ -4,3 +4,4 @@
 
 #[cfg(feature = "cli")]
 mod admission;
+pub(crate) mod report;

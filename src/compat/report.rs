@@ -30,18 +30,18 @@ pub(crate) mod html {
 }
 
 pub(crate) mod init {
-    use crate::project::{Latest, LinkedSources, OldJobs, Project};
+    use crate::project::{ExistingCiJobs, LatestTagState, LinkedSources, ProjectSettings};
     use crate::report::init::{ForgeChanges, InitAdvice};
 
     /// The next steps of a project that released no images before.
-    pub fn next(project: &Project) -> String {
+    pub fn next(project: &ProjectSettings) -> String {
         let advice = InitAdvice {
             project,
             settings: &[],
-            old: &OldJobs::default(),
+            old: &ExistingCiJobs::default(),
             linked_sources: &LinkedSources::default(),
             has_new_script: false,
-            latest: Latest::Absent,
+            latest: LatestTagState::Absent,
             key_file: None,
             forge_changes: &ForgeChanges::default(),
         };

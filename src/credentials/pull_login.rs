@@ -16,7 +16,7 @@ pub(crate) struct PullLogin {
 impl PullLogin {
     pub(crate) async fn read(path: &Path) -> Result<Self, Error> {
         let unusable = |why: String| {
-            Error::request(format!("cannot use `{}` as `--pull-login`", path.display())).because(why).hint(
+            Error::invalid_request(format!("cannot use `{}` as `--pull-login`", path.display())).caused_by(why).hint(
                 "write it with a read-only token, and without a credential helper: `docker --config DIR login HOST` \
                  writes DIR/config.json",
             )

@@ -10,7 +10,7 @@ use crate::oci::handover::{
     parse_digest_file_name, parse_env_file, parse_image_sources as in_json,
 };
 use crate::oci::{Repository, Tag};
-use crate::text::unmarked;
+use crate::text::decode_byte_order_mark;
 
 /// A folder with more files is refused.
 const MAX_FILES: usize = 1000;
@@ -28,8 +28,8 @@ pub fn digests(folder: &Path, repository: &Repository) -> Result<Vec<ImageSource
         .iter()
         .map(|entry| {
             let wrong = |why: String| {
-                Error::request(format!("`{}` does not name an image", entry.path().display()))
-                    .because(why)
+                Error::invalid_request(format!("`{}` does not name an image", entry.path().display()))
+                    .caused_by(why)
                     .hint(hint)
             };
             let metadata = entry.metadata().map_err(|error| wrong(error.to_string()))?;
@@ -71,14 +71,20 @@ pub fn descriptors(path: &Path, repository: &Repository) -> Result<Vec<ImageSour
                 }
             }
             _ => {
-                return Err(Error::request(format!("`{}` is neither `.json` nor `.env`", path.display()))
-                    .hint("give a descriptor file, or a folder that contains only such files"));
+                return Err(Error::invalid_request(format!(
+                    "`{}` is neither `.json` nor `.env`",
+                    path.display()
+                ))
+                .hint("give a descriptor file, or a folder that contains only such files"));
             }
         }
     }
     if sources.is_empty() {
-        return Err(Error::request(format!("`{}` contains no image of `{repository}`", path.display()))
-            .hint("IMAGE_NAME of an `.env` file must be the last part of the repository's name"));
+        return Err(Error::invalid_request(format!(
+            "`{}` contains no image of `{repository}`",
+            path.display()
+        ))
+        .hint("IMAGE_NAME of an `.env` file must be the last part of the repository's name"));
     }
     Ok(sources)
 }
@@ -108,22 +114,22 @@ pub fn docker_metadata(repository: &Repository) -> Result<DockerMetadata, Error>
     let hint =
         "docker/metadata-action sets it for later steps of its job; pass its output `json` to other jobs";
     let text = std::env::var(DOCKER_METADATA).map_err(|error| {
-        Error::request(format!("cannot read {DOCKER_METADATA}")).because(error).hint(hint)
+        Error::invalid_request(format!("cannot read {DOCKER_METADATA}")).caused_by(error).hint(hint)
     })?;
     DockerMetadata::parse(text.as_bytes(), repository).map_err(|error| {
-        Error::request(format!("{DOCKER_METADATA} cannot be used")).because(error).hint(hint)
+        Error::invalid_request(format!("{DOCKER_METADATA} cannot be used")).caused_by(error).hint(hint)
     })
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, Error> {
     files::read(path)
-        .map(unmarked)
-        .map_err(|error| Error::request(format!("cannot read `{}`", path.display())).because(error))
+        .map(decode_byte_order_mark)
+        .map_err(|error| Error::invalid_request(format!("cannot read `{}`", path.display())).caused_by(error))
 }
 
 fn malformed(path: &Path, error: HandoverFileError) -> Error {
-    Error::request(format!("`{}` cannot be used", path.display()))
-        .because(error)
+    Error::invalid_request(format!("`{}` cannot be used", path.display()))
+        .caused_by(error)
         .hint("`quorate assemble --help` describes these files")
 }
 
@@ -132,14 +138,16 @@ fn entries(folder: &Path) -> Result<Vec<DirEntry>, Error> {
     let shown = folder.display();
     let mut entries = fs::read_dir(folder)
         .and_then(|entries| entries.take(MAX_FILES + 1).collect::<Result<Vec<_>, _>>())
-        .map_err(|error| Error::request(format!("cannot read the folder `{shown}`")).because(error))?;
+        .map_err(|error| {
+            Error::invalid_request(format!("cannot read the folder `{shown}`")).caused_by(error)
+        })?;
     if entries.is_empty() {
-        return Err(Error::request(format!("the folder `{shown}` is empty")).hint(
+        return Err(Error::invalid_request(format!("the folder `{shown}` is empty")).hint(
             "check that the build jobs pushed their images (`push: true`) and stored their files there",
         ));
     }
     if entries.len() > MAX_FILES {
-        return Err(Error::request(format!("the folder `{shown}` has more than {MAX_FILES} files"))
+        return Err(Error::invalid_request(format!("the folder `{shown}` has more than {MAX_FILES} files"))
             .hint("give a folder that contains only the files of one release"));
     }
     entries.sort_by_key(DirEntry::file_name);

@@ -14,7 +14,7 @@ use crate::clock;
 use crate::error::Error;
 use crate::oci::{Digest, Repository, Tag};
 use crate::reason::Reason;
-use crate::text::shortened;
+use crate::text::truncate_explanation;
 
 /// The `mediaType` of the first line of each run.
 const MEDIA_TYPE: &str = "application/vnd.quorate.journal.v1+json";
@@ -59,7 +59,7 @@ impl Journal {
     pub fn open(path: &Path, about: About<'_>) -> Result<(Self, Earlier), Error> {
         let shown = path.display();
         let failed = |error: std::io::Error| {
-            Error::request(format!("cannot use the journal `{shown}`")).because(error)
+            Error::invalid_request(format!("cannot use the journal `{shown}`")).caused_by(error)
         };
         let file = OpenOptions::new().read(true).append(true).create(true).open(path).map_err(failed)?;
         file.try_lock().map_err(|error| match error {
@@ -72,7 +72,7 @@ impl Journal {
         (&file.0).take(MAX_BYTES + 1).read_to_end(&mut bytes).map_err(failed)?;
         let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
         let refused = |reason: Reason, why: String| {
-            Error::request(format!("the journal `{shown}` is refused ({reason}): {why}"))
+            Error::invalid_request(format!("the journal `{shown}` is refused ({reason}): {why}"))
                 .hint("use another file: a journal belongs to one release and one policy")
         };
         if bytes.len() as u64 > MAX_BYTES {
@@ -109,7 +109,7 @@ impl Journal {
             line.extend(what);
         }
         file.write_all(format!("{line}\n").as_bytes()).and_then(|()| file.sync_data()).map_err(|error| {
-            Error::undecided(format!("cannot write the journal `{}`", path.display())).because(error)
+            Error::undecided(format!("cannot write the journal `{}`", path.display())).caused_by(error)
         })
     }
 
@@ -153,7 +153,7 @@ fn read(bytes: &[u8], about: About<'_>) -> Result<Earlier, (Reason, String)> {
                             detail += ". A policy with other line ends (CRLF) has another SHA-256: check out the policy with \
                                        `eol=lf` in .gitattributes";
                         }
-                        return Err((Reason::JournalOther, shortened(detail)));
+                        return Err((Reason::JournalOther, truncate_explanation(detail)));
                     }
                 }
             }

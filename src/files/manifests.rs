@@ -35,7 +35,7 @@ pub fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, Error> {
         if path.is_dir() {
             let found = in_folder(path)?;
             if found.is_empty() {
-                return Err(Error::request(format!("`{}` has no manifest", path.display()))
+                return Err(Error::invalid_request(format!("`{}` has no manifest", path.display()))
                     .hint("manifests are files whose names end in `.yaml`, `.yml` or `.json`"));
             }
             files.extend(found.into_iter().map(|path| (path, false)));
@@ -48,7 +48,7 @@ pub fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, Error> {
     for (path, named) in files {
         let bytes = read_one(&path, left).map_err(|error| cannot(&path, error))?;
         left = left.checked_sub(bytes.len() as u64).ok_or_else(|| {
-            Error::request(format!("the manifests are larger than {} MiB", MAX_BYTES >> 20))
+            Error::invalid_request(format!("the manifests are larger than {} MiB", MAX_BYTES >> 20))
                 .hint("audit one namespace at a time: `kubectl get pods --namespace NAME -o json`")
         })?;
         all.push(Manifest { path, bytes, named });
@@ -80,7 +80,7 @@ fn in_folder(root: &Path) -> Result<Vec<PathBuf>, Error> {
             };
             if let Some(writer) = writer {
                 let shown = folder.display();
-                return Err(Error::request(format!(
+                return Err(Error::invalid_request(format!(
                     "`{shown}` has a `{name}`: `{writer}` creates the objects that reach the cluster"
                 ))
                 .hint(format!("{writer} {shown} | quorate audit -")));
@@ -96,7 +96,7 @@ fn in_folder(root: &Path) -> Result<Vec<PathBuf>, Error> {
         }
         if files.len() > MAX_FILES {
             let shown = root.display();
-            return Err(Error::request(format!("`{shown}` has more than {MAX_FILES} manifests"))
+            return Err(Error::invalid_request(format!("`{shown}` has more than {MAX_FILES} manifests"))
                 .hint("name only the folders that are applied"));
         }
     }
@@ -105,5 +105,5 @@ fn in_folder(root: &Path) -> Result<Vec<PathBuf>, Error> {
 }
 
 fn cannot(path: &Path, error: std::io::Error) -> Error {
-    Error::request(format!("cannot read `{}`", path.display())).because(error)
+    Error::invalid_request(format!("cannot read `{}`", path.display())).caused_by(error)
 }

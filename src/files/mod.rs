@@ -104,12 +104,13 @@ pub fn policy_and(path: &Path, seen: impl FnMut(&str, &[u8])) -> Result<Policy, 
 fn parsed(path: &Path, more: &str, mut seen: impl FnMut(&str, &[u8])) -> Result<Policy, Error> {
     let shown = path.display();
     let bytes = read(path).map_err(|error| {
-        Error::request(format!("cannot read the policy `{shown}`"))
-            .because(error)
+        Error::invalid_request(format!("cannot read the policy `{shown}`"))
+            .caused_by(error)
             .hint("name the policy with `--policy FILE`, or with the variable QUORATE_POLICY")
     })?;
-    let text = String::from_utf8(bytes)
-        .map_err(|error| Error::request(format!("the policy `{shown}` is not UTF-8")).because(error))?;
+    let text = String::from_utf8(bytes).map_err(|error| {
+        Error::invalid_request(format!("the policy `{shown}` is not UTF-8")).caused_by(error)
+    })?;
     let own_lines = text.lines().count();
     let text = text + more;
     let folder = path.parent().unwrap_or(Path::new(""));
@@ -124,7 +125,7 @@ fn parsed(path: &Path, more: &str, mut seen: impl FnMut(&str, &[u8])) -> Result<
             *line = line.filter(|line| *line <= own_lines);
         }
         let hint = policy_hint(&error.to_string());
-        Error::request(format!("the policy `{shown}` is refused")).because(error).hint(hint)
+        Error::invalid_request(format!("the policy `{shown}` is refused")).caused_by(error).hint(hint)
     })
 }
 
@@ -152,14 +153,14 @@ pub fn node_mode(path: &Path) -> Result<EnforcementMode, Error> {
 fn of_cluster<T>(path: &Path, parse: impl Fn(&str) -> Result<T, PolicyError>) -> Result<T, Error> {
     let shown = path.display();
     let bytes = read(path).map_err(|error| {
-        Error::request(format!("cannot read the cluster's file `{shown}`")).because(error)
+        Error::invalid_request(format!("cannot read the cluster's file `{shown}`")).caused_by(error)
     })?;
     let text = String::from_utf8(bytes).map_err(|error| {
-        Error::request(format!("the cluster's file `{shown}` is not UTF-8")).because(error)
+        Error::invalid_request(format!("the cluster's file `{shown}` is not UTF-8")).caused_by(error)
     })?;
     parse(&text).map_err(|error| {
-        Error::request(format!("the cluster's file `{shown}` is refused"))
-            .because(error)
+        Error::invalid_request(format!("the cluster's file `{shown}` is refused"))
+            .caused_by(error)
             .hint(
                 "the file has `version = 1`, `mode`, `node` and `stale`, then `[[namespace]]` with `name` and `mode`, and \
                  `[[exempt]]` with `repository`, `reason`, `until` and `digest`",
@@ -182,7 +183,7 @@ pub struct Bundles {
 /// When a file cannot be read, a folder has no bundle, or there are more than 200 bundles or 16 MiB.
 pub fn bundles(paths: &[PathBuf]) -> Result<Bundles, Error> {
     let too_many = |what: &str| {
-        Error::request(format!("`--bundle` names more than {what}"))
+        Error::invalid_request(format!("`--bundle` names more than {what}"))
             .hint("name only the bundles of this image")
     };
     let mut files = Vec::new();
@@ -226,7 +227,7 @@ fn in_folder(path: &Path) -> Result<Vec<PathBuf>, Error> {
         }
     }
     if files.is_empty() {
-        return Err(Error::request(format!("`{}` has no bundle", path.display()))
+        return Err(Error::invalid_request(format!("`{}` has no bundle", path.display()))
             .hint("bundles are files whose names end in `.json`"));
     }
     files.sort();
@@ -234,7 +235,7 @@ fn in_folder(path: &Path) -> Result<Vec<PathBuf>, Error> {
 }
 
 fn cannot(path: &Path, error: std::io::Error) -> Error {
-    Error::request(format!("cannot read `{}`", path.display())).because(error)
+    Error::invalid_request(format!("cannot read `{}`", path.display())).caused_by(error)
 }
 
 /// Reads an offline bundle (proof pack).
@@ -243,12 +244,13 @@ fn cannot(path: &Path, error: std::io::Error) -> Error {
 /// When the file cannot be read, or is not a valid proof pack.
 pub fn pack(path: &Path) -> Result<ImageParts, Error> {
     let shown = path.display();
-    let bytes = read(path)
-        .map_err(|error| Error::request(format!("cannot read the proof pack `{shown}`")).because(error))?;
+    let bytes = read(path).map_err(|error| {
+        Error::invalid_request(format!("cannot read the proof pack `{shown}`")).caused_by(error)
+    })?;
     ImageParts::from_offline_bundle(bytes).map_err(|error| {
         let reason = error.reason();
-        Error::request(format!("`{shown}` is not a valid proof pack ({reason})"))
-            .because(error)
+        Error::invalid_request(format!("`{shown}` is not a valid proof pack ({reason})"))
+            .caused_by(error)
             .hint("create one with `quorate pack`")
     })
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::error::Error;
 use crate::files;
-use crate::project::NewFile;
+use crate::project::GeneratedFile;
 
 /// Checks that a file can be created at `path` below `top`.
 ///
@@ -25,12 +25,12 @@ pub fn free(top: &Path, path: &Path) -> Result<(), Error> {
             Ok(there) if there.is_dir() => {}
             Ok(_) if place == top.join(path) => break,
             Ok(_) => {
-                return Err(Error::request(format!("`{shown}` is not a folder of this checkout"))
+                return Err(Error::invalid_request(format!("`{shown}` is not a folder of this checkout"))
                     .hint("nothing was written; links are not followed: replace it with a folder"));
             }
         }
     }
-    Err(Error::request(format!("`{}` exists already", place.display()))
+    Err(Error::invalid_request(format!("`{}` exists already", place.display()))
         .hint("nothing was written; `--dry-run` shows the new content, to compare"))
 }
 
@@ -38,7 +38,7 @@ pub fn free(top: &Path, path: &Path) -> Result<(), Error> {
 ///
 /// # Errors
 /// When a file exists or cannot be written. Then no file is left.
-pub fn write(top: &Path, new: &[NewFile]) -> Result<(), Error> {
+pub fn write(top: &Path, new: &[GeneratedFile]) -> Result<(), Error> {
     for file in new {
         free(top, Path::new(file.path))?;
     }
@@ -60,5 +60,7 @@ pub fn write(top: &Path, new: &[NewFile]) -> Result<(), Error> {
 }
 
 fn cannot(place: &Path, error: std::io::Error) -> Error {
-    Error::request(format!("cannot write `{}`", place.display())).because(error).hint("nothing was written")
+    Error::invalid_request(format!("cannot write `{}`", place.display()))
+        .caused_by(error)
+        .hint("nothing was written")
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::reason::{Explanation, all_topics};
+use crate::reason::{CodeExplanation, all_topics};
 
 pub(super) const PAGE: &str = "docs/reasons.md";
 
@@ -21,7 +21,7 @@ pub(super) fn generate_page() -> String {
     let mut page = INTRODUCTION.to_owned();
     for topic in all_topics() {
         let _ = writeln!(page, "\n## {}\n", topic.title);
-        if let Some(about) = topic.about {
+        if let Some(about) = topic.introduction {
             let _ = writeln!(page, "{about}\n");
         }
         let has_causes = topic.codes.iter().any(|one| one.cause.is_some());
@@ -30,7 +30,7 @@ pub(super) fn generate_page() -> String {
         } else {
             "| code | meaning | fix |\n|---|---|---|\n"
         });
-        for Explanation { code, meaning, cause, fix, manual } in topic.codes {
+        for CodeExplanation { code, meaning, cause, fix, manual_section: manual } in topic.codes {
             let cause = if has_causes { format!(" {} |", cause.unwrap_or_default()) } else { String::new() };
             let link = manual.map(|section| format!(" ([more]({section}))")).unwrap_or_default();
             let _ = writeln!(page, "| `{code}` | {meaning} |{cause} {fix}{link} |");

@@ -29,7 +29,7 @@ pub(crate) struct SetupError(String);
 
 impl From<SetupError> for Error {
     fn from(error: SetupError) -> Self {
-        Self::undecided("cannot prepare for TLS (registry-setup)").because(error).hint(SETUP_HINT)
+        Self::undecided("cannot prepare for TLS (registry-setup)").caused_by(error).hint(SETUP_HINT)
     }
 }
 

@@ -147,7 +147,9 @@ impl Service {
             .map(|token| {
                 let mut value =
                     HeaderValue::try_from(format!("Bearer {}", token.expose())).map_err(|_| {
-                        Error::request("the bearer token has characters that are invalid in an HTTP header")
+                        Error::invalid_request(
+                            "the bearer token has characters that are invalid in an HTTP header",
+                        )
                     })?;
                 value.set_sensitive(true);
                 Ok::<_, Error>(value)
@@ -178,8 +180,9 @@ impl Service {
         json: Option<&serde_json::Value>,
     ) -> Result<Answer, Error> {
         self.check_encryption(url)?;
-        let mut login = HeaderValue::try_from(authorization.expose())
-            .map_err(|_| Error::request("the login has characters that are invalid in an HTTP header"))?;
+        let mut login = HeaderValue::try_from(authorization.expose()).map_err(|_| {
+            Error::invalid_request("the login has characters that are invalid in an HTTP header")
+        })?;
         login.set_sensitive(true);
         let request = |client: &Client| {
             let request = client.request(method.clone(), url.clone()).header(AUTHORIZATION, login.clone());
@@ -198,7 +201,7 @@ impl Service {
             return Ok(());
         }
         let host = url.host_str().unwrap_or_default();
-        Err(Error::request(format!("an address at `{host}` is not https"))
+        Err(Error::invalid_request(format!("an address at `{host}` is not https"))
             .hint(format!("`--plain-http {host}` allows plain http to that host")))
     }
 
@@ -256,7 +259,7 @@ async fn send_once(
         let mut whole = Vec::new();
         if let Err(cause) = GzDecoder::new(&*bytes).take(limit as u64 + 1).read_to_end(&mut whole) {
             let error = Trouble::Malformed.with(format!("the answer from {named} is not valid gzip"));
-            return Err(failed_attempt(Trouble::Malformed, Retry::Never, error.because(cause)));
+            return Err(failed_attempt(Trouble::Malformed, Retry::Never, error.caused_by(cause)));
         }
         if whole.len() > limit {
             return Err(too_large());
@@ -275,7 +278,7 @@ fn connection_failure(message: String, cause: reqwest::Error) -> FailedAttempt<F
         Some(TlsProblem::Unknown) => trouble.with(message).hint(PRIVATE_CA_HINT),
         _ => trouble.with(message),
     };
-    failed_attempt(trouble, Retry::Soon, error.because(cause.without_url()))
+    failed_attempt(trouble, Retry::Soon, error.caused_by(cause.without_url()))
 }
 
 /// `pause` is the value of `Retry-After`.
@@ -360,9 +363,9 @@ impl Trouble {
 /// # Errors
 /// When the result is not a valid URL.
 pub fn below(base: &Url, path: &str) -> Result<Url, Error> {
-    format!("{}/{path}", base.as_str().trim_end_matches('/'))
-        .parse()
-        .map_err(|error: url::ParseError| Error::request(format!("`{base}` has no `{path}`")).because(error))
+    format!("{}/{path}", base.as_str().trim_end_matches('/')).parse().map_err(|error: url::ParseError| {
+        Error::invalid_request(format!("`{base}` has no `{path}`")).caused_by(error)
+    })
 }
 
 /// A URL without its query, which may be long, and without a login.

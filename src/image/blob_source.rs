@@ -63,16 +63,19 @@ impl BlobSource {
         if let Self::Archived(path, ..) = self
             && digest != named.digest
         {
-            return Err(Error::request(format!("the image in `{}` cannot be used", path.display()))
-                .because(format!("a layer has the digest {digest}, the configuration names {}", named.digest))
+            return Err(Error::invalid_request(format!("the image in `{}` cannot be used", path.display()))
+                .caused_by(format!(
+                    "a layer has the digest {digest}, the configuration names {}",
+                    named.digest
+                ))
                 .hint("the archive is damaged, or changed while it was read: make or copy it again"));
         }
         if (digest, length) != (named.digest, named.size) {
-            let error = Error::no(format!(
+            let error = Error::refusal(format!(
                 "a layer differs from its digest in the image ({})",
                 PushCode::LayerDiffers
             ))
-            .because(format!(
+            .caused_by(format!(
                 "the layer is {digest} of {length} bytes, and the image names {} of {} bytes",
                 named.digest, named.size
             ));
@@ -114,7 +117,7 @@ fn copy_part(path: &Path, offset: u64, length: u64, to: &mut impl Write) -> io::
 }
 
 pub(super) fn unreadable(digest: Digest, error: io::Error) -> Error {
-    Error::request(format!("the blob {digest} of the image cannot be read")).because(error).hint(
+    Error::invalid_request(format!("the blob {digest} of the image cannot be read")).caused_by(error).hint(
         "if store paths are missing, get them with `nix build`; if the store is not at `/`, name its location \
          with `--store-root`",
     )

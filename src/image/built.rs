@@ -117,7 +117,7 @@ impl Built {
     ) -> Result<Option<Digest>, Error> {
         let Some(config) = self.config(registry, Some(system)).await? else { return Ok(None) };
         if !config.matches_platform(&system.platform()) {
-            return Err(Error::request(format!(
+            return Err(Error::invalid_request(format!(
                 "the image in `{self}` is for {}, and `--system {system}` is {}",
                 config.platform,
                 system.platform()
@@ -137,8 +137,8 @@ impl Built {
         system: Option<NixSystem>,
     ) -> Result<Option<ImageConfig>, Error> {
         let malformed = |error: Failure| {
-            Error::request(format!("the image in `{self}` cannot be used"))
-                .because(error)
+            Error::invalid_request(format!("the image in `{self}` cannot be used"))
+                .caused_by(error)
                 .hint(format!("it must be {FORMS}"))
         };
         let wanted = self.wanted(system);
@@ -163,7 +163,7 @@ impl Built {
 
     /// The error for a path in which [`Built::config_digest`] found no image.
     pub fn unknown(&self) -> Error {
-        let error = Error::request(format!("`{self}` contains no image with a known format"));
+        let error = Error::invalid_request(format!("`{self}` contains no image with a known format"));
         if let Some(hint) = skopeo_dir_hint(self.path()) {
             return error.hint(hint);
         }
@@ -208,7 +208,7 @@ pub(super) async fn in_layout(
 ) -> Result<(Manifest, ImageConfig), Error> {
     let layout = Layout::open(folder)?;
     let malformed = |error: &dyn std::fmt::Display| {
-        Error::request(format!("the image `{layout}{}` cannot be used: {error}", wanted.entry))
+        Error::invalid_request(format!("the image `{layout}{}` cannot be used: {error}", wanted.entry))
     };
     let listed = layout.listed(&wanted.entry)?;
     if listed.is_empty() {
@@ -216,7 +216,7 @@ pub(super) async fn in_layout(
     }
     let read = |named: &Descriptor| match layout.manifest(named.digest) {
         Ok(found) => Ok(found.map(|raw| raw.bytes)),
-        Err(error) => Err(error.with_causes()),
+        Err(error) => Err(error.to_string_with_causes()),
     };
     let manifest = choice::select_image(&listed, wanted.system, &read).map_err(|error| {
         let several = matches!(error, ImageSelectionError::Several(_));

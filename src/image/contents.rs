@@ -55,7 +55,7 @@ pub(crate) async fn list_built_layer(
 }
 
 fn incomparable(layer: impl std::fmt::Display, error: io::Error) -> Error {
-    Error::undecided(format!("the layer {layer} cannot be compared")).because(error)
+    Error::undecided(format!("the layer {layer} cannot be compared")).caused_by(error)
 }
 
 /// Reads a configuration of which only the digest is known; `None` if the store does not have it.

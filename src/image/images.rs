@@ -45,7 +45,8 @@ pub async fn look(registry: &Registry, place: &ImageLocation) -> Result<Option<R
 
 /// The error for an image that does not exist.
 pub fn absent(named: &impl std::fmt::Display) -> Error {
-    Error::request(format!("there is no image `{named}`")).hint("check the reference; nothing was changed")
+    Error::invalid_request(format!("there is no image `{named}`"))
+        .hint("check the reference; nothing was changed")
 }
 
 /// Reads a manifest or index by its digest. `None` if the store does not have it.
@@ -77,7 +78,7 @@ pub async fn blob(
         ImageStore::Layout(path) => {
             let found = Layout::open(path)?.content(named.digest, limit)?;
             match found {
-                Some(bytes) if bytes.len() as u64 != named.size => Err(Error::request(format!(
+                Some(bytes) if bytes.len() as u64 != named.size => Err(Error::invalid_request(format!(
                     "the blob {} in `{store}` has {} bytes, its descriptor states {}",
                     named.digest,
                     bytes.len(),
@@ -163,7 +164,8 @@ async fn read_pieces(
                 }
             });
             reading.await.map_err(|error| {
-                Error::undecided(format!("cannot read the blob {} in `{store}`", named.digest)).because(error)
+                Error::undecided(format!("cannot read the blob {} in `{store}`", named.digest))
+                    .caused_by(error)
             })?;
             Ok(true)
         }
@@ -233,7 +235,7 @@ async fn bring_blob(
         ImageStore::Layout(path) => {
             let (layout, digest) = (Layout::create(path)?, blob.digest);
             blocking(move || layout.adopt(file, digest)).await.map_err(|error| {
-                Error::undecided(format!("cannot write the blob {digest} to `{to}`")).because(error)
+                Error::undecided(format!("cannot write the blob {digest} to `{to}`")).caused_by(error)
             })?;
         }
     }
@@ -243,10 +245,11 @@ async fn bring_blob(
 /// Reads a blob into an unnamed file, and verifies its size and digest.
 async fn fetch(registry: &Registry, from: &ImageStore, blob: &Descriptor) -> Result<File, Error> {
     let failed = |error: io::Error| {
-        Error::undecided(format!("cannot store the blob {} in a temporary file", blob.digest)).because(error)
+        Error::undecided(format!("cannot store the blob {} in a temporary file", blob.digest))
+            .caused_by(error)
     };
     let Some(file) = read(registry, from, blob, tempfile::tempfile).await? else {
-        return Err(Error::request(format!("`{from}` does not have the blob {}", blob.digest))
+        return Err(Error::invalid_request(format!("`{from}` does not have the blob {}", blob.digest))
             .hint("push the image there again"));
     };
     let (length, digest) = (file.hash.length(), file.hash.digest());

@@ -18,7 +18,7 @@ use crate::oci::hashing::HashingWriter;
 use crate::oci::layer::{ElfMachine, ElfMachineScanner};
 use crate::oci::tar::TarError;
 use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore, Manifest, media_type};
-use crate::reason::Mismatch;
+use crate::reason::BuildMismatchCode;
 use crate::registry::{Access, Registry};
 
 /// The beginnings of annotations with which lazy pullers find files without reading the whole layer. They refer to
@@ -43,7 +43,7 @@ pub struct Unbound {
 }
 
 impl Unbound {
-    fn new(what: Mismatch, detail: String) -> Self {
+    fn new(what: BuildMismatchCode, detail: String) -> Self {
         Self { reason: what.code(), detail, hint: what.hint() }
     }
 }
@@ -71,7 +71,7 @@ static ZSTD_DECODERS: Semaphore = Semaphore::const_new(2);
 /// # Errors
 /// Never, because the semaphore is not closed.
 pub(super) async fn zstd_permit() -> Result<SemaphorePermit<'static>, Error> {
-    ZSTD_DECODERS.acquire().await.map_err(|error| Error::undecided("cannot decode a layer").because(error))
+    ZSTD_DECODERS.acquire().await.map_err(|error| Error::undecided("cannot decode a layer").caused_by(error))
 }
 
 /// Which layers are read.
@@ -132,7 +132,7 @@ pub(crate) async fn bind_with_cache(
 ) -> Result<LayerCheck, Error> {
     if manifest.layers.len() != config.diff_ids.len() {
         return Ok(LayerCheck::Differs(Unbound::new(
-            Mismatch::LayersDiffer,
+            BuildMismatchCode::LayersDiffer,
             format!(
                 "the manifest has {} layers, the configuration {} diff_ids",
                 manifest.layers.len(),
@@ -175,14 +175,14 @@ pub(super) fn packing_of(layer: &Descriptor, diff_id: Digest) -> Result<Compress
         return Err(unbound(
             layer,
             diff_id,
-            Mismatch::LayerUrls,
+            BuildMismatchCode::LayerUrls,
             "sends readers to other addresses (`urls`)",
         ));
     }
     let is_table = |key: &&String| TABLE_OF_CONTENTS_ANNOTATIONS.iter().any(|table| key.starts_with(table));
     if let Some(table) = layer.annotations.keys().find(is_table) {
         let why = format!("has the annotation `{table}`, which lazy pullers would trust");
-        return Err(unbound(layer, diff_id, Mismatch::LayerTable, why));
+        return Err(unbound(layer, diff_id, BuildMismatchCode::LayerTable, why));
     }
     // The digest proves that the layer is not compressed. skopeo states gzip for a plain layer that the
     // registry already had.
@@ -190,23 +190,26 @@ pub(super) fn packing_of(layer: &Descriptor, diff_id: Digest) -> Result<Compress
         return Ok(CompressionFormat::Uncompressed);
     }
     match packing(&layer.media_type) {
-        Some(CompressionFormat::Uncompressed) => {
-            Err(unbound(layer, diff_id, Mismatch::LayerDiffers, "is not compressed, and has another digest"))
-        }
+        Some(CompressionFormat::Uncompressed) => Err(unbound(
+            layer,
+            diff_id,
+            BuildMismatchCode::LayerDiffers,
+            "is not compressed, and has another digest",
+        )),
         Some(packing) => Ok(packing),
         None if layer.media_type == DOCKER_ZSTD => {
             let why = format!("is of type `{DOCKER_ZSTD}`, and Docker's images have no layers of zstd");
             let hint = "let buildx write the types of OCI: `--output type=image,oci-mediatypes=true,…`";
-            Err(Unbound { hint, ..unbound(layer, diff_id, Mismatch::LayerType, why) })
+            Err(Unbound { hint, ..unbound(layer, diff_id, BuildMismatchCode::LayerType, why) })
         }
         None => {
             let why = format!("is of type `{}`, which cannot be compared", layer.media_type);
-            Err(unbound(layer, diff_id, Mismatch::LayerType, why))
+            Err(unbound(layer, diff_id, BuildMismatchCode::LayerType, why))
         }
     }
 }
 
-fn unbound(layer: &Descriptor, diff_id: Digest, what: Mismatch, why: impl fmt::Display) -> Unbound {
+fn unbound(layer: &Descriptor, diff_id: Digest, what: BuildMismatchCode, why: impl fmt::Display) -> Unbound {
     Unbound::new(what, format!("the layer {} of diff_id {diff_id} {why}", layer.digest))
 }
 
@@ -239,7 +242,7 @@ async fn check(
         Ok(Decompressor::new(packing, HashingWriter::new(programs)))
     };
     let Some(read) = images::read(registry, store, layer, start).await? else {
-        return differs(Mismatch::LayerAbsent, "is absent".to_owned());
+        return differs(BuildMismatchCode::LayerAbsent, "is absent".to_owned());
     };
     let length = read.hash.length();
     // A blob that a registry cut off is no fault of the image. Of a blob that is too long, only a part was read.
@@ -252,19 +255,21 @@ async fn check(
     }
     if length != layer.size {
         return differs(
-            Mismatch::LayerMalformed,
+            BuildMismatchCode::LayerMalformed,
             format!("has {length} bytes, its descriptor states {}", layer.size),
         );
     }
     match read.content.and_then(Decompressor::finish) {
-        Err(error) => differs(Mismatch::LayerMalformed, format!("is not valid {}: {error}", packing.name())),
+        Err(error) => {
+            differs(BuildMismatchCode::LayerMalformed, format!("is not valid {}: {error}", packing.name()))
+        }
         Ok(content) if content.digest() != diff_id => {
-            differs(Mismatch::LayerDiffers, format!("contains {}", content.digest()))
+            differs(BuildMismatchCode::LayerDiffers, format!("contains {}", content.digest()))
         }
         Ok(content) => {
             cache.record_checked(layer, packing, diff_id, content.length());
             match content.into_inner().finish() {
-                Err(error) => differs(Mismatch::LayerMalformed, format!("is {error}")),
+                Err(error) => differs(BuildMismatchCode::LayerMalformed, format!("is {error}")),
                 Ok(machines) => Ok(LayerCheck::Matches(machines)),
             }
         }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::error::Error;
 use crate::files;
-use crate::limits::MAX_MANIFEST;
+use crate::limits::MAX_MANIFEST_BYTES;
 use crate::oci::choice::REF_NAME;
 use crate::oci::json::{JsonShape, parse_strict};
 use crate::oci::place::{ImageSelector, LAYOUT_SCHEME};
@@ -40,16 +40,16 @@ impl Layout {
     pub fn open(root: &Path) -> Result<Self, Error> {
         let layout = Self { root: root.to_owned() };
         let none = || {
-            let error = Error::request(format!("`{}` is not an OCI image layout", root.display()));
+            let error = Error::invalid_request(format!("`{}` is not an OCI image layout", root.display()));
             error.hint(skopeo_dir_hint(root).unwrap_or_else(|| {
                 "a layout is a folder with `oci-layout`, `index.json` and `blobs/`; `skopeo copy … oci:PATH` creates one"
                     .to_owned()
             }))
         };
-        let marker = layout.read("oci-layout", 4096).map_err(|error| none().because(error))?;
-        let version: Value = serde_json::from_slice(&marker).map_err(|error| none().because(error))?;
+        let marker = layout.read("oci-layout", 4096).map_err(|error| none().caused_by(error))?;
+        let version: Value = serde_json::from_slice(&marker).map_err(|error| none().caused_by(error))?;
         if version["imageLayoutVersion"] != "1.0.0" {
-            return Err(none().because(format!("its version is {}", version["imageLayoutVersion"])));
+            return Err(none().caused_by(format!("its version is {}", version["imageLayoutVersion"])));
         }
         Ok(layout)
     }
@@ -61,11 +61,15 @@ impl Layout {
     pub fn create(root: &Path) -> Result<Self, Error> {
         let layout = Self { root: root.to_owned() };
         let cannot = |error: io::Error| {
-            Error::request(format!("cannot write to the layout `{}`", root.display())).because(error)
+            Error::invalid_request(format!("cannot write to the layout `{}`", root.display()))
+                .caused_by(error)
         };
         if !layout.root.join("oci-layout").exists() {
             if fs::read_dir(root).is_ok_and(|mut found| found.next().is_some()) {
-                return Err(Error::request(format!("`{}` is neither a layout nor empty", root.display())));
+                return Err(Error::invalid_request(format!(
+                    "`{}` is neither a layout nor empty",
+                    root.display()
+                )));
             }
             fs::create_dir_all(root.join("blobs/sha256")).map_err(cannot)?;
             layout.write("oci-layout", VERSION.as_bytes()).map_err(cannot)?;
@@ -86,8 +90,11 @@ impl Layout {
             found.retain(|listed| self.is_image(listed));
         }
         if found.len() > 1 {
-            return Err(Error::request(format!("`{self}` contains {} images that match", found.len()))
-                .hint(self.names()?));
+            return Err(Error::invalid_request(format!(
+                "`{self}` contains {} images that match",
+                found.len()
+            ))
+            .hint(self.names()?));
         }
         Ok(found.pop())
     }
@@ -103,7 +110,7 @@ impl Layout {
     /// When `index.json` is malformed.
     pub(super) fn listed(&self, entry: &ImageSelector) -> Result<Vec<Descriptor>, Error> {
         if let ImageSelector::Digest(digest) = entry {
-            let Some(bytes) = self.content(*digest, MAX_MANIFEST)? else { return Ok(Vec::new()) };
+            let Some(bytes) = self.content(*digest, MAX_MANIFEST_BYTES)? else { return Ok(Vec::new()) };
             return Ok(vec![Descriptor::from_content(&self.kind(*digest, &bytes)?, &bytes)]);
         }
         let mut all = self.entries()?;
@@ -126,7 +133,7 @@ impl Layout {
     /// # Errors
     /// When it cannot be read, is larger than 4 MiB, or has another digest.
     pub fn manifest(&self, digest: Digest) -> Result<Option<RawManifest>, Error> {
-        let Some(bytes) = self.content(digest, MAX_MANIFEST)? else { return Ok(None) };
+        let Some(bytes) = self.content(digest, MAX_MANIFEST_BYTES)? else { return Ok(None) };
         let media_type = self.kind(digest, &bytes)?;
         if !media_type::is_index(&media_type) && !media_type::is_manifest(&media_type) {
             return Err(self.malformed(digest, "is neither a manifest nor an index"));
@@ -156,7 +163,7 @@ impl Layout {
     /// The media type of a document.
     fn kind(&self, digest: Digest, bytes: &[u8]) -> Result<String, Error> {
         media_type::detect_media_type(bytes)
-            .map_err(|unclear| self.malformed(digest, "cannot be used").because(unclear))
+            .map_err(|unclear| self.malformed(digest, "cannot be used").caused_by(unclear))
     }
 
     /// Reads a blob of at most `limit` bytes, and verifies its digest. `None` if the layout does not have it.
@@ -167,7 +174,7 @@ impl Layout {
         let bytes = match self.read(&blob(digest), limit) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(self.malformed(digest, "cannot be read").because(error)),
+            Err(error) => return Err(self.malformed(digest, "cannot be read").caused_by(error)),
         };
         if Digest::of(&bytes) != digest {
             return Err(self.malformed(digest, "has other content"));
@@ -183,7 +190,7 @@ impl Layout {
         match open_file(&self.root.join(blob(digest))) {
             Ok(file) => Ok(Some(file)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(self.malformed(digest, "cannot be read").because(error)),
+            Err(error) => Err(self.malformed(digest, "cannot be read").caused_by(error)),
         }
     }
 
@@ -237,29 +244,31 @@ impl Layout {
     /// The entries of `index.json`.
     fn entries(&self) -> Result<Vec<Descriptor>, Error> {
         let index = ImageIndex::parse(self.index()?.to_string().into_bytes());
-        let malformed = || Error::request(format!("`{self}` has a malformed `index.json`"));
-        index.map(|index| index.manifests).map_err(|error| malformed().because(error))
+        let malformed = || Error::invalid_request(format!("`{self}` has a malformed `index.json`"));
+        index.map(|index| index.manifests).map_err(|error| malformed().caused_by(error))
     }
 
     /// The content of `index.json`; an empty index if the file is missing.
     fn index(&self) -> Result<Value, Error> {
-        let malformed = || Error::request(format!("`{self}` has a malformed `index.json`"));
-        let index = match self.read("index.json", MAX_MANIFEST) {
-            Ok(bytes) => parse_strict(&bytes, &JsonShape::Any).map_err(|error| malformed().because(error))?,
+        let malformed = || Error::invalid_request(format!("`{self}` has a malformed `index.json`"));
+        let index = match self.read("index.json", MAX_MANIFEST_BYTES) {
+            Ok(bytes) => {
+                parse_strict(&bytes, &JsonShape::Any).map_err(|error| malformed().caused_by(error))?
+            }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 json!({ "schemaVersion": 2, "mediaType": media_type::INDEX, "manifests": [] })
             }
-            Err(error) => return Err(malformed().because(error)),
+            Err(error) => return Err(malformed().caused_by(error)),
         };
         if index.is_object() { Ok(index) } else { Err(malformed()) }
     }
 
     fn malformed(&self, digest: Digest, why: &str) -> Error {
-        Error::request(format!("the blob {digest} in `{self}` {why}"))
+        Error::invalid_request(format!("the blob {digest} in `{self}` {why}"))
     }
 
     fn unwritten(&self, error: io::Error) -> Error {
-        Error::undecided(format!("cannot write to the layout `{self}`")).because(error)
+        Error::undecided(format!("cannot write to the layout `{self}`")).caused_by(error)
     }
 
     fn read(&self, name: &str, limit: u64) -> io::Result<Vec<u8>> {

@@ -123,7 +123,7 @@ impl Outgoing {
                 (Some(program), Some(printed))
             }
             Form::Script => {
-                return Err(Error::request(format!("`{}` is a program", path.display())).hint(
+                return Err(Error::invalid_request(format!("`{}` is a program", path.display())).hint(
                     "if it prints an image, as the result of `streamLayeredImage` does, run it with `--run`",
                 ));
             }
@@ -260,7 +260,7 @@ impl Outgoing {
     fn with_blobs(mut self, blobs: Vec<(Descriptor, BlobSource)>) -> Result<Self, Error> {
         let (config, layers) = split(&blobs)?;
         self.manifest = Manifest::new_image(config, layers).map_err(|error| {
-            Error::undecided("cannot create a manifest for the compressed layers").because(error)
+            Error::undecided("cannot create a manifest for the compressed layers").caused_by(error)
         })?;
         self.blobs = blobs;
         Ok(self)
@@ -271,8 +271,10 @@ impl Outgoing {
     /// # Errors
     /// When the layer does not exist, or does not have the digest in the image.
     pub fn write_layer(&self, at: usize, to: &mut impl Write) -> Result<(), Error> {
-        let (named, content) =
-            self.blobs.get(at).ok_or_else(|| Error::request(format!("the image has no layer {}", at + 1)))?;
+        let (named, content) = self
+            .blobs
+            .get(at)
+            .ok_or_else(|| Error::invalid_request(format!("the image has no layer {}", at + 1)))?;
         content.checked(named, to)
     }
 
@@ -438,12 +440,12 @@ fn with_new_manifest(
 /// Splits the blobs into the configuration, which is the last one, and the layers.
 fn split(blobs: &[(Descriptor, BlobSource)]) -> Result<(Descriptor, Vec<Descriptor>), Error> {
     let mut blobs: Vec<Descriptor> = blobs.iter().map(|(blob, _)| blob.clone()).collect();
-    let config = blobs.pop().ok_or_else(|| Error::request("the image has no configuration"))?;
+    let config = blobs.pop().ok_or_else(|| Error::invalid_request("the image has no configuration"))?;
     Ok((config, blobs))
 }
 
 pub(crate) fn not_compressible(source: &Built) -> Error {
-    Error::request(format!("`{source}` has a manifest of its own, and cannot be compressed"))
+    Error::invalid_request(format!("`{source}` has a manifest of its own, and cannot be compressed"))
         .hint("leave out `--compress`")
 }
 
@@ -451,5 +453,5 @@ fn unusable(source: &Built, why: Failure) -> Error {
     let hint = skopeo_dir_hint(source.path()).unwrap_or_else(|| {
         format!("it must be {}; for a program that prints an image, use `--run`", built::FORMS)
     });
-    Error::request(format!("the image in `{source}` cannot be used")).because(why).hint(hint)
+    Error::invalid_request(format!("the image in `{source}` cannot be used")).caused_by(why).hint(hint)
 }

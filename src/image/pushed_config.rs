@@ -25,31 +25,32 @@ pub async fn config_digest(
     released: &[Repository],
 ) -> Result<Digest, Error> {
     let shown = path.display();
-    let unusable = || Error::request(format!("`{shown}` cannot be used"));
-    let bytes = files::read(path).map_err(|error| unusable().because(error))?;
-    let (digest, names) = match PushedImageId::parse(bytes).map_err(|error| unusable().because(error))? {
+    let unusable = || Error::invalid_request(format!("`{shown}` cannot be used"));
+    let bytes = files::read(path).map_err(|error| unusable().caused_by(error))?;
+    let (digest, names) = match PushedImageId::parse(bytes).map_err(|error| unusable().caused_by(error))? {
         PushedImageId::Config(digest) => return Ok(digest),
         PushedImageId::Manifest(digest, names) => (digest, names),
     };
     let Some(repository) = names.into_iter().find(|name| !released.contains(name)) else {
-        return Err(Error::request(format!(
+        return Err(Error::invalid_request(format!(
             "`{shown}` does not contain the digest of the built configuration"
         ))
-        .because("it only names the image in the repository of the release, and anyone could read that")
+        .caused_by("it only names the image in the repository of the release, and anyone could read that")
         .hint("build with `--provenance=false`, for one platform, or push to a repository of your own"));
     };
     registry.announce(&repository, Access::Pull)?;
-    let absent = || Error::request(format!("`{repository}` does not have {digest}, which `{shown}` names"));
+    let absent =
+        || Error::invalid_request(format!("`{repository}` does not have {digest}, which `{shown}` names"));
     let raw = registry.manifest(&repository.at_digest(digest)).await?.ok_or_else(absent)?;
     let raw = if media_type::is_index(&raw.media_type) {
-        let index = ImageIndex::parse(raw.bytes).map_err(|error| unusable().because(error))?;
+        let index = ImageIndex::parse(raw.bytes).map_err(|error| unusable().caused_by(error))?;
         let child =
-            index.child_for_platform(&system.platform()).map_err(|error| unusable().because(error))?.digest;
+            index.child_for_platform(&system.platform()).map_err(|error| unusable().caused_by(error))?.digest;
         registry.manifest(&repository.at_digest(child)).await?.ok_or_else(absent)?
     } else {
         raw
     };
-    let manifest = Manifest::parse(raw.bytes).map_err(|error| unusable().because(error))?;
+    let manifest = Manifest::parse(raw.bytes).map_err(|error| unusable().caused_by(error))?;
     Ok(manifest.config.digest)
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::cluster::kubeconfig::{ExecPlugin, KubeCluster, KubeUser, PemSource};
 use crate::error::Error;
 use crate::process::{ProgramError, ProgramRun, new_command};
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The time limit of a plugin. It may wait for a login in a browser.
 const PLUGIN_TIMEOUT: Duration = Duration::from_secs(300);
@@ -36,7 +36,7 @@ pub(super) async fn run_credential_plugin(
     cluster: &KubeCluster,
     authorities: Option<&[u8]>,
 ) -> Result<KubeUser, Error> {
-    let name = in_line(&plugin.program.to_string_lossy());
+    let name = to_printable_line(&plugin.program.to_string_lossy());
     let plugin_error = |what: &str| {
         Error::undecided(format!("the credential plugin `{name}` of the kubeconfig {what}"))
             .hint("log in to the cluster, until `kubectl get pods` works without a question")
@@ -44,17 +44,19 @@ pub(super) async fn run_credential_plugin(
     let mut command = new_command(&plugin.program);
     command.args(&plugin.arguments).envs(plugin.variables.iter().cloned());
     command.env("KUBERNETES_EXEC_INFO", build_exec_info(plugin, cluster, authorities).to_string());
-    let output =
-        match ProgramRun::new(&mut command, PLUGIN_TIMEOUT).capture_output(MAX_CREDENTIAL_BYTES).await {
-            Ok(output) => output,
-            Err(ProgramError::NotStarted(error)) => {
-                let hint =
-                    plugin.install_hint.as_deref().map_or_else(|| format!("install `{name}`"), in_line);
-                let message = format!("cannot start the credential plugin `{name}` of the kubeconfig");
-                return Err(Error::request(message).because(error).hint(hint));
-            }
-            Err(error) => return Err(plugin_error(&error.to_string())),
-        };
+    let output = match ProgramRun::new(&mut command, PLUGIN_TIMEOUT)
+        .capture_output(MAX_CREDENTIAL_BYTES)
+        .await
+    {
+        Ok(output) => output,
+        Err(ProgramError::NotStarted(error)) => {
+            let hint =
+                plugin.install_hint.as_deref().map_or_else(|| format!("install `{name}`"), to_printable_line);
+            let message = format!("cannot start the credential plugin `{name}` of the kubeconfig");
+            return Err(Error::invalid_request(message).caused_by(error).hint(hint));
+        }
+        Err(error) => return Err(plugin_error(&error.to_string())),
+    };
     if !output.status.success() {
         return Err(plugin_error(&format!("failed with {}", output.status)));
     }

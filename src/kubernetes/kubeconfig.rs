@@ -13,7 +13,7 @@ use crate::cluster::kubeconfig::{
 use crate::error::Error;
 use crate::files;
 use crate::oci::reference::is_loopback_host;
-use crate::text::unmarked;
+use crate::text::decode_byte_order_mark;
 
 impl KubernetesLogin {
     /// The login that the environment provides.
@@ -82,7 +82,7 @@ async fn read_context_login(paths: &[PathBuf], context: Option<&str>) -> Result<
 }
 
 fn read_kubeconfig(path: &Path) -> Result<KubeconfigFile, Error> {
-    let text = String::from_utf8_lossy(&unmarked(read_login_file(path)?)).into_owned();
+    let text = String::from_utf8_lossy(&decode_byte_order_mark(read_login_file(path)?)).into_owned();
     Ok(KubeconfigFile { path: path.to_owned(), text })
 }
 
@@ -95,8 +95,9 @@ fn read_pem(source: &PemSource) -> Result<Vec<u8>, Error> {
 
 /// Parses the URL in a field. The error does not show the URL, which may contain a password.
 fn parse_kubeconfig_url(field: &str, text: &str) -> Result<Url, Error> {
-    text.parse()
-        .map_err(|error| Error::request(format!("`{field}` in the kubeconfig is not a URL")).because(error))
+    text.parse().map_err(|error| {
+        Error::invalid_request(format!("`{field}` in the kubeconfig is not a URL")).caused_by(error)
+    })
 }
 
 fn explain_kubeconfig_error(error: KubeconfigError) -> Error {
@@ -106,5 +107,5 @@ fn explain_kubeconfig_error(error: KubeconfigError) -> Error {
         }
         _ => "let `kubectl` log in instead: `kubectl get pods -A -o json | quorate audit -`",
     };
-    Error::request("cannot log in to Kubernetes").because(error).hint(hint)
+    Error::invalid_request("cannot log in to Kubernetes").caused_by(error).hint(hint)
 }

@@ -66,12 +66,15 @@ impl KubernetesLogin {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         let address = variable("KUBERNETES_SERVICE_HOST").zip(variable("KUBERNETES_SERVICE_PORT"));
         let (host, port) = address.ok_or_else(|| {
-            Error::request("there is no login for Kubernetes: no kubeconfig, and no service account of a Pod")
-                .hint("set KUBECONFIG to the path of a kubeconfig")
+            Error::invalid_request(
+                "there is no login for Kubernetes: no kubeconfig, and no service account of a Pod",
+            )
+            .hint("set KUBECONFIG to the path of a kubeconfig")
         })?;
         let host = if host.contains(':') { format!("[{host}]") } else { host };
         let server = format!("https://{host}:{port}").parse().map_err(|error| {
-            Error::request(format!("`{host}:{port}` is not the address of an API server")).because(error)
+            Error::invalid_request(format!("`{host}:{port}` is not the address of an API server"))
+                .caused_by(error)
         })?;
         let folder = Path::new(SERVICE_ACCOUNT_FOLDER);
         let authorities = read_login_file(&folder.join("ca.crt"))
@@ -90,12 +93,12 @@ impl KubernetesLogin {
     pub(super) fn tls_config(&self) -> Result<ClientConfig, Error> {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let name = self.server_name.clone().map(ServerName::try_from).transpose();
-        let name = name.map_err(|error| unusable_login_error("the server name").because(error))?;
+        let name = name.map_err(|error| unusable_login_error("the server name").caused_by(error))?;
         let verifier = (!self.skips_tls_verification).then(|| self.server_verifier(&provider)).transpose()?;
         let verifier = NamedServerVerifier { verifier, name, provider: provider.clone() };
         let config = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
-            .map_err(|error| unusable_login_error("TLS").because(error))?
+            .map_err(|error| unusable_login_error("TLS").caused_by(error))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
         let mut config = match &self.certificate_and_key {
@@ -105,7 +108,7 @@ impl KubernetesLogin {
                 let key =
                     PrivateKeyDer::from_pem_slice(key).map_err(|_| unusable_login_error("the client key"))?;
                 let key = provider.key_provider.load_private_key(key);
-                let key = key.map_err(|error| unusable_login_error("the client key").because(error))?;
+                let key = key.map_err(|error| unusable_login_error("the client key").caused_by(error))?;
                 // `with_client_auth_cert` refuses certificates of X.509 version 1, which Kubernetes accepts.
                 config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(
                     chain, key,
@@ -120,22 +123,23 @@ impl KubernetesLogin {
         let failed = || unusable_login_error("the certificate authority");
         let Some(authorities) = &self.certificate_authorities else {
             let system = rustls_platform_verifier::Verifier::new(provider.clone());
-            return Ok(Arc::new(system.map_err(|error| failed().because(error))?));
+            return Ok(Arc::new(system.map_err(|error| failed().caused_by(error))?));
         };
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authorities).flatten());
         let verifier = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone()).build();
-        Ok(verifier.map_err(|error| failed().because(error))?)
+        Ok(verifier.map_err(|error| failed().caused_by(error))?)
     }
 }
 
 fn unusable_login_error(part: &str) -> Error {
-    Error::request(format!("{part} of the login for Kubernetes cannot be used"))
+    Error::invalid_request(format!("{part} of the login for Kubernetes cannot be used"))
 }
 
 pub(super) fn read_login_file(path: &Path) -> Result<Vec<u8>, Error> {
     files::read(path).map_err(|error| {
-        Error::request(format!("cannot read the login for Kubernetes: `{}`", path.display())).because(error)
+        Error::invalid_request(format!("cannot read the login for Kubernetes: `{}`", path.display()))
+            .caused_by(error)
     })
 }
 

@@ -123,9 +123,9 @@ impl KubernetesClient {
             KubernetesProxy::FromEnvironment => Ok(builder),
             KubernetesProxy::Url(url) => reqwest::Proxy::all(url.as_str()).map(|proxy| builder.proxy(proxy)),
         };
-        let http = builder
-            .and_then(reqwest::ClientBuilder::build)
-            .map_err(|error| Error::request("cannot create a client for Kubernetes").because(error))?;
+        let http = builder.and_then(reqwest::ClientBuilder::build).map_err(|error| {
+            Error::invalid_request("cannot create a client for Kubernetes").caused_by(error)
+        })?;
         Ok(Self { http, server: login.server, token: login.token })
     }
 
@@ -263,7 +263,7 @@ impl KubernetesClient {
 pub(crate) fn check_namespace_name(name: &str) -> Result<(), Error> {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     if name.is_empty() || !name.bytes().all(is_plain) {
-        return Err(Error::request(format!("`{name}` is not the name of a namespace"))
+        return Err(Error::invalid_request(format!("`{name}` is not the name of a namespace"))
             .hint("write each name in full, with lower-case letters, digits and `-`"));
     }
     Ok(())

@@ -8,18 +8,18 @@ use jiff::Timestamp;
 
 use super::context::{Context, Judged};
 use super::expected::expected;
-use super::gather::{Gathered, resolve};
+use super::gather::{GatheredImage, resolve};
 #[cfg(feature = "anchor-evm")]
 use super::log_check::check_contracts;
 use super::log_check::{
-    Logs, Online, ReleaseLogProblem, check_logs, collect_repository_names, read, read_proof,
+    Logs, Online, ReleaseLogProblem, check_logs, collect_repository_names, parse_log_proof, read,
 };
 use super::log_writer::{LogWriteError, WitnessConflict, Writer, index_of};
 use crate::anchor::log::{ReleaseLog, ReleaseLogEntry, verify_checkpoint_time, verify_release_proof};
 use crate::anchor::{ReleaseRecord, RepositoryNameHashes};
 use crate::attestation::NamedTrusts;
 use crate::clock;
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository};
 use crate::policy::promotion::decide_strictest_environment;
@@ -100,8 +100,11 @@ impl Anchoring {
                 return Ok(Written { log, index: Some(index), action: Action::Already, notes });
             }
             if release.is_none() && known == 0 {
-                return Err(Error::request(format!("there is no log `{key}` at `{}`", anchor.reference()))
-                    .hint("the first release creates it: `quorate promote --anchor KEY`"));
+                return Err(Error::invalid_request(format!(
+                    "there is no log `{key}` at `{}`",
+                    anchor.reference()
+                ))
+                .hint("the first release creates it: `quorate promote --anchor KEY`"));
             }
             let writer = match &mut writer {
                 Some(writer) => writer,
@@ -146,7 +149,8 @@ impl Anchoring {
     fn key_missing(&self, anchor: &ReleaseLogRule) -> Error {
         let (key, have) = (anchor.key(), self.keys.len());
         let why = format!("the policy requires the log `{key}`, and its key is not among the {have} given");
-        Error::request(why).hint("give one key for each log, or run `quorate anchor submit` where the key is")
+        Error::invalid_request(why)
+            .hint("give one key for each log, or run `quorate anchor submit` where the key is")
     }
 
     fn writer<'a>(&'a self, registry: &'a Registry, anchor: &'a ReleaseLogRule) -> Result<Writer<'a>, Error> {
@@ -166,8 +170,10 @@ impl Anchoring {
     ) -> Result<Vec<Anchored>, Error> {
         let repository = &verdict.repository;
         let release = ReleaseRecord::from_verdict(verdict).ok_or_else(|| {
-            Error::request("this release cannot be added to a log: too few votes state the build result")
-                .hint("let as many builders as the quorum requires attest with `quorate attest`")
+            Error::invalid_request(
+                "this release cannot be added to a log: too few votes state the build result",
+            )
+            .hint("let as many builders as the quorum requires attest with `quorate attest`")
         })?;
         let anchors = policy.release_logs_for(repository);
         // If a key is missing, no log is written.
@@ -220,24 +226,24 @@ pub(super) async fn ensure_logged(
         let source = Online { context, logs: &Logs::default() };
         let counted = match check_contracts(&source, context.policy, verdict.clone()).await {
             Ok(counted) => counted,
-            Err(error) if error.kind() == Kind::Undecided => return Err(error.awaitable()),
+            Err(error) if error.kind() == ErrorKind::Undecided => return Err(error.into_awaitable()),
             Err(error) => return Err(error),
         };
-        if let Some(log) = counted.unavailable.first() {
+        if let Some(log) = counted.unreachable_logs.first() {
             return Err(unavailable_error(log));
         }
         if let Some(refusal) = counted.verdict.refusals.first() {
             let why = format!("{} ({})", refusal.detail, refusal.reason);
-            let error =
-                Error::request(why).hint("send the transaction that `quorate anchor transaction` prints");
-            return Err(if refusal.reason == Reason::AnchorMissing { error.awaitable() } else { error });
+            let error = Error::invalid_request(why)
+                .hint("send the transaction that `quorate anchor transaction` prints");
+            return Err(if refusal.reason == Reason::AnchorMissing { error.into_awaitable() } else { error });
         }
     }
     match anchoring.filter(|_| !anchors.is_empty()) {
         Some(_) if dry_run => {
             let source = Online { context, logs: &Logs::default() };
             let there =
-                check_logs(&source, context.policy, None, verdict.clone()).await.map(|found| found.held);
+                check_logs(&source, context.policy, None, verdict.clone()).await.map(|found| found.entries);
             let there = there.unwrap_or_default();
             let planned = |anchor: &&ReleaseLogRule| {
                 let log = anchor.key().name().to_owned();
@@ -261,16 +267,16 @@ pub(super) async fn ensure_logged(
     }
     let source = Online { context, logs: &Logs::default() };
     let found = check_logs(&source, context.policy, None, verdict.clone()).await?;
-    if let Some(log) = found.unavailable.first() {
+    if let Some(log) = found.unreachable_logs.first() {
         return Err(unavailable_error(log));
     }
     if let Some(refusal) = found.verdict.refusals.first() {
         let hint =
             "the policy requires this before tags move: add it with `--anchor KEY`, the key of the log";
-        return Err(Error::request(format!("{} ({})", refusal.detail, refusal.reason)).hint(hint));
+        return Err(Error::invalid_request(format!("{} ({})", refusal.detail, refusal.reason)).hint(hint));
     }
     let there = |held| Anchored { held, action: Action::Already, proof: None, notes: Vec::new() };
-    Ok(found.held.into_iter().map(there).collect())
+    Ok(found.entries.into_iter().map(there).collect())
 }
 
 fn unavailable_error(log: &str) -> Error {
@@ -313,7 +319,7 @@ async fn attach(
         .into_iter()
         .flatten()
         .map(|layer| {
-            (layer.data.as_deref().filter(|_| layer.media_type == LOG_PROOF).and_then(read_proof), layer)
+            (layer.data.as_deref().filter(|_| layer.media_type == LOG_PROOF).and_then(parse_log_proof), layer)
         })
         .collect();
     let (names, anchors) = (collect_repository_names(policy, verdict), policy.release_logs_for(repository));
@@ -337,7 +343,7 @@ async fn attach(
         Descriptor { data: Some(bytes.clone()), ..Descriptor::from_content(LOG_PROOF, &bytes) }
     });
     let layers = others.chain(new);
-    let failed = |error| Error::undecided("the proofs of the release cannot be written").because(error);
+    let failed = |error| Error::undecided("the proofs of the release cannot be written").caused_by(error);
     let manifest = Manifest::new_referrer_with_layers(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
     registry.attach_proofs(repository, subject.digest, &manifest.map_err(failed)?).await?;
     Ok(())
@@ -364,7 +370,7 @@ pub async fn submit(
     }
     // Tag rules may need more votes than the quorum, so the log records the highest
     // quorum that the release meets.
-    let Gathered { candidate, evidence, .. } = &gathered;
+    let GatheredImage { candidate, evidence, .. } = &gathered;
     let verdict = decide_strictest_environment(policy, candidate, evidence, clock::now(), &expected);
     let anchored = anchoring.submit(registry, policy, &verdict, &subject).await?;
     Ok((verdict, Report { anchored, ..Report::default() }))
@@ -399,14 +405,13 @@ pub async fn status(registry: &Registry, policy: &Policy) -> Result<Report, Erro
             Ok(log) => logs.push(shown(policy, anchor, &log)),
             Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
             Err(ReleaseLogProblem::Refused(refusal)) => {
-                return Err(Error::new(Kind::No, format!("{} ({})", refusal.detail, refusal.reason)).hint(
-                    match refusal.reason {
+                return Err(Error::new(ErrorKind::No, format!("{} ({})", refusal.detail, refusal.reason))
+                    .hint(match refusal.reason {
                         Reason::AnchorMissing => {
                             "the first release creates it: `quorate promote --anchor KEY`"
                         }
                         _ => "the log was tampered with, or is signed with another key than the policy names",
-                    },
-                ));
+                    }));
             }
         }
     }
@@ -427,12 +432,12 @@ pub async fn proofs(registry: &Registry, policy: &Policy, image: &Reference) -> 
             Ok(log) => log,
             Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
             Err(ReleaseLogProblem::Refused(refusal)) => {
-                return Err(Error::no(format!("{} ({})", refusal.detail, refusal.reason)));
+                return Err(Error::refusal(format!("{} ({})", refusal.detail, refusal.reason)));
             }
         };
         let index = log.find_index(digest, &names);
         let proof = index.and_then(|index| log.inclusion_proof(index as u64)).ok_or_else(|| {
-            Error::no(format!(
+            Error::refusal(format!(
                 "the log `{}` does not have `{}` ({})",
                 anchor.key(),
                 image.repository.at_digest(digest),
@@ -441,7 +446,7 @@ pub async fn proofs(registry: &Registry, policy: &Policy, image: &Reference) -> 
             .hint("`quorate anchor submit` adds it, if it is approved")
         })?;
         let seen = verify_checkpoint_time(proof.signed_checkpoint(), anchor).map_err(|why| {
-            Error::no(format!("the log `{}`: {why} ({})", anchor.key(), Reason::AnchorInvalid))
+            Error::refusal(format!("the log `{}`: {why} ({})", anchor.key(), Reason::AnchorInvalid))
         })?;
         let (index, size) = (proof.index(), proof.signed_checkpoint().tree_size());
         let held = ReleaseLogEntry { log: anchor.key().name().to_owned(), index, size, seen };

@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::image::layout::Layout;
 use crate::image::{images, layers};
 use crate::oci::handover::ImageSource;
-use crate::oci::release::{self, AssemblyRefusal, Fault, ReleaseRequirements, SourceImage};
+use crate::oci::release::{self, AssemblyRefusal, ImageFaultCode, ReleaseRequirements, SourceImage};
 use crate::oci::{Annotations, ImageIndex, ImageStore, Tag, media_type};
 use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{self, Registry};
@@ -58,14 +58,14 @@ pub struct Request {
 /// When the sources could not be read or the index not be written.
 pub async fn run(registry: &Registry, request: Request) -> Result<Report, Error> {
     if request.sources.len() > MAX_IMAGES {
-        return Err(Error::request(format!(
+        return Err(Error::invalid_request(format!(
             "{} sources were given, but at most {MAX_IMAGES} are allowed",
             request.sources.len()
         ))
         .hint("a release has one image for each platform"));
     }
     if request.tags.len() > MAX_TAGS {
-        return Err(Error::request(format!(
+        return Err(Error::invalid_request(format!(
             "{} tags were given, but at most {MAX_TAGS} are allowed",
             request.tags.len()
         ))
@@ -87,8 +87,8 @@ async fn assemble(registry: &Registry, request: Request) -> Result<Assembled, St
     }
     if request.index_type == Some(IndexType::Docker) {
         index = index.to_docker_manifest_list().map_err(|error| {
-            Error::request("the index cannot be written with Docker's media type")
-                .because(error)
+            Error::invalid_request("the index cannot be written with Docker's media type")
+                .caused_by(error)
                 .hint("leave out the annotations and `--commit-time`, or write an OCI index")
         })?;
     }
@@ -176,7 +176,7 @@ async fn check_content(registry: &Registry, image: &SourceImage) -> Result<(), S
     let store = image.place.store();
     let read = layers::bind(registry, &store, &image.manifest, &image.config, layers::Depth::Read).await?;
     let programs = read.map_err(|unbound| AssemblyRefusal {
-        fault: Fault::Content,
+        fault: ImageFaultCode::Content,
         detail: format!("`{}`: {}: {}", image.place, unbound.reason, unbound.detail),
     })?;
     Ok(image.check_has_native_program(&programs)?)
@@ -214,7 +214,7 @@ async fn write(registry: &Registry, done: &Assembled, tags: &[CandidateTag]) -> 
             "{} is named {yes}; whether it is named {no} is not known",
             done.image()
         ))
-        .because(error)
+        .caused_by(error)
         .hint("run the same command again: the same images give the same index")),
     }
 }

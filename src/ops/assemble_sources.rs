@@ -63,7 +63,7 @@ async fn read_source(registry: &Registry, source: &ImageSource) -> Result<Source
     let raw = images::look(registry, place).await?.ok_or_else(|| match &stated.by {
         None => images::absent(place)
             .hint("push the image first; images with other names can be given after TARGET"),
-        Some(by) => Error::request(format!("there is no image `{place}`, which `{by}` names"))
+        Some(by) => Error::invalid_request(format!("there is no image `{place}`, which `{by}` names"))
             .hint(MISSING_IMAGE_HINT),
     })?;
     release::check_stated_type_and_size(place, stated, &raw.media_type, raw.bytes.len())?;
@@ -113,7 +113,7 @@ async fn flatten_index(
             if number > MAX_IMAGES {
                 let message =
                     format!("`{place}` is an index of {number} {what}, and at most {MAX_IMAGES} are read");
-                return Err(Error::request(message).hint("name the images that you mean").into());
+                return Err(Error::invalid_request(message).hint("name the images that you mean").into());
             }
         }
         level = join_in_order(nested.into_iter().map(|Entry { descriptor, mut outer }| async move {

@@ -10,7 +10,7 @@ use futures_util::stream::{self, StreamExt as _};
 
 use super::attachment_search::{AttachmentSearch, is_own_artifact, to_obstacle};
 use super::context::Context;
-use super::gather::{Gathered, predicate_types};
+use super::gather::{GatheredImage, predicate_types};
 use crate::attestation::summary::SUMMARY_V1;
 use crate::error::Error;
 use crate::image::images;
@@ -31,13 +31,14 @@ pub(super) async fn copy_attachments(
     context: &Context<'_>,
     from: &Repository,
     to: &Repository,
-    release: &Gathered,
+    release: &GatheredImage,
 ) -> Vec<AttachmentResult> {
     let registry = &limit_client(&context.registry);
     let images: Vec<Digest> = release.candidate.parsed_manifests().map(Manifest::digest).collect();
     let (source, vote_types) = (ImageStore::from(from), predicate_types(context.policy, to));
     let target = Target { registry, store: &to.into(), images: &images, vote_types: &vote_types };
-    let votes: BTreeSet<Digest> = release.proven.iter().map(|proven| Digest::of(&proven.bundle)).collect();
+    let votes: BTreeSet<Digest> =
+        release.verified_bundles.iter().map(|proven| Digest::of(&proven.bundle_bytes)).collect();
     let is_copied_elsewhere = |attachment: &Attachment| {
         is_own_artifact(&to_referrer_descriptor(attachment.manifest()))
             || attachment.blobs().any(|blob| votes.contains(&blob.digest))

@@ -124,7 +124,7 @@ pub(super) fn is_own_artifact(entry: &Descriptor) -> bool {
 
 /// The obstacle for a request that failed.
 pub(super) fn to_obstacle(error: impl Into<Error>) -> AttachmentError {
-    AttachmentError::RequestFailed(error.into().with_causes())
+    AttachmentError::RequestFailed(error.into().to_string_with_causes())
 }
 
 fn report_as_skipped(attachment: &Attachment, obstacle: AttachmentError) -> Box<AttachmentResult> {

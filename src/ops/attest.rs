@@ -27,7 +27,7 @@ use crate::oci::{
 };
 use crate::policy::collected_votes::RECOMPRESSED_HINT;
 use crate::policy::{AgreementLevel, Policy};
-use crate::reason::{Mismatch, Reason};
+use crate::reason::{BuildMismatchCode, Reason};
 use crate::registry::{Collected, RawManifest, Registry};
 use crate::report::attest::{Attached, Attested, Difference, Report, Unfinished};
 use crate::sigstore::pending::Pending;
@@ -176,7 +176,7 @@ async fn sign_and_store_vote(
         Some((_, payload)) => payload.clone(),
         None => statement
             .to_payload()
-            .map_err(|error| Error::undecided("cannot write the statement").because(error))?,
+            .map_err(|error| Error::undecided("cannot write the statement").caused_by(error))?,
     };
     let digests = (Digest::of(&payload), Digest::of(&pre_auth_encoding(&payload)));
     let finish = async {
@@ -237,8 +237,10 @@ async fn prepare(
         (Some(difference), false) => return Ok(Preparation::Differs(difference)),
         (Some(_), true) => StatementClaim::Dissent { disputes: subject.digest },
         (None, true) => {
-            return Err(Error::request("there is nothing to dissent from: the image matches the build")
-                .hint("leave out `--record-dissent` to attest it"));
+            return Err(Error::invalid_request(
+                "there is nothing to dissent from: the image matches the build",
+            )
+            .hint("leave out `--record-dissent` to attest it"));
         }
     };
     let mut statement = Statement {
@@ -267,7 +269,7 @@ pub async fn attach_signed(
     warn: impl Fn(&str),
 ) -> Result<Report, Error> {
     let refused = |reason: Reason, detail: String| {
-        Error::no(format!("the bundle is not attached ({reason}): {detail}"))
+        Error::refusal(format!("the bundle is not attached ({reason}): {detail}"))
             .hint("fix the cause, or sign a new statement with `quorate attest`")
     };
     let bundle = Bundle::parse(&request.bundle).map_err(|(reason, detail)| refused(reason, detail))?;
@@ -347,8 +349,8 @@ pub(crate) fn signs_for_contracts(
 /// If the name is not a valid slot.
 pub fn slot_of(builder: &str) -> Result<Slot, Error> {
     Slot::from_builder_name(builder).map_err(|error| {
-        Error::request(format!("the builder's name `{builder}` cannot be a slot"))
-            .because(error)
+        Error::invalid_request(format!("the builder's name `{builder}` cannot be a slot"))
+            .caused_by(error)
             .hint("name the slot that the policy has for the builder: `--slot SLOT`")
     })
 }
@@ -363,7 +365,7 @@ impl Ready {
         }
         let image = self.subject.digest;
         Err(Error::undecided(format!("the vote is not attached: {image} has {attached} attestations"))
-            .because(format!("`verify` reads at most {MAX_ATTESTATIONS}"))
+            .caused_by(format!("`verify` reads at most {MAX_ATTESTATIONS}"))
             .hint("delete old votes of this image in the registry, or release a new image"))
     }
 
@@ -427,7 +429,7 @@ fn verified(
 /// Adds the place of a signed vote to the hint of an error, if the vote was stored.
 fn with_way_to_complete(error: Error, pending: &Pending) -> Error {
     let Some(path) = pending.path() else { return error };
-    let next = error.next().map(|next| format!("{next}; ")).unwrap_or_default();
+    let next = error.hint_text().map(|next| format!("{next}; ")).unwrap_or_default();
     error.hint(format!(
         "{next}the same command completes the signed vote, which is stored in `{}`",
         path.display()
@@ -443,7 +445,9 @@ fn write_bundle(request: &Request, bundle: &[u8]) -> Result<(), Error> {
         } else {
             "run the same command again when the file can be written"
         };
-        Error::undecided(format!("cannot write the bundle to `{}`", path.display())).because(error).hint(hint)
+        Error::undecided(format!("cannot write the bundle to `{}`", path.display()))
+            .caused_by(error)
+            .hint(hint)
     })
 }
 
@@ -451,7 +455,7 @@ fn nowhere_stored(request: &Request, error: Error) -> Error {
     let path = request.bundle_out.as_ref().map(|path| format!(" nor written to `{}`", path.display()));
     let path = path.unwrap_or_default();
     Error::undecided(format!("the bundle is not attached{path}"))
-        .because(error)
+        .caused_by(error)
         .hint("run the same command again when one of them works")
 }
 
@@ -462,8 +466,9 @@ pub(super) async fn child(
     raw: &RawManifest,
     system: NixSystem,
 ) -> Result<(Descriptor, Manifest), Error> {
-    let malformed =
-        |error: &dyn std::fmt::Display| Error::request(format!("`{image}` cannot be attested: {error}"));
+    let malformed = |error: &dyn std::fmt::Display| {
+        Error::invalid_request(format!("`{image}` cannot be attested: {error}"))
+    };
     let raw = if media_type::is_index(&raw.media_type) {
         let index = ImageIndex::parse(raw.bytes.clone()).map_err(|error| malformed(&error))?;
         let child = index.child_for_platform(&system.platform()).map_err(|error| malformed(&error))?.digest;
@@ -486,19 +491,19 @@ async fn compare(
     cache: &LayerCache,
 ) -> Result<Option<Difference>, Error> {
     let BuildContent { config_digest, .. } = build.content;
-    let differs = |what: Mismatch, detail| {
+    let differs = |what: BuildMismatchCode, detail| {
         Ok(Some(Difference { reason: what.code(), manifest: manifest.digest(), detail, hint: what.hint() }))
     };
     if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
         return differs(
-            Mismatch::NotAnImage,
+            BuildMismatchCode::NotAnImage,
             "the manifest is not of an image, but of another artifact".to_owned(),
         );
     }
     if manifest.config.digest != config_digest {
         let theirs = manifest.config.digest;
         return differs(
-            Mismatch::ConfigDiffers,
+            BuildMismatchCode::ConfigDiffers,
             format!("this build has the configuration digest {config_digest}, the pushed image {theirs}"),
         );
     }
@@ -506,21 +511,24 @@ async fn compare(
     let Some(bytes) = registry.blob(repository, config_digest, Some(size), ImageConfig::MAX_BYTES).await?
     else {
         return differs(
-            Mismatch::ConfigAbsent,
+            BuildMismatchCode::ConfigAbsent,
             format!("the registry does not have the configuration {config_digest}"),
         );
     };
     let config = match ImageConfig::parse(&bytes) {
         Ok(config) => config,
         Err(error) => {
-            return differs(Mismatch::ConfigMalformed, format!("the configuration {config_digest}: {error}"));
+            return differs(
+                BuildMismatchCode::ConfigMalformed,
+                format!("the configuration {config_digest}: {error}"),
+            );
         }
     };
     let platform: Platform = build.system.platform();
     if !config.matches_platform(&platform) {
         let (system, states) = (build.system, &config.platform);
         return differs(
-            Mismatch::PlatformDiffers,
+            BuildMismatchCode::PlatformDiffers,
             format!("this build is for the platform {platform} ({system}), the pushed image for {states}"),
         );
     }
@@ -639,14 +647,14 @@ fn contradiction(
 ) -> Difference {
     let now = statement.build.content;
     Difference {
-        reason: Mismatch::Equivocation.code(),
+        reason: BuildMismatchCode::Equivocation.code(),
         manifest,
         detail: format!(
             "this signer has signed another result of this build (bundle {bundle})\n  \
              then: narHash {}, configuration {}\n  now:  narHash {}, configuration {}",
             before.nar_hash, before.config_digest, now.nar_hash, now.config_digest
         ),
-        hint: Mismatch::Equivocation.hint(),
+        hint: BuildMismatchCode::Equivocation.hint(),
     }
 }
 

@@ -14,12 +14,12 @@ use crate::cluster::{
     AdmissionDecision, ClusterSettings, ImageCoverage, ImageUse, RunningImageId, Workload,
     find_image_coverage,
 };
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::oci::{Digest, Reference, Repository, TagOrDigest};
 use crate::policy::Policy;
 use crate::registry::Registry;
 use crate::report::audit::{Audit, Image};
-use crate::report::verdict::{Note, Verified};
+use crate::report::verdict::{VerdictNoteCode, Verified};
 
 /// The time limit for one image.
 const IMAGE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -196,7 +196,7 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
         let ImageCheck { image, running, .. } = check;
         let (by, (answer, why)) = match image {
             Ok(image) => self.answer(check, image),
-            Err((_, why)) => (None, (AdmissionDecision::Undecided(Kind::Request), why.clone())),
+            Err((_, why)) => (None, (AdmissionDecision::Undecided(ErrorKind::Request), why.clone())),
         };
         let now = image.as_ref().ok().and_then(|image| self.now(image, running.as_ref(), moved));
         let note = match (running, now) {
@@ -263,7 +263,7 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
         if let Some(answer) = unjudged(self.standing(image, digest_of(image, running))) {
             return (None, answer);
         }
-        let unknown = |why: String| (None, (AdmissionDecision::Undecided(Kind::Undecided), why));
+        let unknown = |why: String| (None, (AdmissionDecision::Undecided(ErrorKind::Undecided), why));
         if let Some(RunningImageId::Other(id)) = running {
             return unknown(format!("the node reports the image ID `{id}`, which is not a digest"));
         }
@@ -285,8 +285,8 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
                     found.1 =
                         format!("{}; it is the image of one platform: name the index, `{index}`", found.1);
                 }
-                if verified.notes.contains(&Note::OriginUnread) && found.0.is_allowed() {
-                    Note::OriginUnread.text().clone_into(&mut found.1);
+                if verified.notes.contains(&VerdictNoteCode::OriginUnread) && found.0.is_allowed() {
+                    VerdictNoteCode::OriginUnread.text().clone_into(&mut found.1);
                 }
                 // An exemption may apply to the digest that the tag names.
                 let exempt = || unjudged(self.standing(image, Some(verified.verdict.digest)));

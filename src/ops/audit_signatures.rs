@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use futures_util::future::{join_all, try_join_all};
 
 use super::context::Context;
-use super::gather::{Proof, prove};
+use super::gather::{AnyAttestation, verify_any_bundle};
 use crate::attestation::envelope::pre_auth_encoding;
 use crate::attestation::{Bundle, Provenance, RawBundle};
 use crate::clock;
 use crate::error::Error;
-use crate::limits::MAX_CHILDREN;
+use crate::limits::MAX_INDEX_MANIFESTS;
 use crate::monitor::{OpenSignature, SignedDigest};
 use crate::oci::{Digest, ImageIndex, Repository, Tag, TagOrDigest, media_type};
 use crate::policy::consent::{AnyStatement, is_confirmed_by_other_operator};
@@ -134,7 +134,7 @@ async fn images_of_tag(registry: &Registry, place: &Repository, tag: &Tag) -> Re
         return Ok(vec![raw.digest]);
     }
     let index = ImageIndex::parse(raw.bytes).ok();
-    let children = index.into_iter().flat_map(|index| index.manifests).take(MAX_CHILDREN);
+    let children = index.into_iter().flat_map(|index| index.manifests).take(MAX_INDEX_MANIFESTS);
     Ok(children.map(|child| child.digest).collect())
 }
 
@@ -211,9 +211,9 @@ fn match_bundles(
 fn verified(context: &Context<'_>, bundles: &[Vec<u8>]) -> ImageEvidence {
     let mut evidence = ImageEvidence::default();
     for bytes in bundles {
-        match prove(bytes, context.policy, context.trusts) {
-            Ok(Proof::Statement(verified)) => evidence.attestations.push(verified),
-            Ok(Proof::Provenance(verified)) => evidence.provenances.push(verified),
+        match verify_any_bundle(bytes, context.policy, context.trusts) {
+            Ok(AnyAttestation::Statement(verified)) => evidence.attestations.push(verified),
+            Ok(AnyAttestation::Provenance(verified)) => evidence.provenances.push(verified),
             Err(_) => {}
         }
     }

@@ -72,7 +72,7 @@ impl ClusterPods {
             ));
         }
         if let Some(error) = results.into_iter().find_map(Result::err) {
-            let error = Error::undecided("cannot write all Events").because(error).with_causes();
+            let error = Error::undecided("cannot write all Events").caused_by(error).to_string_with_causes();
             notes.push(format!("{error}. `--events` needs the rights to create and patch Events"));
         }
         if events.len() > MAX_EVENTS {
@@ -105,7 +105,7 @@ async fn add_pages(
         let page = page.map_err(|error| explain_failed_list(client, error))?;
         pods.extend(page.items);
         if pods.len() > MAX_PODS {
-            return Err(Error::request(format!("the cluster has more than {MAX_PODS} Pods"))
+            return Err(Error::invalid_request(format!("the cluster has more than {MAX_PODS} Pods"))
                 .hint("check one namespace at a time, with `--namespace`"));
         }
         next = page.continue_token;
@@ -123,5 +123,5 @@ fn explain_failed_list(client: &KubernetesClient, error: KubernetesError) -> Err
         }
         _ => "check that `kubectl get pods -A` works, and try again",
     };
-    Error::undecided(format!("cannot list the Pods of {}", client.origin())).because(error).hint(hint)
+    Error::undecided(format!("cannot list the Pods of {}", client.origin())).caused_by(error).hint(hint)
 }

@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::image::built::Built;
 use crate::image::images;
 use crate::image::outgoing::{How, Outgoing};
-use crate::oci::difference::{BuildDifference, Cause};
+use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
 use crate::oci::{
     Descriptor, Digest, ImageConfig, ImageIndex, ImageLocation, ImageStore, Manifest, Platform, media_type,
 };
@@ -57,7 +57,7 @@ pub async fn compare(registry: &Registry, one: &Source, other: &Source) -> Resul
             let [ours, theirs] =
                 sides.map(|side| if side.is_some() { "there" } else { "not there" }.to_owned());
             Comparison::of_unexplained(BuildDifference {
-                cause: Cause::Fields,
+                cause: DifferenceCauseCode::Fields,
                 at: platform.to_string(),
                 ours,
                 theirs,
@@ -99,10 +99,11 @@ async fn open(registry: &Registry, source: &Source) -> Result<ImagesByPlatform, 
             let (store, named) = (place.store(), place.to_string());
             let manifests = if media_type::is_index(&raw.media_type) {
                 let index =
-                    ImageIndex::parse(raw.bytes).map_err(|error| unreadable(&named).because(error))?;
+                    ImageIndex::parse(raw.bytes).map_err(|error| unreadable(&named).caused_by(error))?;
                 // A missing manifest could have any content, so the comparison fails.
                 let child = async |digest: Digest| {
-                    let absent = || Error::request(format!("`{named}` names {digest}, which is missing"));
+                    let absent =
+                        || Error::invalid_request(format!("`{named}` names {digest}, which is missing"));
                     images::manifest(registry, &store, digest).await?.ok_or_else(absent)
                 };
                 // Tools list artifacts of other types as well.
@@ -115,7 +116,7 @@ async fn open(registry: &Registry, source: &Source) -> Result<ImagesByPlatform, 
             };
             let each = manifests.into_iter().map(async |raw| {
                 let manifest =
-                    Manifest::parse(raw.bytes).map_err(|error| unreadable(&named).because(error))?;
+                    Manifest::parse(raw.bytes).map_err(|error| unreadable(&named).caused_by(error))?;
                 image(registry, &store, manifest, &named).await
             });
             let mut images = ImagesByPlatform::new();
@@ -151,5 +152,5 @@ async fn image(
 }
 
 fn unreadable(named: &str) -> Error {
-    Error::request(format!("`{named}` contains no image that can be read"))
+    Error::invalid_request(format!("`{named}` contains no image that can be read"))
 }

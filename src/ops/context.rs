@@ -7,7 +7,9 @@ use std::time::Duration;
 use futures_util::future::{join_all, try_join, try_join_all};
 use quorate_core::unread_votes::{self, UnreadVotes};
 
-use super::gather::{Gathered, assess, children, content, predicate_types, withheld};
+use super::gather::{
+    GatheredImage, content, list_child_manifests, predicate_types, verify_image_parts, withheld,
+};
 use crate::attestation::{BundleRejection, NamedTrusts};
 use crate::clock;
 use crate::error::Error;
@@ -47,7 +49,7 @@ pub(crate) struct Location<'a> {
 
 /// A verdict, and the votes that it rests on.
 pub(crate) struct Judged {
-    pub(crate) gathered: Gathered,
+    pub(crate) gathered: GatheredImage,
     pub(crate) verdict: Verdict,
     /// Why a repository in `names` could not be read, if the verdict stands without its votes.
     pub(crate) unread: Option<UnreadVotes>,
@@ -109,7 +111,7 @@ impl<'a> Context<'a> {
         &self,
         repository: &Repository,
         image: RawManifest,
-    ) -> Result<Gathered, Error> {
+    ) -> Result<GatheredImage, Error> {
         Ok(self.judge_without_names(repository, image, &ReleaseExpectations::default()).await?.gathered)
     }
 
@@ -132,7 +134,7 @@ impl<'a> Context<'a> {
         image: RawManifest,
     ) -> Result<(ImageParts, Vec<BundleRejection>), Error> {
         let mut parts = ImageParts::from_root(&image.media_type, image.bytes);
-        let children = children(&parts, self.policy, location.judged_as);
+        let children = list_child_manifests(&parts, self.policy, location.judged_as);
         let store = ImageStore::Repository(location.stored_in.clone());
         let places = self.places_of_votes(location.stored_in);
         let found = try_join_all(children.iter().map(|child| {
@@ -172,7 +174,8 @@ impl<'a> Context<'a> {
     ) -> Result<Judged, Error> {
         let own = self.judge_own_votes(location, parts, skipped, expected).await?;
         let own_count = parts.bundles.len();
-        let needs_answer = kept.is_empty() && !unread_votes::may_stand(&own.verdict, location.stored_in);
+        let needs_answer =
+            kept.is_empty() && !unread_votes::can_decide_locally(&own.verdict, location.stored_in);
         let time_left = self.registry.time_left();
         let context =
             self.with_deadline(if needs_answer { time_left } else { time_left.min(ORIGIN_TIMEOUT) });
@@ -189,7 +192,12 @@ impl<'a> Context<'a> {
         let verdict = &all.as_ref().unwrap_or(&own).verdict;
         match unread {
             Some(unread)
-                if !unread_votes::verdict_stands(verdict, &own.verdict, location.stored_in, &unread) =>
+                if !unread_votes::is_valid_without_unread_votes(
+                    verdict,
+                    &own.verdict,
+                    location.stored_in,
+                    &unread,
+                ) =>
             {
                 Err(unread.into_error())
             }
@@ -210,7 +218,8 @@ impl<'a> Context<'a> {
         skipped: &[BundleRejection],
         expected: &ReleaseExpectations,
     ) -> Judged {
-        let gathered = assess(location.judged_as, parts, skipped.to_vec(), self.policy, self.trusts);
+        let gathered =
+            verify_image_parts(location.judged_as, parts, skipped.to_vec(), self.policy, self.trusts);
         let verdict = decide(self.policy, &gathered.candidate, &gathered.evidence, clock::now(), expected);
         Judged { gathered, verdict, unread: None }
     }
@@ -313,7 +322,7 @@ impl<'a> Context<'a> {
             return Ok(None);
         }
         let mut reads = Vec::new();
-        for image in children(parts, self.policy, location.judged_as) {
+        for image in list_child_manifests(parts, self.policy, location.judged_as) {
             for &name in &names {
                 reads.push(async move { (name, self.collect_votes(location, name, image.digest).await) });
             }

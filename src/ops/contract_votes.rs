@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::context::{Context, Judged};
 use super::expected::expected;
-use super::gather::{Gathered, Proof, resolve};
+use super::gather::{AnyAttestation, GatheredImage, resolve};
 use super::log_check::ContractAnswer;
 use crate::anchor::check::{ReleaseLogProblem, collect_repository_names};
 use crate::anchor::contract::{self, ContractCreation, ProvenContractState};
@@ -156,7 +156,7 @@ pub async fn calls(
         return Ok((verdict, Vec::new()));
     }
     let release = ReleaseRecord::from_verdict(&verdict).ok_or_else(|| {
-        Error::request("this release has no record: too few votes state the build result")
+        Error::invalid_request("this release has no record: too few votes state the build result")
             .hint("let as many builders as the quorum requires attest with `quorate attest`")
     })?;
     let (head, hashes) = release.first_leaf_and_image_hashes();
@@ -176,7 +176,7 @@ pub async fn calls(
                 of.filter_map(|vote| Some((known.get(key_of(vote))?, vote))).collect();
             if of.len() < contract.quorum {
                 let (have, need, address) = (of.len(), contract.quorum, shown(&contract.address));
-                return Err(Error::no(format!(
+                return Err(Error::refusal(format!(
                     "the contract {address} needs votes of {need} of its operators for {system}, and has {have}"
                 ))
                 .hint(
@@ -230,7 +230,7 @@ async fn attach(
     let layers = others.unwrap_or_default().into_iter().filter(|layer| layer.data.is_some()).chain(new);
     let manifest = Manifest::new_referrer_with_layers(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
     let manifest =
-        manifest.map_err(|error| Error::undecided("the record cannot be written").because(error))?;
+        manifest.map_err(|error| Error::undecided("the record cannot be written").caused_by(error))?;
     registry.attach_proofs(repository, subject.digest, &manifest).await?;
     Ok(())
 }
@@ -241,13 +241,13 @@ fn key_of(vote: &[u8]) -> &[u8] {
 }
 
 /// The valid votes for contracts, for each part of a release.
-fn votes(policy: &Policy, verdict: &Verdict, gathered: &Gathered) -> BTreeMap<Digest, Vec<Vec<u8>>> {
+fn votes(policy: &Policy, verdict: &Verdict, gathered: &GatheredImage) -> BTreeMap<Digest, Vec<Vec<u8>>> {
     let rows = verdict.platforms.iter().flat_map(|row| &row.cells);
     let counted: Vec<&str> =
         rows.filter(|cell| cell.status == VoteStatus::Counted).map(|cell| cell.builder.as_str()).collect();
     let mut votes: BTreeMap<Digest, Vec<Vec<u8>>> = BTreeMap::new();
-    for proven in &gathered.proven {
-        let Proof::Statement(attestation) = &proven.attestation else { continue };
+    for proven in &gathered.verified_bundles {
+        let AnyAttestation::Statement(attestation) = &proven.attestation else { continue };
         let (statement, signer) = (attestation.statement(), attestation.signer());
         let (Signer::Key(key), Some(part)) = (signer, hash_image_leaf(statement)) else { continue };
         let builder = policy.find_builder(signer).filter(|builder| counted.contains(&builder.name.as_str()));
@@ -277,7 +277,7 @@ pub fn creation(policy: &Policy, quorum: usize) -> Result<(ContractCreation, Vec
     operators.dedup();
     if quorum == 0 || quorum > operators.len() {
         let have = operators.len();
-        return Err(Error::request(format!(
+        return Err(Error::invalid_request(format!(
             "the quorum {quorum} can never be met: {have} operators have P-256 keys"
         ))
         .hint("a contract counts votes that are signed with long-lived keys, not with certificates"));

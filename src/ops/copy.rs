@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 
 use super::attest::slot_of;
 use super::context::Context;
-use super::gather::{Gathered, Proof, Proven, predicate_types, prove};
+use super::gather::{AnyAttestation, GatheredImage, VerifiedBundle, predicate_types, verify_any_bundle};
 use super::sign::{BundleTarget, attach};
 use crate::error::Error;
 use crate::image::images;
@@ -24,11 +24,14 @@ pub(super) async fn copy_release(
     context: &Context<'_>,
     from: &Repository,
     to: &Repository,
-    release: &Gathered,
+    release: &GatheredImage,
 ) -> Result<Copied, Error> {
     let children = try_join_all(release.candidate.parsed_manifests().map(|child| async move {
-        let proven: Vec<&Proven> =
-            release.proven.iter().filter(|proven| proven.child.digest == child.digest()).collect();
+        let proven: Vec<&VerifiedBundle> = release
+            .verified_bundles
+            .iter()
+            .filter(|proven| proven.subject.digest == child.digest())
+            .collect();
         Box::pin(copy_child(context, from, to, child, &proven)).await
     }))
     .await?;
@@ -63,7 +66,7 @@ async fn copy_child(
     from: &Repository,
     to: &Repository,
     child: &Manifest,
-    proven: &[&Proven],
+    proven: &[&VerifiedBundle],
 ) -> Result<PlatformCopy, Error> {
     let exists = context.registry.has(&to.at_digest(child.digest())).await?;
     if !exists {
@@ -77,17 +80,25 @@ async fn copy_child(
     if exists && there.bundles.len() < proven.len() {
         there.bundles.extend(context.registry.unlisted(to, child.digest(), &slots, &types).await?.bundles);
     }
-    let there: Vec<_> =
-        there.bundles.iter().filter_map(|bytes| prove(bytes, context.policy, context.trusts).ok()).collect();
+    let there: Vec<_> = there
+        .bundles
+        .iter()
+        .filter_map(|bytes| verify_any_bundle(bytes, context.policy, context.trusts).ok())
+        .collect();
     let mut copied = Vec::new();
     let mut due = Vec::new();
-    for Proven { child, attestation, bundle } in proven {
+    for VerifiedBundle { subject: child, attestation, bundle_bytes: bundle } in proven {
         // A vote may be attached twice, with different timestamps. A time rule may accept only
         // one of them, so both are copied.
-        let said = (attestation.said(), attestation.seen());
-        if !there.iter().any(|there| (there.said(), there.seen()) == said) && !copied.contains(&said) {
+        let said = (attestation.statement_digest_and_signer(), attestation.verified_time_range());
+        if !there
+            .iter()
+            .any(|there| (there.statement_digest_and_signer(), there.verified_time_range()) == said)
+            && !copied.contains(&said)
+        {
             let slot = slot(context, attestation)?;
-            let (kind, time) = (attestation.predicate_type(), attestation.seen().map(|(first, _)| first));
+            let (kind, time) =
+                (attestation.predicate_type(), attestation.verified_time_range().map(|(first, _)| first));
             due.push(async move {
                 let target =
                     BundleTarget { repository: to, subject: child, slot: &slot, has_referrers_api: listed };
@@ -108,10 +119,10 @@ async fn copy_child(
 }
 
 /// The slot in which the policy looks for the votes of a builder.
-fn slot(context: &Context<'_>, attestation: &Proof) -> Result<Slot, Error> {
-    let builder = context.policy.find_builder(attestation.said().1);
+fn slot(context: &Context<'_>, attestation: &AnyAttestation) -> Result<Slot, Error> {
+    let builder = context.policy.find_builder(attestation.statement_digest_and_signer().1);
     match builder.and_then(|builder| builder.slots.first()) {
         Some(slot) => Ok(slot.clone()),
-        None => slot_of(attestation.builder()),
+        None => slot_of(attestation.builder_name()),
     }
 }

@@ -7,16 +7,16 @@ use futures_util::future::try_join;
 use serde_json::Value;
 
 use crate::diagnosis::{
-    BuiltImage, CauseGroup, Diagnosis, DifferingEntry, LayerListing, LayerPair, PathSelection,
+    BuiltImage, CauseGroup, DifferenceDiagnosis, DifferingEntry, LayerListing, LayerPair, PathSelection,
 };
 use crate::error::Error;
 use crate::image::contents::{list_built_layer, list_stored_layer};
 use crate::image::layers::{self, Depth};
 use crate::image::outgoing::Outgoing;
-use crate::oci::difference::{BuildDifference, Cause, diff_json_fields};
+use crate::oci::difference::{BuildDifference, DifferenceCauseCode, diff_json_fields};
 use crate::oci::json::{JsonShape, parse_strict};
 use crate::oci::{Descriptor, Digest, ImageConfig, ImageStore, Manifest};
-use crate::reason::Mismatch;
+use crate::reason::BuildMismatchCode;
 use crate::registry::Registry;
 
 /// The most pairs of layers that are read. Runtimes mount at most 128 layers.
@@ -84,12 +84,12 @@ impl ComparedImage {
         if self.config.digest == theirs.config.digest {
             let Some(manifest) = &theirs.manifest else { return Ok(Comparison::default()) };
             match self.find_forged_layers(registry, theirs).await? {
-                Some(forged) if forged.cause == Cause::Files => differences.push(forged),
+                Some(forged) if forged.cause == DifferenceCauseCode::Files => differences.push(forged),
                 Some(unreadable) => return Ok(Comparison::of_unexplained(unreadable)),
                 None => return Ok(Comparison::of_equal_images(self.manifest_differences(manifest))),
             }
         }
-        let mut diagnosis = Diagnosis::new([self.as_built(), theirs.as_built()], comparisons);
+        let mut diagnosis = DifferenceDiagnosis::new([self.as_built(), theirs.as_built()], comparisons);
         differences.iter().for_each(|forged| diagnosis.add_unexplained(DifferingEntry::from(forged)));
         differences.extend(self.field_differences(theirs));
         let pairs = diagnosis.layer_pairs();
@@ -142,13 +142,21 @@ impl ComparedImage {
         found.retain(|difference| !difference.at.starts_with("config/rootfs/"));
         let [ours, theirs] = [self, theirs].map(|image| image.config.diff_ids.len().to_string());
         if ours != theirs {
-            found.push(BuildDifference { cause: Cause::Files, at: "layers".to_owned(), ours, theirs });
+            found.push(BuildDifference {
+                cause: DifferenceCauseCode::Files,
+                at: "layers".to_owned(),
+                ours,
+                theirs,
+            });
         }
         found
     }
 
     /// Compares the stored layers with the configuration. Returns the cause and the description of a mismatch.
-    async fn check_layers(&self, registry: &Registry) -> Result<Option<(Cause, String)>, Error> {
+    async fn check_layers(
+        &self,
+        registry: &Registry,
+    ) -> Result<Option<(DifferenceCauseCode, String)>, Error> {
         let (Layers::Store(store), Some(mut manifest)) = (&self.layers, self.manifest.clone()) else {
             return Ok(None);
         };
@@ -156,8 +164,16 @@ impl ComparedImage {
         manifest.layers.iter_mut().for_each(|layer| layer.annotations.clear());
         let checked = layers::bind(registry, store, &manifest, &self.config, Depth::Bind).await?;
         Ok(checked.err().map(|mismatch| {
-            let differs = [Mismatch::LayerDiffers, Mismatch::LayersDiffer].map(Mismatch::code);
-            (if differs.contains(&mismatch.reason) { Cause::Files } else { Cause::Unknown }, mismatch.detail)
+            let differs = [BuildMismatchCode::LayerDiffers, BuildMismatchCode::LayersDiffer]
+                .map(BuildMismatchCode::code);
+            (
+                if differs.contains(&mismatch.reason) {
+                    DifferenceCauseCode::Files
+                } else {
+                    DifferenceCauseCode::Unknown
+                },
+                mismatch.detail,
+            )
         }))
     }
 
@@ -210,7 +226,12 @@ impl ComparedImage {
                     format!("{}, {} bytes, {}", layer.digest, layer.size, layer.media_type)
                 };
                 let at = format!("layer {} of {}", at + 1, manifest.layers.len());
-                BuildDifference { cause: Cause::Compression, at, ours: shown(one), theirs: shown(other) }
+                BuildDifference {
+                    cause: DifferenceCauseCode::Compression,
+                    at,
+                    ours: shown(one),
+                    theirs: shown(other),
+                }
             });
         let found: Vec<BuildDifference> = layers.collect();
         if !found.is_empty() {
@@ -228,7 +249,7 @@ async fn compare_layers(
     registry: &Registry,
     images: [&ComparedImage; 2],
     pair: &LayerPair,
-    diagnosis: &mut Diagnosis<'_>,
+    diagnosis: &mut DifferenceDiagnosis<'_>,
 ) -> Result<Vec<BuildDifference>, Error> {
     let name = images[0].name_layers(pair);
     let [ours, theirs] = [0, 1].map(|side| {
@@ -241,11 +262,11 @@ async fn compare_layers(
     while let Some(selection) = comparison.next_window() {
         let Some(one) = list(0, selection).await? else {
             let ours = format!("{ours}, which is not in the registry");
-            return Ok(vec![BuildDifference { cause: Cause::Unknown, at: name, ours, theirs }]);
+            return Ok(vec![BuildDifference { cause: DifferenceCauseCode::Unknown, at: name, ours, theirs }]);
         };
         let Some(other) = list(1, one.selection()).await? else {
             let theirs = format!("{theirs}, which is not in the registry");
-            return Ok(vec![BuildDifference { cause: Cause::Unknown, at: name, ours, theirs }]);
+            return Ok(vec![BuildDifference { cause: DifferenceCauseCode::Unknown, at: name, ours, theirs }]);
         };
         comparison.add_window([&one, &other]);
     }
@@ -260,5 +281,10 @@ async fn compare_layers(
 }
 
 pub(super) fn unknown(what: &str, why: String) -> BuildDifference {
-    BuildDifference { cause: Cause::Unknown, at: what.to_owned(), ours: "read".to_owned(), theirs: why }
+    BuildDifference {
+        cause: DifferenceCauseCode::Unknown,
+        at: what.to_owned(),
+        ours: "read".to_owned(),
+        theirs: why,
+    }
 }

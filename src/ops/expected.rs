@@ -25,7 +25,7 @@ pub(crate) fn expected(
             return Err(too_low(wanted, least, repository));
         }
         if wanted.get() as usize > operators {
-            return Err(Error::request(format!(
+            return Err(Error::invalid_request(format!(
                 "`--quorum {wanted}` can never be met: the builders in the policy have {operators} operators"
             ))
             .hint("use a lower quorum, or add builders of other operators to the policy"));
@@ -57,6 +57,8 @@ pub(crate) fn not_lowered(
 }
 
 fn too_low(wanted: NonZeroU32, least: NonZeroU32, repository: &Repository) -> Error {
-    Error::request(format!("`--quorum {wanted}` is lower than the policy's {least} for `{repository}`"))
-        .hint("the option can raise the quorum, never lower it")
+    Error::invalid_request(format!(
+        "`--quorum {wanted}` is lower than the policy's {least} for `{repository}`"
+    ))
+    .hint("the option can raise the quorum, never lower it")
 }

@@ -8,7 +8,7 @@ use super::difference::{ComparedImage, Comparison, Layers, unknown};
 use crate::attestation::StatementClaim;
 use crate::error::Error;
 use crate::image::contents;
-use crate::oci::difference::{BuildDifference, Cause};
+use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
 use crate::oci::pack::ImageParts;
 use crate::oci::{Digest, ImageStore, Manifest, Repository};
 use crate::policy::{ImageEvidence, PlatformRow, Policy, Verdict};
@@ -118,7 +118,7 @@ async fn compare(
             Some(theirs) => ours.manifest_differences(theirs),
             None if other.manifest.is_some() => vec![absent("manifest", other.manifest)],
             None => vec![BuildDifference {
-                cause: Cause::StorePath,
+                cause: DifferenceCauseCode::StorePath,
                 at: "narHash".to_owned(),
                 ours: "the same configuration".to_owned(),
                 theirs: "the same configuration".to_owned(),

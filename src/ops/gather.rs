@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
-pub(crate) use quorate_core::gather::{Gathered, Proof, Proven, assess, children, prove};
+pub(crate) use quorate_core::gathered_image::{
+    AnyAttestation, GatheredImage, VerifiedBundle, list_child_manifests, verify_any_bundle,
+    verify_image_parts,
+};
 
 use crate::attestation::BundleRejection;
 use crate::attestation::predicate::{BUILD_V1, DISSENT_V1};
@@ -45,7 +48,7 @@ pub(crate) async fn fetch_content(
     policy: &Policy,
 ) -> Result<ImageParts, Error> {
     let mut parts = ImageParts::from_root(&image.media_type, image.bytes);
-    let children = children(&parts, policy, place);
+    let children = list_child_manifests(&parts, policy, place);
     let found = try_join_all(children.iter().map(|child| content(registry, store, &parts, child))).await?;
     for part in found.into_iter().flatten() {
         parts.add_child(part);

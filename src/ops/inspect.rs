@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use futures_util::future::{try_join, try_join_all, try_join3};
 use tokio::sync::OnceCell;
 
-use super::gather::{PREDICATE_TYPES, predicate_types, prove, resolve};
+use super::gather::{PREDICATE_TYPES, predicate_types, resolve, verify_any_bundle};
 use crate::attestation::{Bundle, BundleRejection, NamedTrusts};
 use crate::error::Error;
-use crate::limits::MAX_CHILDREN;
+use crate::limits::MAX_INDEX_MANIFESTS;
 use crate::oci::attachment::list_cosign_tags;
 use crate::oci::{
     Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Reference, Repository, Slot, TagOrDigest,
@@ -63,9 +63,10 @@ pub async fn run(registry: &Registry, request: &Request) -> Result<Inspected, Er
         let (mut root, evidence) = match ImageIndex::parse(raw.bytes) {
             Err(error) => (Node { problem: Some(error.to_string()), ..bare(descriptor) }, Vec::new()),
             Ok(index) => {
-                let children = index.manifests.iter().take(MAX_CHILDREN).map(|child| inspection.child(child));
+                let children =
+                    index.manifests.iter().take(MAX_INDEX_MANIFESTS).map(|child| inspection.child(child));
                 let (children, collected) = try_join(try_join_all(children), collected).await?;
-                let left = index.manifests.len().saturating_sub(MAX_CHILDREN);
+                let left = index.manifests.len().saturating_sub(MAX_INDEX_MANIFESTS);
                 let problem = (left > 0).then(|| format!("{left} more manifests are not shown"));
                 let root = Node { children, others: collected.others.clone(), problem, ..bare(descriptor) };
                 (root, inspection.evidence(collected))
@@ -252,12 +253,12 @@ impl Inspection<'_> {
                 match (self.judge, read) {
                     (None, Err(why)) => rejected(BundleRejection::from_unreadable_bytes(bytes, why), None),
                     (None, Ok(_)) => Seen { bundle, statement, standing: Standing::Unverified },
-                    (Some((policy, trusts)), _) => match prove(bytes, policy, trusts) {
+                    (Some((policy, trusts)), _) => match verify_any_bundle(bytes, policy, trusts) {
                         Err(rejection) => rejected(*rejection, statement),
                         Ok(proven) => {
-                            let builder = policy.find_builder(proven.said().1);
+                            let builder = policy.find_builder(proven.statement_digest_and_signer().1);
                             let builder = builder.map(|builder| builder.name.clone()).unwrap_or_default();
-                            let time = proven.seen().map(|(first, _)| first);
+                            let time = proven.verified_time_range().map(|(first, _)| first);
                             Seen { bundle, statement, standing: Standing::Proven { builder, time } }
                         }
                     },

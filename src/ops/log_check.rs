@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::{join_all, try_join_all};
-pub(crate) use quorate_core::offline::{LogCheck, log_proofs, read_proof};
+pub(crate) use quorate_core::offline::{ReleaseLogCheck, collect_log_proofs, parse_log_proof};
 use tokio::sync::OnceCell;
 
 use super::context::Context;
@@ -71,7 +71,7 @@ pub(crate) async fn check_logs(
     policy: &Policy,
     tag: Option<&Tag>,
     mut verdict: Verdict,
-) -> Result<LogCheck, Error> {
+) -> Result<ReleaseLogCheck, Error> {
     let (mut held, mut unavailable) = (Vec::new(), Vec::new());
     for anchor in policy.release_logs_for(&verdict.repository.clone()) {
         if verdict.approval().is_none() {
@@ -88,9 +88,9 @@ pub(crate) async fn check_logs(
     {
         let counted = check_contracts(source, policy, verdict).await?;
         verdict = counted.verdict;
-        unavailable.extend(counted.unavailable);
+        unavailable.extend(counted.unreachable_logs);
     }
-    Ok(LogCheck { verdict, held, unavailable })
+    Ok(ReleaseLogCheck { verdict, entries: held, unreachable_logs: unavailable })
 }
 
 /// Checks an approved release against the contracts of the policy, but not against its logs.
@@ -102,7 +102,7 @@ pub(crate) async fn check_contracts(
     source: &impl ReleaseLogSource,
     policy: &Policy,
     mut verdict: Verdict,
-) -> Result<LogCheck, Error> {
+) -> Result<ReleaseLogCheck, Error> {
     let mut unavailable = Vec::new();
     for contract in policy.contracts_for(&verdict.repository.clone()) {
         if verdict.approval().is_none() {
@@ -126,7 +126,7 @@ pub(crate) async fn check_contracts(
             }
         }
     }
-    Ok(LogCheck { verdict, held: Vec::new(), unavailable })
+    Ok(ReleaseLogCheck { verdict, entries: Vec::new(), unreachable_logs: unavailable })
 }
 
 /// The entry of an approved release in one log. `None` if the log is down, and the policy accepts that.
@@ -303,7 +303,7 @@ impl ReleaseLogSource for Online<'_> {
 pub(crate) fn proofs_in(manifest: Vec<u8>) -> Vec<InclusionProof> {
     let layers = Manifest::parse(manifest).map(|manifest| manifest.layers).unwrap_or_default();
     let proofs = layers.into_iter().filter(|layer| layer.media_type == LOG_PROOF);
-    proofs.filter_map(|layer| read_proof(&layer.data?)).collect()
+    proofs.filter_map(|layer| parse_log_proof(&layer.data?)).collect()
 }
 
 pub(crate) async fn read(
@@ -322,7 +322,7 @@ pub(crate) async fn read_at(
     let key = anchor.key();
     let unknown = |error: Error| {
         let why = format!("the log `{key}`, which the policy requires, could not be read");
-        ReleaseLogProblem::Unavailable(Error::undecided(why).because(error))
+        ReleaseLogProblem::Unavailable(Error::undecided(why).caused_by(error))
     };
     let wrong = |error: ReleaseLogError| {
         let detail = format!("the log `{key}` at `{place}`: {error}");

@@ -176,7 +176,7 @@ impl<'a> Writer<'a> {
         let key = self.anchor.key();
         let body = log.checkpoint_body(key);
         SignedCheckpoint::parse(&key.format_signed_note(&body, &self.pair.sign(body.as_bytes())?)).ok_or_else(
-            || Error::request(format!("the name of the log `{key}` is not valid in a checkpoint")),
+            || Error::invalid_request(format!("the name of the log `{key}` is not valid in a checkpoint")),
         )
     }
 
@@ -271,7 +271,7 @@ impl<'a> Writer<'a> {
         }
         let error = Error::undecided(format!("the log `{}`: {why}", anchor.key()));
         let reasons: Vec<String> = self.failed.values().cloned().collect();
-        let error = if reasons.is_empty() { error } else { error.because(reasons.join("; ")) };
+        let error = if reasons.is_empty() { error } else { error.caused_by(reasons.join("; ")) };
         let hint = if self.conflicts.values().any(|at| at.elapsed() > IGNORE_CONFLICTING_WITNESS_AFTER) {
             "witnesses have seen two histories of this log: create a key for a new log with `quorate anchor key`"
         } else {
@@ -282,7 +282,7 @@ impl<'a> Writer<'a> {
 
     async fn store(&self, place: &Reference, log: &ReleaseLog) -> Result<(), Error> {
         let failed = |error: Error| {
-            Error::undecided(format!("the log `{}` could not be written", self.anchor.key())).because(error)
+            Error::undecided(format!("the log `{}` could not be written", self.anchor.key())).caused_by(error)
         };
         let (manifest, parts) = log.to_manifest().map_err(|error| {
             failed(Error::undecided(error.to_string()))
@@ -308,7 +308,7 @@ fn add_release(
 ) -> Result<u64, Error> {
     let index = log.releases().len();
     if let Some(other) = log.find_contradiction(release, agree) {
-        return Err(Error::no(format!(
+        return Err(Error::refusal(format!(
             "the log `{}` has another result of the same build as entry {other} ({})",
             anchor.key(),
             Reason::AnchorContradiction

@@ -249,9 +249,12 @@ impl LogScan<'_> {
         let address = match given {
             Some(address) => address.clone(),
             None => self.log.url().parse().map_err(|error: url::ParseError| {
-                Error::request(format!("the trusted root has no address for the log: `{}`", self.log.url()))
-                    .because(error)
-                    .hint(format!("set the URL of the log: `--log-url '{name}=URL'`"))
+                Error::invalid_request(format!(
+                    "the trusted root has no address for the log: `{}`",
+                    self.log.url()
+                ))
+                .caused_by(error)
+                .hint(format!("set the URL of the log: `--log-url '{name}=URL'`"))
             })?,
         };
         let reader = Reader::find(service, &address, given.is_some(), !self.log.is_v2()).await;
@@ -584,8 +587,8 @@ fn read_in_part(
 ) -> Log {
     let error = Error::undecided(format!("only {} of {} entries were read", tree.size(), head.size));
     let error = match cause {
-        Some(cause) => error.because(cause),
-        None => error.because("the time limit for reading logs is over"),
+        Some(cause) => error.caused_by(cause),
+        None => error.caused_by("the time limit for reading logs is over"),
     };
     let error =
         error.hint("run the command again to read the remaining entries, or use a longer `--timeout`");

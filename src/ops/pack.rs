@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::context::Context;
 use super::expected::{expected, not_lowered};
-use super::gather::{prove, resolve};
-use super::log_check::{LogCheck, Logs, Online, check_logs};
+use super::gather::{resolve, verify_any_bundle};
+use super::log_check::{Logs, Online, ReleaseLogCheck, check_logs};
 use crate::attestation::{CommitHash, NamedTrusts};
 pub use crate::compat::ops::pack::*;
 use crate::error::Error;
@@ -17,7 +17,7 @@ use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictOutcome,
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::report::pack::{Packed, Report};
-use crate::report::verdict::Note;
+use crate::report::verdict::VerdictNoteCode;
 
 /// An offline bundle to make.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ pub(crate) async fn pack_image(
     trusts: &NamedTrusts,
     request: &Request,
     keep: impl FnOnce(&[u8]) -> Result<(), Error>,
-    note: impl FnOnce(Note),
+    note: impl FnOnce(VerdictNoteCode),
 ) -> Result<Report, Error> {
     let repository = &request.image.repository;
     let expected = expected(
@@ -65,17 +65,18 @@ pub(crate) async fn pack_image(
     let image = resolve(registry, &request.image).await?;
     let (mut parts, mut skipped) = context.fetch(repository.into(), image).await?;
     // Bundles of unknown signers decide nothing, and could fill the file.
-    let is_from_known_signer = |_: &Digest, bytes: &mut Arc<[u8]>| match prove(bytes, policy, trusts) {
-        Ok(_) => true,
-        Err(rejection) => rejection.signer.is_some(),
-    };
+    let is_from_known_signer =
+        |_: &Digest, bytes: &mut Arc<[u8]>| match verify_any_bundle(bytes, policy, trusts) {
+            Ok(_) => true,
+            Err(rejection) => rejection.signer.is_some(),
+        };
     parts.bundles.retain(is_from_known_signer);
     // A bundle that the registry withholds may have been a dissent.
     skipped.retain(|one| one.reason == Reason::BundleWithheld);
     let judged =
         context.judge_parts(repository.into(), &mut parts, &skipped, BTreeMap::new(), &expected).await?;
     if judged.is_without_origin() {
-        note(Note::OriginUnread);
+        note(VerdictNoteCode::OriginUnread);
     }
     let verdict = judged.verdict;
     not_lowered(policy, repository, &expected, &verdict)?;
@@ -85,7 +86,7 @@ pub(crate) async fn pack_image(
     }
     let logs = Logs::default();
     let source = Online { context, logs: &logs };
-    let LogCheck { verdict, .. } = check_logs(&source, policy, tag, verdict).await?;
+    let ReleaseLogCheck { verdict, .. } = check_logs(&source, policy, tag, verdict).await?;
     if verdict.approval().is_none() {
         return Ok(Report { verdict, packed: None });
     }
@@ -95,11 +96,11 @@ pub(crate) async fn pack_image(
     }
     let pack: Manifest = parts.to_offline_bundle().map_err(|error| {
         let reason = error.reason();
-        Error::no(format!(
+        Error::refusal(format!(
             "`{}@{}` does not fit into an offline bundle ({reason})",
             repository, verdict.digest
         ))
-        .because(error)
+        .caused_by(error)
         .hint("verify the image in its registry")
     })?;
     keep(pack.bytes())?;

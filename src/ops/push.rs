@@ -12,7 +12,7 @@ use super::stop::Stop;
 use crate::error::Error;
 use crate::image::outgoing::{How, Outgoing, not_compressible};
 use crate::oci::reference::ReferenceError;
-use crate::oci::release::{AssemblyRefusal, Fault};
+use crate::oci::release::{AssemblyRefusal, ImageFaultCode};
 use crate::oci::{ImageConfig, NixSystem, Repository, Tag};
 use crate::registry::Registry;
 use crate::registry::tag_writer::CandidateTag;
@@ -77,7 +77,7 @@ fn system(config: &ImageConfig, stated: Option<NixSystem>) -> Result<Option<NixS
     match stated {
         Some(system) if config.matches_platform(&system.platform()) => Ok(Some(system)),
         Some(system) => Err(AssemblyRefusal {
-            fault: Fault::PlatformMismatch,
+            fault: ImageFaultCode::PlatformMismatch,
             detail: format!(
                 "the image is for {}, and `--system {system}` is {}",
                 config.platform,
@@ -101,7 +101,7 @@ fn suffixed(
     {
         let detail =
             format!("the tag `{tag}` is for {}, and the image for {}", in_tag.platform(), config.platform);
-        return Err(AssemblyRefusal { fault: Fault::SuffixMismatch, detail }.into());
+        return Err(AssemblyRefusal { fault: ImageFaultCode::SuffixMismatch, detail }.into());
     }
     let Some(suffix) = suffix.filter(|_| in_tag.is_none()) else { return Ok(tag.clone()) };
     let Some(system) = system else {
@@ -109,14 +109,14 @@ fn suffixed(
             "the platform `{}` of the image matches no single system; add `--system`",
             config.platform
         );
-        return Err(AssemblyRefusal { fault: Fault::PlatformUnknown, detail }.into());
+        return Err(AssemblyRefusal { fault: ImageFaultCode::PlatformUnknown, detail }.into());
     };
     let end = match suffix {
         Suffix::Architecture => system.tag_suffix(),
         Suffix::System => system.as_str(),
     };
     let named = format!("{tag}-{end}").parse().map_err(|error: ReferenceError| {
-        Error::request(format!("`{tag}` and its suffix make no tag")).because(error)
+        Error::invalid_request(format!("`{tag}` and its suffix make no tag")).caused_by(error)
     })?;
     Ok(named)
 }

@@ -11,7 +11,7 @@ use crate::attestation::summary::SUMMARY_V1;
 use crate::attestation::verify::verify_signature;
 use crate::attestation::{AcceptedSigner, RawBundle, SigstoreTrust, VerificationSummary, VerifierId};
 use crate::clock;
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::oci::{Descriptor, Digest};
 use crate::policy::{Approval, Builder, Candidate, Policy};
 use crate::reason::Reason;
@@ -43,11 +43,13 @@ pub(super) async fn record(
     warn: impl Fn(&str),
 ) -> Result<Record, Error> {
     let failed = |error: Error| {
-        if error.kind() == Kind::Request {
+        if error.kind() == ErrorKind::Request {
             return error;
         }
-        let hint = error.next().unwrap_or("fix this error, then promote again").to_owned();
-        Error::undecided("the promotion could not be recorded, so no tag was moved").because(error).hint(hint)
+        let hint = error.hint_text().unwrap_or("fix this error, then promote again").to_owned();
+        Error::undecided("the promotion could not be recorded, so no tag was moved")
+            .caused_by(error)
+            .hint(hint)
     };
     let recorded = async {
         let summary = approval.to_verification_summary(&recording.verifier, clock::now());
@@ -104,10 +106,11 @@ pub fn gate(policy: &Policy, signer: &AcceptedSigner) -> Result<(), Error> {
     let is = |builder: &&Builder| builder.credentials.iter().any(|own| own.may_sign.overlaps(signer));
     match policy.builders().iter().find(is) {
         None => Ok(()),
-        Some(builder) => {
-            Err(Error::request(format!("the record would be signed as the builder `{}`", builder.name))
-                .hint("promote in a separate workflow, or sign with another key: `quorate key generate`"))
-        }
+        Some(builder) => Err(Error::invalid_request(format!(
+            "the record would be signed as the builder `{}`",
+            builder.name
+        ))
+        .hint("promote in a separate workflow, or sign with another key: `quorate key generate`")),
     }
 }
 

@@ -103,7 +103,7 @@ impl Signing<'_> {
         read: impl Fn(&[u8], &AcceptedSigner, &SigstoreTrust) -> Result<T, (Reason, String)>,
     ) -> Result<(T, Vec<u8>), Error> {
         let payload =
-            payload.map_err(|error| Error::undecided("cannot write the statement").because(error))?;
+            payload.map_err(|error| Error::undecided("cannot write the statement").caused_by(error))?;
         let message = pre_auth_encoding(&payload);
         let (mut spent, mut why) = (None, String::new());
         for _ in 0..MAX_SIGNING_ATTEMPTS {
@@ -241,7 +241,7 @@ impl Signing<'_> {
 
 fn written(bundle: &sigstore_types::Bundle) -> Result<Vec<u8>, Error> {
     let json = bundle.to_json();
-    json.map(String::into_bytes).map_err(|error| Error::undecided("cannot write the bundle").because(error))
+    json.map(String::into_bytes).map_err(|error| Error::undecided("cannot write the bundle").caused_by(error))
 }
 
 fn unverified(reason: Reason, detail: &str) -> String {

@@ -11,7 +11,7 @@ use quorate_core::offline;
 use super::context::Context;
 use super::expected::{expected, not_lowered};
 use super::explain::explain;
-use super::gather::{assess, fetch_content, resolve};
+use super::gather::{fetch_content, resolve, verify_image_parts};
 use super::log_check::{Logs, Online, check_logs};
 use crate::attestation::{CommitHash, NamedTrusts};
 use crate::clock;
@@ -25,7 +25,7 @@ use crate::oci::{Digest, ImageLocation, ImageStore, Platform, Reference, Reposit
 use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictPurpose, decide};
 use crate::reason::Reason;
 use crate::registry::Registry;
-use crate::report::verdict::{Note, Verified};
+use crate::report::verdict::{VerdictNoteCode, Verified};
 
 /// An image to verify.
 #[derive(Debug)]
@@ -158,8 +158,12 @@ async fn verify_once(
             let (parts, skipped) = fetched?;
             (parts, skipped, Vec::new())
         }
-        Source::AttachedPack => (attached_bundle(registry, image).await?, Vec::new(), vec![Note::PackAlone]),
-        Source::Pack(parts) => (check_image(parts.clone(), image)?, Vec::new(), vec![Note::PackAlone]),
+        Source::AttachedPack => {
+            (attached_bundle(registry, image).await?, Vec::new(), vec![VerdictNoteCode::PackAlone])
+        }
+        Source::Pack(parts) => {
+            (check_image(parts.clone(), image)?, Vec::new(), vec![VerdictNoteCode::PackAlone])
+        }
         Source::Layout(path) => {
             let place = |entry| ImageLocation::Layout(LayoutReference { path: path.clone(), entry });
             let raw = match &image.target {
@@ -176,11 +180,11 @@ async fn verify_once(
             };
             let parts =
                 fetch_content(registry, &ImageStore::Layout(path.clone()), repository, raw, policy).await?;
-            (parts, Vec::new(), vec![Note::FilesAlone])
+            (parts, Vec::new(), vec![VerdictNoteCode::FilesAlone])
         }
     };
     if !platforms.is_empty() {
-        notes.push(Note::SomePlatforms);
+        notes.push(VerdictNoteCode::SomePlatforms);
     }
     for bundle in &request.bundles.bundles {
         parts.add_bundle(bundle.clone());
@@ -188,7 +192,7 @@ async fn verify_once(
     skipped.extend(request.bundles.skipped.iter().cloned());
     let tag = expected.tag.clone();
     let (gathered, logs) = if matches!(request.source, Source::Pack(_) | Source::Layout(_)) {
-        let (gathered, logs) = offline::judge(offline::OfflineRequest {
+        let (gathered, logs) = offline::judge_offline(offline::OfflineRequest {
             repository,
             parts: &parts,
             skipped,
@@ -204,10 +208,10 @@ async fn verify_once(
             let judged = context
                 .judge_parts(repository.into(), &mut parts, &skipped, BTreeMap::new(), &expected)
                 .await?;
-            notes.extend(judged.is_without_origin().then_some(Note::OriginUnread));
+            notes.extend(judged.is_without_origin().then_some(VerdictNoteCode::OriginUnread));
             (judged.gathered, judged.verdict)
         } else {
-            let gathered = assess(repository, &parts, skipped, policy, trusts);
+            let gathered = verify_image_parts(repository, &parts, skipped, policy, trusts);
             let verdict = decide(policy, &gathered.candidate, &gathered.evidence, clock::now(), &expected);
             (gathered, verdict)
         };
@@ -230,13 +234,13 @@ async fn attached_bundle(registry: &Registry, image: &Reference) -> Result<Image
     };
     let image = image.repository.at_digest(digest);
     let bytes = registry.pack(&image.repository, digest).await?.ok_or_else(|| {
-        Error::request(format!("no offline bundle is attached to `{image}`"))
+        Error::invalid_request(format!("no offline bundle is attached to `{image}`"))
             .hint("attach one with `quorate pack --attach`, or verify without `--evidence pack`")
     })?;
     let unusable = |error: PackError| {
         let reason = error.reason();
         Error::undecided(format!("the offline bundle attached to `{image}` cannot be used ({reason})"))
-            .because(error)
+            .caused_by(error)
             .hint("attach a new one with `quorate pack --attach`, or verify without `--evidence pack`")
     };
     let parts = ImageParts::from_offline_bundle(bytes).map_err(unusable)?;
@@ -251,11 +255,11 @@ fn check_image(parts: ImageParts, image: &Reference) -> Result<ImageParts, Error
     match &image.target {
         TagOrDigest::Digest(digest) if *digest == found => Ok(parts),
         TagOrDigest::Digest(_) => {
-            Err(Error::request(format!("the offline bundle is of `{whole}`, not of `{image}`"))
+            Err(Error::invalid_request(format!("the offline bundle is of `{whole}`, not of `{image}`"))
                 .hint("name the image of the offline bundle, or use the offline bundle of the image"))
         }
         TagOrDigest::Tag(tag) => {
-            Err(Error::request(format!("the tag `{tag}` cannot be resolved without a network"))
+            Err(Error::invalid_request(format!("the tag `{tag}` cannot be resolved without a network"))
                 .hint(format!("use the digest: the offline bundle is of `{whole}`")))
         }
     }

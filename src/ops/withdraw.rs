@@ -8,7 +8,7 @@ use futures_util::future::{join_all, try_join_all};
 use super::gather::resolve;
 use crate::error::Error;
 use crate::image::images;
-use crate::limits::MAX_CHILDREN;
+use crate::limits::MAX_INDEX_MANIFESTS;
 use crate::oci::{
     Descriptor, Digest, ImageIndex, ImageStore, Manifest, Platform, Reference, Repository, Tag, media_type,
 };
@@ -29,20 +29,22 @@ pub async fn run(
     image: &Reference,
 ) -> Result<(Digest, Vec<(Option<Platform>, Digest)>), Error> {
     let found = resolve(registry, image).await?;
-    let malformed = |what: Digest| Error::request(format!("`{}@{what}` is not an image", image.repository));
+    let malformed =
+        |what: Digest| Error::invalid_request(format!("`{}@{what}` is not an image", image.repository));
     let digest = found.digest;
     if !media_type::is_index(&found.media_type) {
-        let manifest = Manifest::parse(found.bytes).map_err(|error| malformed(digest).because(error))?;
+        let manifest = Manifest::parse(found.bytes).map_err(|error| malformed(digest).caused_by(error))?;
         return Ok((digest, vec![(None, manifest.config.digest)]));
     }
-    let index = ImageIndex::parse(found.bytes).map_err(|error| malformed(digest).because(error))?;
+    let index = ImageIndex::parse(found.bytes).map_err(|error| malformed(digest).caused_by(error))?;
     let store = ImageStore::Repository(image.repository.clone());
     // A manifest without a platform is not an image of a release.
-    let images = index.manifests.iter().filter(|child| child.platform.is_some()).take(MAX_CHILDREN);
+    let images = index.manifests.iter().filter(|child| child.platform.is_some()).take(MAX_INDEX_MANIFESTS);
     let read = images.map(async |child: &Descriptor| {
         let raw = images::manifest(registry, &store, child.digest).await?;
         let raw = raw.ok_or_else(|| images::absent(&image.repository.at_digest(child.digest)))?;
-        let manifest = Manifest::parse(raw.bytes).map_err(|error| malformed(child.digest).because(error))?;
+        let manifest =
+            Manifest::parse(raw.bytes).map_err(|error| malformed(child.digest).caused_by(error))?;
         Ok::<_, Error>((child.platform.clone(), manifest.config.digest))
     });
     Ok((digest, try_join_all(read).await?))

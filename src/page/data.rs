@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use quorate_core::gather::Proven;
+use quorate_core::gathered_image::VerifiedBundle;
 use quorate_core::offline;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::oci::Repository;
 use crate::oci::pack::ImageParts;
 use crate::policy::{Policy, ReleaseExpectations, TrustedRootSource};
-use crate::report::verdict::{Note, Verified};
+use crate::report::verdict::{VerdictNoteCode, Verified};
 
 /// The start tag of the element with the data. The number is the version of [`PageData`].
 const DATA_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
@@ -52,7 +52,7 @@ pub(crate) struct Base64(pub Vec<u8>);
 /// The result of the check, and the inputs that it used.
 pub(crate) struct Checked {
     pub verified: Verified,
-    pub proven: Vec<Proven>,
+    pub proven: Vec<VerifiedBundle>,
     pub policy: Policy,
     pub roots: BTreeSet<Vec<u8>>,
     /// The names and contents of the files that `verify --pack` needs.
@@ -64,7 +64,7 @@ pub(super) fn unusable<E: Into<Box<dyn std::error::Error + Send + Sync>>>(
 ) -> impl FnOnce(E) -> Error {
     move |cause| {
         Error::undecided(format!("the {part} of this release cannot be used"))
-            .because(cause)
+            .caused_by(cause)
             .hint("download the file again, or check the image with `quorate verify`")
     }
 }
@@ -101,7 +101,7 @@ impl PageData {
         files.insert(BUNDLE_FILE.to_owned(), self.bundle.clone());
         files.insert(POLICY_FILE.to_owned(), Base64(self.policy.clone().into_bytes()));
         let trusts = trusts.into_iter().collect();
-        let (gathered, logs) = offline::judge(offline::OfflineRequest {
+        let (gathered, logs) = offline::judge_offline(offline::OfflineRequest {
             repository: &repository,
             parts: &parts,
             skipped: Vec::new(),
@@ -110,8 +110,14 @@ impl PageData {
             expected: &ReleaseExpectations::default(),
             now,
         })?;
-        let verified = Verified::new(&gathered.candidate, logs, vec![Note::PackAlone]);
-        Ok(Checked { verified, proven: gathered.proven, policy, roots, files: files.into_iter().collect() })
+        let verified = Verified::new(&gathered.candidate, logs, vec![VerdictNoteCode::PackAlone]);
+        Ok(Checked {
+            verified,
+            proven: gathered.verified_bundles,
+            policy,
+            roots,
+            files: files.into_iter().collect(),
+        })
     }
 }
 

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
-use crate::text::printable;
+use crate::text::strip_hidden_chars;
 
 /// The lines are searched in so many bytes at the end of the log.
 const SEARCHED_BYTES: u64 = 32 << 10;
@@ -26,7 +26,7 @@ pub(super) fn read_last_lines(log: &Path) -> io::Result<Vec<String>> {
     // A progress bar ends its lines with a carriage return.
     let whole = end.lines().filter_map(|line| line.trim_end().rsplit('\r').next());
     let shown = whole.filter(|line| !line.is_empty() && !is_stack_frame(line));
-    let mut lines: Vec<String> = shown.map(|line| printable(&line.replace('\t', "    "))).collect();
+    let mut lines: Vec<String> = shown.map(|line| strip_hidden_chars(&line.replace('\t', "    "))).collect();
     Ok(lines.split_off(lines.len().saturating_sub(MAX_SHOWN_LINES)))
 }
 

@@ -78,7 +78,7 @@ impl IdMapping {
             Err(error) => Self::Unusable {
                 fix: format!(
                     "correct the ranges of `{name}` in /etc/subuid and /etc/subgid ({})",
-                    error.with_causes()
+                    error.to_string_with_causes()
                 ),
             },
         }

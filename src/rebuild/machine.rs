@@ -191,7 +191,7 @@ impl Machine {
         // The next build removes what is left.
         let _ = (self.remove_folder(&folder.out()).await, fs::remove_file(folder.store_link()));
         Err(match folder.last_log_lines().pop() {
-            Some(last) if error.causes().is_empty() => error.because(last),
+            Some(last) if error.causes().is_empty() => error.caused_by(last),
             _ => error,
         })
     }
@@ -276,7 +276,7 @@ async fn shell(
 /// The flake attribute of a build. A name with `SYSTEM` or a system in it is a whole attribute path.
 fn attribute(package: Option<&str>, order: &BuildOrder<'_>) -> Result<String, Error> {
     let name = package.or(order.target).ok_or_else(|| {
-        Error::request("the votes name no target, so the package to build is not known")
+        Error::invalid_request("the votes name no target, so the package to build is not known")
             .hint("add `--package NAME` for a flake, or `--build COMMAND`")
     })?;
     let name = name.replace("SYSTEM", order.system.as_str());

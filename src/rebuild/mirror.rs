@@ -72,7 +72,7 @@ impl Mirror {
         run_fetch(user_git(&folder).args(fetch).args(FETCHED_REFS)).await.map_err(|error| {
             // The URL may contain a login.
             Error::undecided("cannot fetch the source")
-                .because(error)
+                .caused_by(error)
                 .hint("check that `git clone` works for this user; `--source URL` names another address")
         })?;
         let refs = refs(&folder).await?;
@@ -90,15 +90,16 @@ impl Mirror {
             Ok::<_, Error>(line.trim_end_matches('\n').to_owned())
         };
         let no_commit = |error| {
-            Error::request("this folder is not a git checkout with a commit")
-                .because(error)
+            Error::invalid_request("this folder is not a git checkout with a commit")
+                .caused_by(error)
                 .hint("run the command in the project, after `git commit`")
         };
         let top = read(&["rev-parse", "--show-toplevel"]).await.map_err(no_commit)?;
         let head = read(&["log", "-1", "--no-show-signature", "--format=HEAD %ct %H %ct"])
             .await
             .map_err(no_commit)?;
-        let head = GitRef::parse(&head).ok_or_else(|| no_commit(Error::request("git names no commit")))?;
+        let head =
+            GitRef::parse(&head).ok_or_else(|| no_commit(Error::invalid_request("git names no commit")))?;
         let folder = PathBuf::from(read(&["rev-parse", "--absolute-git-dir"]).await?);
         let url = read(&["config", "remote.origin.url"]).await.unwrap_or_else(|_| top.clone());
         let refs = refs(&folder).await?;

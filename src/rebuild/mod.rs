@@ -43,7 +43,7 @@ use crate::error::Error;
 pub(crate) fn unwritable(path: &Path) -> impl Fn(io::Error) -> Error {
     move |error| {
         Error::undecided(format!("cannot write `{}`", path.display()))
-            .because(error)
+            .caused_by(error)
             .hint("check the free disk space and the permissions, then run the command again")
     }
 }

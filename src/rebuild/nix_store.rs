@@ -81,7 +81,7 @@ pub(super) async fn check_origin(nix: &Nix, derivation: &str) -> Result<(), Erro
             text(nix_command(None).args(["store", "verify", "--no-contents"]).args(keys).args(paths)).await;
         verified.map_err(|error| {
             Error::undecided("a part of the build was not built here, and no allowed cache has signed it")
-                .because(error)
+                .caused_by(error)
                 .hint("remove the path with `nix-store --delete`, or allow its cache with `--cache-key KEY`")
         })?;
     }

@@ -138,7 +138,7 @@ impl BuildFolder {
     async fn hash_image(&self, registry: &Registry, system: NixSystem) -> Result<BuildContent, Error> {
         let unusable = |cause: Box<dyn std::error::Error + Send + Sync>| {
             Error::undecided("the build left no usable image")
-                .because(cause)
+                .caused_by(cause)
                 .hint("a build command must write an OCI layout or an image archive to `$RESULT`")
         };
         let hashed = if files::is_absent(&self.program()) { self.image() } else { self.program() };

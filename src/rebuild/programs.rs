@@ -12,7 +12,7 @@ use super::unwritable;
 use crate::error::Error;
 use crate::oci::Digest;
 use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
-use crate::text::{in_line, shortened};
+use crate::text::{to_printable_line, truncate_explanation};
 
 /// The exit code of a shell that does not find the program.
 const NOT_FOUND: i32 = 127;
@@ -108,11 +108,16 @@ async fn stream_output(
     let program = command.as_std().get_args().nth(2).unwrap_or_default().display().to_string();
     let failed = || Error::undecided(format!("`{program}` failed"));
     let run = ProgramRun::until_dropped(command.stderr(Stdio::piped())).in_own_group();
-    let output = run.stream_output(consume).await.map_err(|error| failed().because(format!("it {error}")))?;
+    let output =
+        run.stream_output(consume).await.map_err(|error| failed().caused_by(format!("it {error}")))?;
     match output.status.code() {
         Some(0) => Ok(()),
-        Some(NOT_FOUND) => Err(Error::request(format!("`{program}` is not installed, or not on PATH"))),
-        _ => Err(failed().because(shortened(in_line(String::from_utf8_lossy(&output.stderr).trim())))),
+        Some(NOT_FOUND) => {
+            Err(Error::invalid_request(format!("`{program}` is not installed, or not on PATH")))
+        }
+        _ => Err(failed().caused_by(truncate_explanation(to_printable_line(
+            String::from_utf8_lossy(&output.stderr).trim(),
+        )))),
     }
 }
 
@@ -128,7 +133,7 @@ mod tests {
 
     #[tokio::test]
     async fn large_output_is_hashed_or_dropped_but_never_kept() {
-        let refused = text(&mut print_zeros("")).await.unwrap_err().with_causes();
+        let refused = text(&mut print_zeros("")).await.unwrap_err().to_string_with_causes();
         assert!(refused.contains("printed more than"), "{refused}");
         assert_eq!(text(&mut print_zeros(">&2; echo done")).await.unwrap(), "done\n");
         let zeros = Digest::of(&vec![0; MAX_TEXT_BYTES + 1]);

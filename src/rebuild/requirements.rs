@@ -25,7 +25,7 @@ const NAMESPACE_SETTINGS: [(&str, u32); 2] =
 /// Fails if a program is not on `PATH`. `package` is its package in Debian and Ubuntu.
 pub(super) fn require_program(program: &str, package: &str) -> Result<(), Error> {
     find_program(program).map(drop).ok_or_else(|| {
-        Error::request(format!("`{program}` is not installed, or not on PATH"))
+        Error::invalid_request(format!("`{program}` is not installed, or not on PATH"))
             .hint(format!("install it; on Debian and Ubuntu: `apt-get install {package}`"))
     })
 }
@@ -35,7 +35,7 @@ pub(super) fn require_executable_folder(builds: &Path) -> Result<(), Error> {
     let program = tempfile::NamedTempFile::new_in(builds).map_err(unwritable(builds))?;
     fs::set_permissions(&program, Permissions::from_mode(0o700)).map_err(unwritable(builds))?;
     access(program.path(), Access::EXEC_OK).map_err(|_| {
-        Error::request(format!("a build cannot start programs in `{}`: it is mounted `noexec`", builds.display()))
+        Error::invalid_request(format!("a build cannot start programs in `{}`: it is mounted `noexec`", builds.display()))
             .hint(
                 "choose a folder on another file system with `--state DIR` or `--build-only DIR`; in a systemd unit, \
                  replace `DynamicUser=yes` with a fixed `User=`",

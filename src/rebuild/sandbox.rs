@@ -121,7 +121,7 @@ impl Sandbox {
                 |path: &&PathBuf| path.canonicalize().is_ok_and(|path| secret.starts_with(path));
             if let Some(readable) = readable.iter().find(contains_secret) {
                 let (secret, readable) = (secret.display(), readable.display());
-                return Err(Error::request(format!(
+                return Err(Error::invalid_request(format!(
                     "a build could read `{secret}`, because it is in `{readable}`"
                 ))
                 .hint("keep keys, logins and the state folder outside of /usr and of each `--mount`"));
@@ -130,8 +130,8 @@ impl Sandbox {
         require_program("bwrap", "bubblewrap")?;
         require_program("unshare", "util-linux")?;
         text(self.bubblewrap(&[], "localhost").arg("true")).await.map(drop).map_err(|error| {
-            Error::request("this machine cannot isolate a build command")
-                .because(error)
+            Error::invalid_request("this machine cannot isolate a build command")
+                .caused_by(error)
                 .hint(describe_namespace_fix())
         })
     }

@@ -80,8 +80,8 @@ impl BuildRecord {
         self.failure = Some(BuildFailure {
             count,
             retry_at: now.saturating_add(pause).unwrap_or(now),
-            detail: error.with_causes(),
-            hint: error.next().map(str::to_owned),
+            detail: error.to_string_with_causes(),
+            hint: error.hint_text().map(str::to_owned),
         });
     }
 }
@@ -115,8 +115,8 @@ impl StateFolder {
             Ok(bytes) => parse(&bytes),
         };
         let state = state.map_err(|why| {
-            Error::request(format!("cannot read `{}`", file.display()))
-                .because(why)
+            Error::invalid_request(format!("cannot read `{}`", file.display()))
+                .caused_by(why)
                 .hint("remove the file: votes stay in the registry, and unfinished builds are repeated")
         })?;
         Ok(Self { path, state, _lock: lock })

@@ -14,7 +14,7 @@ use super::host::Access;
 use super::manifest::{ACCEPT, Fetched, named_digest};
 use super::tag_writer::is_of_evidence;
 use super::transport::{Call, Follow};
-use crate::limits::MAX_HELD_BYTES;
+use crate::limits::MAX_BYTES_IN_MEMORY;
 use crate::oci::{Digest, Reference, Repository, TagOrDigest};
 use crate::sync::lock;
 
@@ -31,7 +31,7 @@ impl Downloads {
     /// Counts the bytes of a new entry. Returns `false` if there is no room for it.
     fn reserve(&mut self, content: &[u8]) -> bool {
         let total = self.bytes + content.len() as u64;
-        let fits = total <= MAX_HELD_BYTES;
+        let fits = total <= MAX_BYTES_IN_MEMORY;
         if fits {
             self.bytes = total;
         }

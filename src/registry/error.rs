@@ -12,7 +12,7 @@ use crate::http::{SETUP_HINT, SetupError};
 use crate::oci::Digest;
 use crate::oci::reference::is_loopback_host;
 use crate::reason::RegistryCode;
-use crate::text::is_hidden;
+use crate::text::is_hidden_char;
 
 /// Longer messages of a server are cut off.
 const MAX_SHOWN: usize = 300;
@@ -326,7 +326,7 @@ impl Error {
 pub(super) fn shown(text: &str) -> String {
     // Control characters separate words.
     let spaced = text.replace(|c: char| c.is_control(), " ");
-    let seen: String = spaced.chars().filter(|c| !is_hidden(*c)).collect();
+    let seen: String = spaced.chars().filter(|c| !is_hidden_char(*c)).collect();
     let clean = seen.split_whitespace().collect::<Vec<_>>().join(" ");
     match clean.char_indices().nth(MAX_SHOWN - 1) {
         Some((end, last)) if clean.len() > end + last.len_utf8() => format!("{}…", &clean[..end]),

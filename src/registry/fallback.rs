@@ -7,7 +7,7 @@
 use serde_json::{Value, json};
 
 use crate::http::retry::RetryPolicy;
-use crate::limits::{MAX_MANIFEST, MAX_REFERRERS};
+use crate::limits::{MAX_MANIFEST_BYTES, MAX_REFERRERS};
 use crate::oci::attachment::to_referrer_descriptor;
 use crate::oci::json::{JsonShape, parse_strict};
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag, media_type};
@@ -40,7 +40,8 @@ impl Registry {
         let Some(tag) = tag(subject) else {
             return Ok(Vec::new());
         };
-        let Some(found) = self.fetch_manifest(&repository.at_tag(tag), MAX_MANIFEST, true).await? else {
+        let Some(found) = self.fetch_manifest(&repository.at_tag(tag), MAX_MANIFEST_BYTES, true).await?
+        else {
             return Ok(Vec::new());
         };
         match entries(&found.bytes) {
@@ -135,7 +136,7 @@ fn add_missing_entries(
         return Err(format!("it is full: {MAX_REFERRERS} entries"));
     }
     let bytes = serde_json::to_vec(&index).map_err(|error| error.to_string())?;
-    if bytes.len() as u64 > MAX_MANIFEST {
+    if bytes.len() as u64 > MAX_MANIFEST_BYTES {
         return Err("it would be larger than 4 MiB".to_owned());
     }
     Ok(Some(bytes))

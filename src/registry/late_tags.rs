@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use crate::files;
 use crate::http::retry;
-use crate::limits::MAX_MANIFEST;
+use crate::limits::MAX_MANIFEST_BYTES;
 use crate::oci::{Digest, Reference};
 
 use super::Registry;
@@ -61,7 +61,7 @@ impl Registry {
     /// registry returns to every client.
     pub(super) async fn fetch_tag_or_late_write(&self, tag: &Reference) -> Result<Option<Fetched>, Error> {
         let (found, repository) =
-            (self.fetch_manifest_uncounted(tag, MAX_MANIFEST, true).await?, &tag.repository);
+            (self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, true).await?, &tag.repository);
         if !self.host(repository)?.is_written(repository.path()) {
             return Ok(found);
         }
@@ -72,7 +72,7 @@ impl Registry {
         }
         match record.read() {
             Some(digest) => {
-                self.fetch_manifest_uncounted(&repository.at_digest(digest), MAX_MANIFEST, true).await
+                self.fetch_manifest_uncounted(&repository.at_digest(digest), MAX_MANIFEST_BYTES, true).await
             }
             None => Ok(None),
         }
@@ -87,7 +87,7 @@ impl Registry {
         written: Digest,
     ) -> Result<Option<Digest>, Error> {
         let read_tag = async || {
-            Ok(self.fetch_manifest_uncounted(tag, MAX_MANIFEST, true).await?.map(|found| found.digest))
+            Ok(self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, true).await?.map(|found| found.digest))
         };
         let mut found: Result<_, Error> = read_tag().await;
         if matches!(found, Ok(Some(_))) {

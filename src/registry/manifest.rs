@@ -8,7 +8,7 @@ use reqwest::{Method, StatusCode};
 
 use crate::http::retry::Retry;
 use crate::interrupt::Interrupt;
-use crate::limits::MAX_MANIFEST;
+use crate::limits::MAX_MANIFEST_BYTES;
 use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_type};
 
 use super::Registry;
@@ -83,12 +83,18 @@ impl Registry {
     /// The digest is computed, and compared with the requested digest and with the `Docker-Content-Digest`
     /// header.
     pub async fn manifest(&self, reference: &Reference) -> Result<Option<RawManifest>, Error> {
-        self.fetch_manifest(reference, MAX_MANIFEST, false).await?.map(Fetched::into_manifest).transpose()
+        self.fetch_manifest(reference, MAX_MANIFEST_BYTES, false)
+            .await?
+            .map(Fetched::into_manifest)
+            .transpose()
     }
 
     /// Fetches the current manifest of a reference. Caches must ask the registry again.
     pub async fn manifest_now(&self, reference: &Reference) -> Result<Option<RawManifest>, Error> {
-        self.fetch_manifest(reference, MAX_MANIFEST, true).await?.map(Fetched::into_manifest).transpose()
+        self.fetch_manifest(reference, MAX_MANIFEST_BYTES, true)
+            .await?
+            .map(Fetched::into_manifest)
+            .transpose()
     }
 
     /// Fetches the current manifest of a reference. If `held` contains the manifest already, it is shared and
@@ -98,7 +104,7 @@ impl Registry {
         reference: &Reference,
         held: &Held,
     ) -> Result<Option<Arc<RawManifest>>, Error> {
-        let Some(fetched) = self.fetch_manifest_uncounted(reference, MAX_MANIFEST, true).await? else {
+        let Some(fetched) = self.fetch_manifest_uncounted(reference, MAX_MANIFEST_BYTES, true).await? else {
             return Ok(None);
         };
         let raw = fetched.into_manifest()?;
@@ -114,7 +120,7 @@ impl Registry {
 
     /// The current digest of a reference. The manifest is fetched to verify it, and then dropped.
     pub async fn digest_now(&self, reference: &Reference) -> Result<Option<Digest>, Error> {
-        let found = self.fetch_manifest_uncounted(reference, MAX_MANIFEST, true).await?;
+        let found = self.fetch_manifest_uncounted(reference, MAX_MANIFEST_BYTES, true).await?;
         found.map(|fetched| Ok(fetched.into_manifest()?.digest)).transpose()
     }
 
@@ -281,7 +287,7 @@ impl Registry {
                 return Err(error);
             }
             let now = self
-                .fetch_manifest_uncounted(&reference, MAX_MANIFEST, true)
+                .fetch_manifest_uncounted(&reference, MAX_MANIFEST_BYTES, true)
                 .await?
                 .map(|fetched| fetched.digest);
             if now == Some(Digest::of(bytes)) {
@@ -308,8 +314,8 @@ impl Registry {
         let path = repository.path();
         let call = host.call(Method::PUT, path, &format!("manifests/{target}"), Access::Push)?;
         let asked = call.asked(&host);
-        if bytes.len() as u64 > MAX_MANIFEST {
-            return Err(Error::TooLarge { what: asked.to_string(), limit: MAX_MANIFEST });
+        if bytes.len() as u64 > MAX_MANIFEST_BYTES {
+            return Err(Error::TooLarge { what: asked.to_string(), limit: MAX_MANIFEST_BYTES });
         }
         let body = Some((media_type.to_owned(), Payload::Bytes(Bytes::copy_from_slice(bytes))));
         let answer = self.send(&host, Call { body, retry, ..call }).await?;

@@ -52,7 +52,7 @@ use tokio::sync::Semaphore;
 use crate::credentials::Credentials;
 use crate::http::retry::{Backoff, RetryPolicy};
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
-use crate::limits::MAX_HELD_BYTES;
+use crate::limits::MAX_BYTES_IN_MEMORY;
 use crate::oci::Repository;
 use crate::sync::lock;
 
@@ -148,7 +148,7 @@ impl Registry {
     pub(crate) fn with_client(http: HttpClient, credentials: Credentials, token_realms: Vec<String>) -> Self {
         let memory = Semaphore::new(transport::MEMORY_MIB);
         let shared = Arc::new(Shared { credentials, token_realms, hosts: Mutex::default(), memory });
-        Self { http, shared, held: HeldBytes::at_most(MAX_HELD_BYTES), downloads: None }
+        Self { http, shared, held: HeldBytes::at_most(MAX_BYTES_IN_MEMORY), downloads: None }
     }
 
     /// A client with its own deadline and memory limit. It shares connections and tokens with this client.
@@ -156,7 +156,7 @@ impl Registry {
     pub fn with_deadline(&self, deadline: Duration) -> Self {
         Self {
             http: self.http.with_time_limit(deadline),
-            held: HeldBytes::at_most(MAX_HELD_BYTES),
+            held: HeldBytes::at_most(MAX_BYTES_IN_MEMORY),
             ..self.clone()
         }
     }
@@ -175,7 +175,7 @@ impl Registry {
     /// A client with one of `parts` equal shares of the memory limit, for work on several images at a time.
     #[must_use]
     pub fn share(&self, parts: usize) -> Self {
-        Self { held: HeldBytes::at_most(MAX_HELD_BYTES / parts.max(1) as u64), ..self.clone() }
+        Self { held: HeldBytes::at_most(MAX_BYTES_IN_MEMORY / parts.max(1) as u64), ..self.clone() }
     }
 
     /// Whether the memory limit was exceeded.

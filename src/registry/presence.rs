@@ -2,7 +2,7 @@
 
 use reqwest::{Method, StatusCode};
 
-use crate::limits::MAX_MANIFEST;
+use crate::limits::MAX_MANIFEST_BYTES;
 use crate::oci::{Digest, Reference, Repository};
 
 use super::Registry;
@@ -23,7 +23,7 @@ impl Registry {
             200 => Ok(true),
             404 => Ok(false),
             // Only the response to a GET request contains the reason.
-            _ => match self.download_manifest(reference, MAX_MANIFEST, true).await {
+            _ => match self.download_manifest(reference, MAX_MANIFEST_BYTES, true).await {
                 Ok(found) => Ok(found.is_some()),
                 Err(Error::TooLarge { .. }) => Ok(true),
                 Err(error) => Err(error),

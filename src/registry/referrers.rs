@@ -3,7 +3,7 @@
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
 
-use crate::limits::{MAX_MANIFEST, MAX_REFERRERS};
+use crate::limits::{MAX_MANIFEST_BYTES, MAX_REFERRERS};
 use crate::oci::json::{JsonShape, parse_strict};
 use crate::oci::{Descriptor, Digest, Repository, media_type};
 
@@ -36,7 +36,7 @@ impl Registry {
         let what = format!("referrers of {repository}@{digest}");
         let call = Call {
             accept: Some(media_type::INDEX),
-            limit: MAX_MANIFEST,
+            limit: MAX_MANIFEST_BYTES,
             follow: Follow::SameOrigin,
             fresh: true,
             ..host.call(Method::GET, path, &format!("referrers/{digest}"), Access::Pull)?

@@ -10,7 +10,7 @@ impl From<Error> for crate::error::Error {
         let hint = error.hint();
         let message = format!("the registry request failed ({})", error.reason());
         let outcome = if error.may_pass() { Self::outage(message) } else { Self::undecided(message) };
-        outcome.because(error).hint(hint)
+        outcome.caused_by(error).hint(hint)
     }
 }
 

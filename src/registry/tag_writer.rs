@@ -56,8 +56,10 @@ impl CandidateTag {
             None
         };
         if let Some(why) = why {
-            return Err(Error::request(format!("this command does not write the tag `{tag}`: {why}"))
-                .hint("write a candidate tag such as `git-<commit>`, then `quorate promote` the index"));
+            return Err(Error::invalid_request(format!(
+                "this command does not write the tag `{tag}`: {why}"
+            ))
+            .hint("write a candidate tag such as `git-<commit>`, then `quorate promote` the index"));
         }
         Ok(Self { tag, is_version })
     }
@@ -100,7 +102,7 @@ pub(crate) async fn name_candidates(
             CandidateTagWrites { results, new_versions }
         }
         Err(error) => {
-            let results = tags.iter().map(|_| Err(error.repeated())).collect();
+            let results = tags.iter().map(|_| Err(error.duplicate())).collect();
             CandidateTagWrites { results, new_versions: Vec::new() }
         }
     }
@@ -117,12 +119,12 @@ async fn new_versions(
         match registry.digest_now(&repository.at_tag(tag.clone())).await {
             Ok(None) => Ok(Some(tag.clone())),
             Ok(Some(now)) if now == digest => Ok(None),
-            Ok(Some(now)) => Err(Error::no(format!("`{tag}` names {now}, and is not moved: it may be a release"))
+            Ok(Some(now)) => Err(Error::refusal(format!("`{tag}` names {now}, and is not moved: it may be a release"))
                 .hint(
                     "choose a new version; or write a candidate tag such as `git-<commit>`, and `quorate promote` it",
                 )),
             Err(error) => {
-                Err(Error::undecided(format!("cannot find out whether `{tag}` names a release")).because(error))
+                Err(Error::undecided(format!("cannot find out whether `{tag}` names a release")).caused_by(error))
             }
         }
     });
@@ -179,7 +181,10 @@ pub async fn write_approved(
     interrupt: &Interrupt,
 ) -> Result<(), Error> {
     if approval.permitted_tag_kind(tag).is_none() || image.digest() != approval.digest() {
-        return Err(Error::request(format!("the approval of {} is not for `{tag}`", approval.digest())));
+        return Err(Error::invalid_request(format!(
+            "the approval of {} is not for `{tag}`",
+            approval.digest()
+        )));
     }
     let (repository, media_type) = (approval.repository(), image.media_type());
     let write = TagPutRequest { repository, tag, media_type, bytes: image.bytes() };

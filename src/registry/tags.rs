@@ -7,7 +7,7 @@ use futures_util::future::{try_join, try_join_all};
 use reqwest::{Method, StatusCode};
 use serde::Deserialize;
 
-use crate::limits::{MAX_LISTED_TAGS, MAX_MANIFEST};
+use crate::limits::{MAX_LISTED_TAGS, MAX_MANIFEST_BYTES};
 use crate::oci::{Digest, Repository, Tag};
 
 use super::Registry;
@@ -52,7 +52,7 @@ impl Registry {
         let what = format!("tags of {repository}");
         let first = Call {
             accept: Some("application/json"),
-            limit: MAX_MANIFEST,
+            limit: MAX_MANIFEST_BYTES,
             follow: Follow::SameOrigin,
             fresh: true,
             ..host.call(Method::GET, path, &format!("tags/list?n={PAGE_SIZE}"), Access::Pull)?
@@ -122,7 +122,7 @@ impl Registry {
         let host = self.host(repository)?;
         let path = repository.path();
         let reference = repository.at_tag(tag.clone());
-        let held = match self.fetch_manifest(&reference, MAX_MANIFEST, true).await? {
+        let held = match self.fetch_manifest(&reference, MAX_MANIFEST_BYTES, true).await? {
             None => return Ok(Untagged::Absent),
             Some(now) if now.digest != digest => return Ok(Untagged::Elsewhere(now.digest)),
             Some(held) => held.into_manifest()?,
@@ -175,7 +175,8 @@ impl Registry {
             return Ok(Vec::new());
         };
         let read = try_join_all(listed.into_iter().map(async |entry| {
-            let found = self.fetch_manifest(&repository.at_digest(entry.digest), MAX_MANIFEST, false).await?;
+            let found =
+                self.fetch_manifest(&repository.at_digest(entry.digest), MAX_MANIFEST_BYTES, false).await?;
             Ok::<_, Error>(found.map(|found| (found.content_type.unwrap_or(entry.media_type), found.bytes)))
         }));
         Ok(read.await?.into_iter().flatten().collect())

@@ -12,7 +12,7 @@ use super::style::{Style, commit, count, wrap};
 
 use crate::anchor::{ReleaseLogEntry, ReleaseRecord};
 use crate::oci::{Reference, Repository};
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.anchor.v1+json";
@@ -89,7 +89,7 @@ impl Action {
 
 /// The entry of a release, with the time of the witnesses' signatures.
 pub(super) fn entry(ReleaseLogEntry { log, index, size, seen }: &ReleaseLogEntry) -> String {
-    format!("release log {}: entry {index} of {size}, witnessed {seen}", in_line(log))
+    format!("release log {}: entry {index} of {size}, witnessed {seen}", to_printable_line(log))
 }
 
 impl Anchored {
@@ -97,7 +97,7 @@ impl Anchored {
     pub(super) fn text(&self) -> String {
         match self.action {
             Action::Planned => {
-                format!("- release log {}: the release would be added", in_line(&self.held.log))
+                format!("- release log {}: the release would be added", to_printable_line(&self.held.log))
             }
             Action::Already => format!("= {}", entry(&self.held)),
             Action::Added | Action::Renewed => format!("✓ {}", entry(&self.held)),
@@ -132,16 +132,23 @@ pub fn text(report: &Report) -> String {
             Some(seen) => format!("witnessed {seen}"),
             None => "too few witnesses have signed it".to_owned(),
         };
-        wrap(&mut text, "", 2, &format!("{}: {}, {seen}", in_line(log), count(releases.len(), "release")));
+        wrap(
+            &mut text,
+            "",
+            2,
+            &format!("{}: {}, {seen}", to_printable_line(log), count(releases.len(), "release")),
+        );
         let _ = writeln!(text, "  stored as {place}");
         for (witness, at) in witnesses {
             let at = at.map_or("has not signed".to_owned(), |at| format!("signed {at}"));
-            wrap(&mut text, "  ", 4, &format!("witness {} {at}", in_line(witness)));
+            wrap(&mut text, "  ", 4, &format!("witness {} {at}", to_printable_line(witness)));
         }
         for (index, (release, repository)) in releases.iter().enumerate().rev().take(SHOWN_RELEASES) {
             let repository = repository.as_ref().map_or("unknown repository".to_owned(), ToString::to_string);
-            let git_ref =
-                release.git_ref().map(|git_ref| format!(", {}", in_line(git_ref))).unwrap_or_default();
+            let git_ref = release
+                .git_ref()
+                .map(|git_ref| format!(", {}", to_printable_line(git_ref)))
+                .unwrap_or_default();
             let state = if index < *settled { "" } else { " (new: tags may still move)" };
             let commit = commit(release.commit(), release.sequence());
             let _ = writeln!(text, "  {index:>4}  {repository}{state}");

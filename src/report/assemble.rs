@@ -14,7 +14,7 @@ use crate::oci::release::AssemblyRefusal;
 use crate::oci::{
     Descriptor, Digest, ImageIndex, ImageLocation, ImageStore, Platform, Reference, Tag, TagOrDigest,
 };
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.assemble.v1+json";
@@ -77,7 +77,7 @@ pub fn text(report: &Report) -> String {
     let done = match report {
         Report::Refused(refused) => {
             let mut text = String::new();
-            let line = format!("refused: {}: {}", refused.fault.code(), in_line(&refused.detail));
+            let line = format!("refused: {}: {}", refused.fault.code(), to_printable_line(&refused.detail));
             wrap(&mut text, "✗ ", 2, &shortened(&line));
             return text;
         }

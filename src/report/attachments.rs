@@ -7,7 +7,7 @@ use crate::oci::attachment::{
     Attachment, AttachmentError, PREDICATE_TYPE_ANNOTATION, to_referrer_descriptor,
 };
 use crate::oci::{Descriptor, Digest, Tag};
-use crate::text::{self, in_line};
+use crate::text::{self, to_printable_line};
 
 /// Text and Markdown name this many attachments, and then only their number. JSON lists all.
 const MAX_SHOWN: usize = 20;
@@ -82,7 +82,7 @@ impl AttachmentName {
         };
         let digest = self.digest.map(|digest| format!(" {}", short(digest))).unwrap_or_default();
         let subject = self.subject.map(|subject| format!(" of {}", short(subject))).unwrap_or_default();
-        format!("{}{digest}{subject}", text::shortened(in_line(&kind)))
+        format!("{}{digest}{subject}", text::truncate_explanation(to_printable_line(&kind)))
     }
 
     pub(crate) fn skip(self, obstacle: AttachmentError) -> AttachmentResult {
@@ -133,7 +133,11 @@ fn group_lines(results: &[AttachmentResult]) -> Vec<(String, Vec<String>)> {
             AttachmentAction::Planned => planned.push(name.describe()),
             AttachmentAction::Present => present += 1,
             AttachmentAction::Skipped(obstacle) => {
-                skipped.push(format!("{}: {}", name.describe(), shortened(&in_line(&obstacle.to_string()))));
+                skipped.push(format!(
+                    "{}: {}",
+                    name.describe(),
+                    shortened(&to_printable_line(&obstacle.to_string()))
+                ));
             }
         }
     }

@@ -12,7 +12,7 @@ use super::style::{Style, commit, short, shortened, wrap};
 use crate::attestation::{Signer, Statement, StatementClaim};
 use crate::error::Error;
 use crate::oci::Digest;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.attest.v1+json";
@@ -107,7 +107,7 @@ fn one_text(report: &Report) -> String {
         Report::Already(attested) => ("= already attested".to_owned(), attested),
         Report::Differs(difference) => {
             let mut text = String::new();
-            let line = format!("{}: {}", difference.reason, in_line(&difference.detail));
+            let line = format!("{}: {}", difference.reason, to_printable_line(&difference.detail));
             wrap(&mut text, "✗ ", 2, &shortened(&line));
             let _ = writeln!(text, "  image {}", difference.manifest);
             return text;
@@ -118,10 +118,14 @@ fn one_text(report: &Report) -> String {
     let build = &attested.statement.build;
     let mut text = format!("{headline} {}, {}\n", attested.statement.name, build.system);
     let _ = writeln!(text, "  {}", attested.statement.manifest_digest());
-    let _ =
-        writeln!(text, "  builder {}, {}", in_line(&build.builder), commit(&build.commit, build.sequence));
+    let _ = writeln!(
+        text,
+        "  builder {}, {}",
+        to_printable_line(&build.builder),
+        commit(&build.commit, build.sequence)
+    );
     if let Signer::Certificate(identity) = &attested.signer {
-        wrap(&mut text, "  signer ", 4, &in_line(&identity.to_string()));
+        wrap(&mut text, "  signer ", 4, &to_printable_line(&identity.to_string()));
     }
     let _ = writeln!(text, "  narHash {}", build.content.nar_hash);
     let _ = writeln!(text, "  configuration {}", short(build.content.config_digest));

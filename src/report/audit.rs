@@ -17,7 +17,7 @@ use crate::cluster::{AdmissionDecision, ImageUse, RunningImageId, Workload};
 pub use crate::compat::report::audit::*;
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The media type of `audit`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.audit.v1+json";
@@ -95,7 +95,7 @@ impl<'a> Group<'a> {
             (_, 1) => " (1 Pod)".to_owned(),
             (_, pods) => format!(" ({pods} Pods)"),
         };
-        format!("{} {}{pods}", in_line(self.kind), in_line(self.name))
+        format!("{} {}{pods}", to_printable_line(self.kind), to_printable_line(self.name))
     }
 
     /// The images in the order of the objects, with the containers that use them.
@@ -107,7 +107,7 @@ impl<'a> Group<'a> {
     }
 
     fn namespace(&self) -> String {
-        self.namespace.map_or_else(|| "no namespace".to_owned(), in_line)
+        self.namespace.map_or_else(|| "no namespace".to_owned(), to_printable_line)
     }
 }
 
@@ -206,7 +206,7 @@ impl Audit {
         }
         let shown = |(owner, images): (&str, Vec<&Image>)| match images.as_slice() {
             [image] => named(image),
-            _ => format!("{}/* ({} images)", in_line(owner), images.len()),
+            _ => format!("{}/* ({} images)", to_printable_line(owner), images.len()),
         };
         owners.into_iter().map(shown).collect()
     }
@@ -229,7 +229,7 @@ impl Audit {
 /// The kinds of objects that were not checked, in a sentence; none, if there are none.
 pub(crate) fn unchecked(kinds: &BTreeMap<String, usize>) -> Option<String> {
     let kinds: Vec<String> =
-        kinds.iter().map(|(kind, count)| format!("{} ({count})", in_line(kind))).collect();
+        kinds.iter().map(|(kind, count)| format!("{} ({count})", to_printable_line(kind))).collect();
     (!kinds.is_empty()).then(|| {
         format!(
             "not checked: {}. Other programs can run images for these objects: check the Pods that they create",
@@ -280,10 +280,10 @@ pub fn text(audit: &Audit, style: Style) -> String {
             let _ = writeln!(text, "  {digest}");
         }
         for line in std::iter::once(&image.why).chain(&image.notes).filter(|line| !line.is_empty()) {
-            wrap(&mut text, "  ", 2, &shortened(&in_line(line)));
+            wrap(&mut text, "  ", 2, &shortened(&to_printable_line(line)));
         }
     }
-    let first: Vec<String> = audit.start_nodes().into_iter().map(in_line).collect();
+    let first: Vec<String> = audit.start_nodes().into_iter().map(to_printable_line).collect();
     if !first.is_empty() {
         let names = first.join(", ");
         let line = format!(
@@ -301,7 +301,7 @@ pub fn text(audit: &Audit, style: Style) -> String {
 
 /// The name of an image.
 fn named(image: &Image) -> String {
-    if image.image.is_empty() { "(no image)".to_owned() } else { in_line(&image.image) }
+    if image.image.is_empty() { "(no image)".to_owned() } else { to_printable_line(&image.image) }
 }
 
 json_types! {
@@ -471,7 +471,8 @@ impl Render for ExemptReport {
                     let _ = write!(reason, " and {} more", namespaces.len() - number);
                     break;
                 }
-                let _ = write!(reason, "{}{}", if number == 0 { "" } else { ", " }, in_line(namespace));
+                let _ =
+                    write!(reason, "{}{}", if number == 0 { "" } else { ", " }, to_printable_line(namespace));
             }
             reason
         };

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use super::json::json_types;
 use super::style::{count, shortened, wrap};
-use crate::diagnosis::{CauseEvidence, CauseGroup, DifferenceCause, DifferingEntry, Fix};
-use crate::text::in_line;
+use crate::diagnosis::{CauseEvidence, CauseGroup, DifferenceCause, DifferingEntry, SuggestedFix};
+use crate::text::to_printable_line;
 
 /// How many entries of an unexplained group are printed with their values.
 const DETAILED_ENTRIES: usize = 5;
@@ -29,8 +29,8 @@ pub(super) fn describe_causes(groups: &[CauseGroup], indent: usize, sides: [&str
 }
 
 /// A fix as text. The line to paste is never broken.
-pub(super) fn describe_fix(fix: &Fix, indent: usize) -> String {
-    format!("{:indent$}{}: {}\n", "", fix.action.label(), in_line(&fix.line))
+pub(super) fn describe_fix(fix: &SuggestedFix, indent: usize) -> String {
+    format!("{:indent$}{}: {}\n", "", fix.action.label(), to_printable_line(&fix.line))
 }
 
 struct CausesText<'a> {
@@ -41,7 +41,7 @@ struct CausesText<'a> {
 
 impl CausesText<'_> {
     fn add_line(&mut self, depth: usize, line: &str) {
-        let _ = writeln!(self.text, "{:1$}{2}", "", self.indent + depth, in_line(line));
+        let _ = writeln!(self.text, "{:1$}{2}", "", self.indent + depth, to_printable_line(line));
     }
 
     fn add_values(&mut self, depth: usize, entry: &DifferingEntry) {
@@ -134,8 +134,8 @@ json_types! {
     pub(super) struct FixJson { action: &'static str as Words(crate::diagnosis::FixAction::CODES), line: String }
 }
 
-impl From<&Fix> for FixJson {
-    fn from(fix: &Fix) -> Self {
+impl From<&SuggestedFix> for FixJson {
+    fn from(fix: &SuggestedFix) -> Self {
         Self { action: fix.action.code(), line: fix.line.clone() }
     }
 }

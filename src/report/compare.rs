@@ -7,11 +7,11 @@ use super::json::{document, json_types};
 use super::render::Render;
 use super::split::{Split, describe_differences};
 use super::style::{Style, wrap};
-use crate::oci::difference::Cause;
+use crate::oci::difference::DifferenceCauseCode;
 
 /// Whether both images run the same files with the same configuration. Compression may differ.
 pub fn is_same(split: &Split) -> bool {
-    let may_change_files = |cause| matches!(cause, Cause::Unknown | Cause::Files);
+    let may_change_files = |cause| matches!(cause, DifferenceCauseCode::Unknown | DifferenceCauseCode::Files);
     split.ours == split.theirs && !split.differences.iter().any(|found| may_change_files(found.cause))
 }
 
@@ -41,7 +41,7 @@ json_types! {
         platform: String,
         same: bool,
         /// The most severe difference. For equal images, it is about their compression.
-        cause: Option<&'static str> as Codes(crate::reason::Cause::TOPICS),
+        cause: Option<&'static str> as Codes(crate::reason::DifferenceCauseCode::TOPICS),
         config_digest: PairJson,
         /// The fields that differ, and the most severe difference of each layer.
         differences: Vec<ChangeJson<'a>>,
@@ -49,7 +49,7 @@ json_types! {
     }
     struct PairJson { one: String as Digest, other: String as Digest }
     struct ChangeJson<'a> {
-        cause: &'static str as Codes(crate::reason::Cause::TOPICS),
+        cause: &'static str as Codes(crate::reason::DifferenceCauseCode::TOPICS),
         at: &'a str,
         one: &'a str,
         other: &'a str,

@@ -7,12 +7,12 @@ use serde_json::Value;
 use super::json::{document, json_types};
 use super::render::Render;
 use super::style::{Style, wrap};
-use crate::reason::{Explanation, all_topics};
+use crate::reason::{CodeExplanation, all_topics};
 
 /// The explanations of one code, or the list of all codes.
 pub(crate) struct ExplainReport {
     /// Each explanation with the title of its topic.
-    codes: Vec<(&'static str, &'static Explanation)>,
+    codes: Vec<(&'static str, &'static CodeExplanation)>,
     is_list: bool,
 }
 
@@ -30,7 +30,7 @@ impl ExplainReport {
     }
 
     fn describe_in_full(&self) -> String {
-        let texts = self.codes.iter().map(|(topic, Explanation { code, meaning, cause, fix, .. })| {
+        let texts = self.codes.iter().map(|(topic, CodeExplanation { code, meaning, cause, fix, .. })| {
             let mut text = String::new();
             let topic = if self.codes.len() > 1 { format!(" ({topic})") } else { String::new() };
             wrap(&mut text, "", 2, &format!("{code}{topic}: {meaning}"));
@@ -46,7 +46,7 @@ impl ExplainReport {
     fn list_by_topic(&self) -> String {
         let width = self.codes.iter().map(|(_, one)| one.code.len()).max().unwrap_or(0) + 4;
         let (mut text, mut last) = (String::new(), "");
-        for &(topic, Explanation { code, meaning, .. }) in &self.codes {
+        for &(topic, CodeExplanation { code, meaning, .. }) in &self.codes {
             if topic != last {
                 if !last.is_empty() {
                     text.push('\n');
@@ -78,7 +78,7 @@ impl Render for ExplainReport {
     }
 
     fn json(&self) -> Value {
-        let codes = self.codes.iter().map(|&(topic, &Explanation { code, meaning, cause, fix, .. })| {
+        let codes = self.codes.iter().map(|&(topic, &CodeExplanation { code, meaning, cause, fix, .. })| {
             ExplanationJson { code, topic, meaning, cause, fix }
         });
         document("application/vnd.quorate.explain.v1+json", ExplainJson { codes: codes.collect() })

@@ -15,7 +15,7 @@ pub use crate::compat::report::html::*;
 use crate::error::Error;
 use crate::oci::Digest;
 use crate::policy::Verdict;
-use crate::text::printable;
+use crate::text::strip_hidden_chars;
 
 /// The style of the reports and of the release page.
 const STYLE: &str = include_str!("style.css");
@@ -32,7 +32,7 @@ impl Page {
 
     /// Adds text, escaped for content and quoted attributes.
     pub(super) fn text(&mut self, text: &str) -> &mut Self {
-        for c in printable(text).chars() {
+        for c in strip_hidden_chars(text).chars() {
             match c {
                 '&' => self.0.push_str("&amp;"),
                 '<' => self.0.push_str("&lt;"),
@@ -132,7 +132,7 @@ impl Page {
     fn error(&mut self, error: &Error) {
         self.paragraph(&error.to_string())
             .list(error.causes().iter().map(|cause| format!("caused by: {cause}")));
-        if let Some(hint) = error.next() {
+        if let Some(hint) = error.hint_text() {
             self.markup("<p><strong>Next:</strong> ").text(hint).markup("</p>\n");
         }
     }
@@ -286,7 +286,7 @@ mod tests {
 
     #[test]
     fn a_page_allows_its_own_style_and_nothing_else() {
-        let page = undecided(&Error::undecided("<b>").because("<i>").hint("<u>"));
+        let page = undecided(&Error::undecided("<b>").caused_by("<i>").hint("<u>"));
         let hash = STANDARD.encode(Digest::of(STYLE.as_bytes()).as_bytes());
         assert!(page.contains(&format!("content=\"default-src 'none'; style-src 'sha256-{hash}';")));
         // The browser hashes the text between the tags.

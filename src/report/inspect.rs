@@ -13,7 +13,7 @@ use crate::attestation::{Statement, StatementClaim};
 use crate::oci::attachment::{PREDICATE_TYPE_ANNOTATION, find_attested_image};
 use crate::oci::{Descriptor, Digest, Repository};
 use crate::reason::Reason;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.inspect.v1+json";
@@ -102,7 +102,7 @@ pub enum Standing {
 pub fn text(found: &Inspected) -> String {
     let root = &found.root.descriptor;
     let mut text = format!("{}\n{}\n", found.repository, root.digest);
-    let _ = writeln!(text, "{}, {} bytes", in_line(&root.media_type), root.size);
+    let _ = writeln!(text, "{}, {} bytes", to_printable_line(&root.media_type), root.size);
     branches(&mut text, "", &found.root);
     text
 }
@@ -137,7 +137,7 @@ fn branches(text: &mut String, indent: &str, node: &Node) {
         let (branch, trunk) = if at == last { ("└─ ", "   ") } else { ("├─ ", "│  ") };
         let mut wrapped = String::new();
         let columns = COLUMNS.saturating_sub(indent.chars().count() + branch.chars().count());
-        wrap_to_width(&mut wrapped, "", 2, &shortened(&in_line(line)), columns);
+        wrap_to_width(&mut wrapped, "", 2, &shortened(&to_printable_line(line)), columns);
         for (number, part) in wrapped.lines().enumerate() {
             let _ = writeln!(text, "{indent}{}{}", if number == 0 { branch } else { trunk }, part.trim_end());
         }

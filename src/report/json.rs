@@ -146,7 +146,7 @@ impl ImageJson {
 
 impl From<&Error> for ErrorJson {
     fn from(error: &Error) -> Self {
-        Self { message: error.to_string(), causes: error.causes(), hint: optional(error.next()) }
+        Self { message: error.to_string(), causes: error.causes(), hint: optional(error.hint_text()) }
     }
 }
 

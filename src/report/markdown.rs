@@ -6,7 +6,7 @@ use super::document::{Document, Field, Table};
 use super::style::Headline;
 use crate::error::Error;
 use crate::policy::Verdict;
-use crate::text::is_hidden;
+use crate::text::is_hidden_char;
 
 /// Text in one line, without any effect as markup, link or HTML.
 pub fn escape(text: &str) -> String {
@@ -16,7 +16,7 @@ pub fn escape(text: &str) -> String {
             '\n' => escaped.push(' '),
             // A backslash escapes any ASCII punctuation (CommonMark, section 2.4).
             c if c.is_ascii_punctuation() => escaped.extend(['\\', c]),
-            c if is_hidden(c) => {}
+            c if is_hidden_char(c) => {}
             c => escaped.push(c),
         }
     }
@@ -29,7 +29,7 @@ pub fn error(error: &Error) -> String {
     for cause in error.causes() {
         let _ = writeln!(text, "- caused by: {}", escape(&cause));
     }
-    if let Some(hint) = error.next() {
+    if let Some(hint) = error.hint_text() {
         let _ = writeln!(text, "\n{}", escape(hint));
     }
     text
@@ -49,7 +49,7 @@ pub fn render_verdict(verdict: &Verdict) -> String {
 
 /// Adds the error of a run and its hint to a summary, unless the summary has this hint.
 pub(crate) fn add_next_step(mut summary: String, error: &Error) -> String {
-    if let Some(hint) = error.next().map(escape).filter(|hint| !summary.contains(hint)) {
+    if let Some(hint) = error.hint_text().map(escape).filter(|hint| !summary.contains(hint)) {
         let _ = writeln!(summary, "\n**{}** Next: {hint}", escape(&error.to_string()));
     }
     summary
@@ -59,7 +59,7 @@ pub(crate) fn add_next_step(mut summary: String, error: &Error) -> String {
 pub(super) fn render(document: &Document) -> String {
     let mut text = format!("{}\n`{}`\n", document.headline.markdown(), document.image);
     if let Some(problem) = &document.problem {
-        let next = escape(problem.next().unwrap_or_default());
+        let next = escape(problem.hint_text().unwrap_or_default());
         let _ = writeln!(text, "\n**{}** Next: {next}", escape(&problem.to_string()));
     }
     list(&mut text, &document.refusals);
@@ -93,7 +93,7 @@ pub(super) fn table(text: &mut String, table: &Table) {
 
 fn field(Field { text, is_code, reason, .. }: &Field) -> String {
     // A code span has no escapes.
-    let is_span = *is_code && !text.contains(|c| matches!(c, '`' | '|') || is_hidden(c));
+    let is_span = *is_code && !text.contains(|c| matches!(c, '`' | '|') || is_hidden_char(c));
     let text = if is_span { format!("`{text}`") } else { escape(text) };
     match reason {
         Some(reason) => format!("{text} `{reason}`"),

@@ -15,7 +15,7 @@ use crate::monitor::state::OpenSignatureStatus;
 use crate::monitor::{OpenSignature, SignedDigest};
 use crate::oci::Digest;
 use crate::reason::FindingCode;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.monitor.v1+json";
@@ -90,7 +90,7 @@ pub enum Broken {
 impl Log {
     /// A log that could not be read.
     pub fn unread(name: &str, error: &Error) -> Self {
-        let progress = Progress::Unread(Box::new(error.repeated()));
+        let progress = Progress::Unread(Box::new(error.duplicate()));
         Self { log: name.to_owned(), origin: None, from: 0, to: 0, checkpoint: String::new(), progress }
     }
 
@@ -173,9 +173,9 @@ impl Round {
 
     fn signer(&self, open: &OpenSignature) -> String {
         let operator = self.operators.get(&open.builder).map_or("", String::as_str);
-        let builder = in_line(&open.builder);
+        let builder = to_printable_line(&open.builder);
         // A builder that is no longer in the policy has no operator.
-        if operator.is_empty() { builder } else { format!("{builder} ({})", in_line(operator)) }
+        if operator.is_empty() { builder } else { format!("{builder} ({})", to_printable_line(operator)) }
     }
 }
 
@@ -196,44 +196,54 @@ pub fn text(round: &Round, style: Style) -> String {
     for log in &round.logs {
         let line = match &log.progress {
             Progress::Read if log.from == log.to => {
-                format!("= {}  no new entries after {}", in_line(&log.log), log.to)
+                format!("= {}  no new entries after {}", to_printable_line(&log.log), log.to)
             }
-            Progress::Read => format!("= {}  entries {} to {}", in_line(&log.log), log.from, log.to),
+            Progress::Read => {
+                format!("= {}  entries {} to {}", to_printable_line(&log.log), log.from, log.to)
+            }
             Progress::Searched => {
                 let (from, to) = (log.from, log.to);
-                format!("= {}  entries {from} to {to}, searched by key and name", in_line(&log.log))
+                format!("= {}  entries {from} to {to}, searched by key and name", to_printable_line(&log.log))
             }
             Progress::Begun => {
-                format!("= {}  new log, read from entry {} of {}", in_line(&log.log), log.from, log.to)
+                format!(
+                    "= {}  new log, read from entry {} of {}",
+                    to_printable_line(&log.log),
+                    log.from,
+                    log.to
+                )
             }
             Progress::Unread(error) => {
                 let why = [vec![error.to_string()], error.causes()].concat().join(": ");
-                style.paint("33", &format!("? {}  not read: {}", in_line(&log.log), in_line(&why)))
+                style.paint(
+                    "33",
+                    &format!("? {}  not read: {}", to_printable_line(&log.log), to_printable_line(&why)),
+                )
             }
             Progress::Broken(broken, _) => {
                 let why = match broken {
                     Broken::Shrunk => format!("had {} entries, now has {}", log.from, log.to),
                     Broken::Split => "has shown two histories".to_owned(),
                 };
-                style.paint("31", &format!("✗ {}  {}: {why}", in_line(&log.log), log.word()))
+                style.paint("31", &format!("✗ {}  {}: {why}", to_printable_line(&log.log), log.word()))
             }
         };
         let _ = writeln!(text, "{line}");
         if let Progress::Unread(error) = &log.progress
-            && let Some(hint) = error.next()
+            && let Some(hint) = error.hint_text()
         {
-            wrap(&mut text, "  hint: ", 4, &in_line(hint));
+            wrap(&mut text, "  hint: ", 4, &to_printable_line(hint));
         }
     }
     for error in &round.trouble {
         let why = [vec![error.to_string()], error.causes()].concat().join(": ");
-        let _ = writeln!(text, "{}", style.paint("33", &format!("? {}", in_line(&why))));
+        let _ = writeln!(text, "{}", style.paint("33", &format!("? {}", to_printable_line(&why))));
     }
     for log in round.broken() {
         if let Progress::Broken(_, before) = &log.progress {
             let _ = writeln!(text, "\nThe log signed both checkpoints:");
             for line in before.lines().chain([""]).chain(log.checkpoint.lines()) {
-                let _ = writeln!(text, "  {}", in_line(line));
+                let _ = writeln!(text, "  {}", to_printable_line(line));
             }
         }
     }
@@ -243,9 +253,14 @@ pub fn text(round: &Round, style: Style) -> String {
             "\n{}",
             style.paint("31", &format!("✗ {}: {}", standing.as_str(), round.signer(open)))
         );
-        wrap(&mut text, "  ", 2, &shortened(&in_line(&detail(standing, open))));
-        wrap(&mut text, "  signed by ", 4, &in_line(&open.signer));
-        wrap(&mut text, "  ", 4, &format!("entry {} of {}, {}", open.index, in_line(&open.log), open.since));
+        wrap(&mut text, "  ", 2, &shortened(&to_printable_line(&detail(standing, open))));
+        wrap(&mut text, "  signed by ", 4, &to_printable_line(&open.signer));
+        wrap(
+            &mut text,
+            "  ",
+            4,
+            &format!("entry {} of {}, {}", open.index, to_printable_line(&open.log), open.since),
+        );
         let (SignedDigest::Message(digest) | SignedDigest::Statement(digest)) = open.signed;
         let _ = writeln!(text, "  {digest}");
     }

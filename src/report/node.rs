@@ -12,7 +12,7 @@ use crate::cluster::{AdmissionDecision, ClusterSettings, EnforcementMode};
 pub use crate::compat::report::node::*;
 use crate::oci::Digest;
 use crate::policy::{Policy, WeakSpot};
-use crate::text::{in_line, shortened};
+use crate::text::{to_printable_line, truncate_explanation};
 
 json_types! {
     pub(super) struct NodeAnswerJson<'a> {
@@ -75,7 +75,7 @@ impl NodeAnswer {
                 line = format!("{line}; next: {next}");
             }
         }
-        Self { image: image.to_owned(), answer, mode, line: shortened(in_line(&line)) }
+        Self { image: image.to_owned(), answer, mode, line: truncate_explanation(to_printable_line(&line)) }
     }
 }
 
@@ -135,10 +135,10 @@ impl Render for NodeCheck {
             "this node refuses nothing: the cluster file has no `node = \"enforce\"`\n"
         });
         if self.problems.is_empty() {
-            let _ = writeln!(text, "containerd runs quorate (`{}`)", in_line(&self.folder));
+            let _ = writeln!(text, "containerd runs quorate (`{}`)", to_printable_line(&self.folder));
         }
         for WeakSpot { code, detail } in &self.problems {
-            let _ = writeln!(text, "  ! {code}: {}", in_line(detail));
+            let _ = writeln!(text, "  ! {code}: {}", to_printable_line(detail));
         }
         text.trim_end().to_owned()
     }

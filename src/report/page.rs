@@ -3,13 +3,13 @@
 //! `crates/page/page.js` finds the controls by their `id` and `data-file` attributes.
 
 use jiff::Timestamp;
-use quorate_core::gather::{Proof, Proven};
+use quorate_core::gathered_image::{AnyAttestation, VerifiedBundle};
 use serde_json::Value;
 
 use super::document::{Document, Field};
 use super::html::Page;
 use super::style::{Headline, Mark, either};
-use super::verdict::{Note, next};
+use super::verdict::{VerdictNoteCode, next};
 use crate::attestation::{RawBundle, Signer};
 use crate::error::Error;
 use crate::oci::Digest;
@@ -129,7 +129,7 @@ fn age(page: &mut Page, data: &PageData) {
 struct SignedVote<'a> {
     row: &'a PlatformRow,
     cell: &'a BuilderCell,
-    proven: &'a Proven,
+    proven: &'a VerifiedBundle,
 }
 
 fn signed_votes(checked: &Checked) -> Vec<SignedVote<'_>> {
@@ -137,8 +137,8 @@ fn signed_votes(checked: &Checked) -> Vec<SignedVote<'_>> {
     for row in &checked.verified.verdict.platforms {
         for (cell, builder) in row.cells.iter().zip(checked.policy.builders()) {
             // Another builder can sign the same statement.
-            let is_own = |proven: &&Proven| {
-                let (statement, signer) = proven.attestation.said();
+            let is_own = |proven: &&VerifiedBundle| {
+                let (statement, signer) = proven.attestation.statement_digest_and_signer();
                 cell.statements.contains_key(&statement) && builder.find_credential(signer).is_some()
             };
             votes.extend(checked.proven.iter().filter(is_own).map(|proven| SignedVote { row, cell, proven }));
@@ -149,20 +149,20 @@ fn signed_votes(checked: &Checked) -> Vec<SignedVote<'_>> {
 
 impl SignedVote<'_> {
     fn time(&self) -> Option<Timestamp> {
-        self.proven.attestation.seen().map(|(first, _)| first)
+        self.proven.attestation.verified_time_range().map(|(first, _)| first)
     }
 
     fn write(&self, page: &mut Page) {
-        let (statement, signer) = self.proven.attestation.said();
+        let (statement, signer) = self.proven.attestation.statement_digest_and_signer();
         let signer = match signer {
             Signer::Key(key) => ("Key", Some(Field::code(&key.fingerprint()))),
             Signer::Certificate(identity) => ("Certificate", Some(Field::code(identity))),
         };
         let content = match &self.proven.attestation {
-            Proof::Statement(vote) => Some(vote.statement().build.content),
-            Proof::Provenance(_) => None,
+            AnyAttestation::Statement(vote) => Some(vote.statement().build.content),
+            AnyAttestation::Provenance(_) => None,
         };
-        let entry = RawBundle::parse(&self.proven.bundle).ok().and_then(|sealed| sealed.log_index());
+        let entry = RawBundle::parse(&self.proven.bundle_bytes).ok().and_then(|sealed| sealed.log_index());
         page.markup("<details><summary>").text(&format!("{}, {} ", self.cell.builder, self.row.platform));
         page.field(&Field { reason: None, ..Field::vote(self.cell) }).markup("</summary>\n");
         page.facts([
@@ -211,8 +211,11 @@ fn trust(page: &mut Page, data: &PageData, checked: &Checked, now: Timestamp) {
         .text(&date(now))
         .markup(".</li>\n</ul>\n");
     // The text about the age of the page covers the note on offline bundles.
-    let notes =
-        verified.notes.iter().filter(|note| **note != Note::PackAlone).map(|note| note.text().to_owned());
+    let notes = verified
+        .notes
+        .iter()
+        .filter(|note| **note != VerdictNoteCode::PackAlone)
+        .map(|note| note.text().to_owned());
     for note in verified.anchors.iter().map(super::anchor::entry).chain(notes) {
         page.paragraph(&format!("Note: {note}."));
     }

@@ -22,7 +22,7 @@ use crate::policy::{
     WeakSpot, find_weak_spots,
 };
 use crate::reason::WeakSpotCode;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The media type of `policy check`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.policy-check.v1+json";
@@ -33,7 +33,7 @@ pub fn text(policy: &Policy, rules: &[&ImageRule]) -> String {
     for rule in rules {
         let _ = writeln!(text, "\n{}", rule.repository());
         for (name, value) in settings(rule) {
-            wrap(&mut text, &format!("  {name:<13} "), 16, &shortened(&in_line(&value)));
+            wrap(&mut text, &format!("  {name:<13} "), 16, &shortened(&to_printable_line(&value)));
         }
         let mut spots = find_weak_spots(policy, rule);
         if policy.builders().len() == 1 {
@@ -43,13 +43,13 @@ pub fn text(policy: &Policy, rules: &[&ImageRule]) -> String {
     }
     text.push_str("\nbuilders\n");
     for builder in policy.builders() {
-        wrap(&mut text, "  ", 4, &in_line(&described(builder)));
+        wrap(&mut text, "  ", 4, &to_printable_line(&described(builder)));
     }
     let written: Vec<_> = policy.trusts().iter().filter(|(_, rule)| **rule != TrustRule::default()).collect();
     if !written.is_empty() {
         text.push_str("\ntrust\n");
         for (name, rule) in written {
-            wrap(&mut text, "  ", 4, &format!("{name}: {}", in_line(&wanted(rule))));
+            wrap(&mut text, "  ", 4, &format!("{name}: {}", to_printable_line(&wanted(rule))));
         }
     }
     if !policy.release_logs().is_empty() {
@@ -64,11 +64,11 @@ pub fn text(policy: &Policy, rules: &[&ImageRule]) -> String {
         let least = anchor.log.smallest_quorum_size().map_or("enough".to_owned(), |least| least.to_string());
         let witnesses = witnesses.join(", ");
         let line = format!("{log}: for {of}; signed within {age} by {least} of {witnesses}");
-        wrap(&mut text, "  ", 4, &in_line(&line));
+        wrap(&mut text, "  ", 4, &to_printable_line(&line));
     }
     for waiver in policy.waivers() {
         let line = format!("waived until {}: {}: {}", waiver.until, short(waiver.statement), waiver.reason);
-        wrap(&mut text, "", 2, &in_line(&line));
+        wrap(&mut text, "", 2, &to_printable_line(&line));
     }
     text
 }
@@ -88,7 +88,7 @@ fn single_builder(text: &mut String, spots: &mut Vec<WeakSpot>) {
 /// The weak spots, one on each line.
 fn weak(text: &mut String, spots: &[WeakSpot]) {
     for WeakSpot { code, detail } in spots {
-        wrap(text, "  ! ", 4, &format!("{code}: {}", in_line(detail)));
+        wrap(text, "  ! ", 4, &format!("{code}: {}", to_printable_line(detail)));
     }
 }
 
@@ -269,7 +269,7 @@ pub(crate) fn cluster_text(cluster: &ClusterSettings, spots: &[WeakSpot]) -> Str
         let of = exemption.digest.map(|digest| format!("@{digest}")).unwrap_or_default();
         let until = exemption.until.map(|until| format!(" until {until}")).unwrap_or_default();
         let line = format!("exempt{until}: {}{of}: {}", exemption.repository_pattern(), exemption.reason);
-        wrap(&mut text, "  ", 4, &shortened(&in_line(&line)));
+        wrap(&mut text, "  ", 4, &shortened(&to_printable_line(&line)));
     }
     weak(&mut text, spots);
     text
@@ -307,7 +307,7 @@ impl Render for WithdrawReport {
             let _ = writeln!(text, "  \"{config}\",{of}");
         }
         // A TOML string is written like a JSON string.
-        let _ = write!(text, "]\nreason = {}", Value::from(in_line(reason)));
+        let _ = write!(text, "]\nreason = {}", Value::from(to_printable_line(reason)));
         text
     }
 

@@ -20,7 +20,7 @@ use crate::oci::{Digest, Repository, Tag};
 use crate::policy::version::ReleaseVersion;
 use crate::policy::{TagKind, Verdict};
 use crate::reason::Reason;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.promote.v1+json";
@@ -465,7 +465,8 @@ impl Report {
     fn line(&self, tag: &TagReport) -> (&'static str, String) {
         let before = tag.before_version.as_ref().map(ToString::to_string).or_else(|| tag.before.map(short));
         let stays = before.as_ref().map_or("not written".to_owned(), |before| format!("stays on {before}"));
-        let why = tag.refusal.as_ref().map(|(reason, detail)| (*reason, shortened(&in_line(detail))));
+        let why =
+            tag.refusal.as_ref().map(|(reason, detail)| (*reason, shortened(&to_printable_line(detail))));
         match (tag.action, why) {
             (Action::Created | Action::Moved | Action::Skipped, None) if self.refused().is_some() => {
                 let refused = self.refused().map(|refused| refused.tag.to_string()).unwrap_or_default();
@@ -571,7 +572,7 @@ pub fn text(report: &Report, style: Style) -> String {
             Removal::Done => "removed".to_owned(),
             Removal::Planned => "would be removed".to_owned(),
             Removal::Absent => "does not exist".to_owned(),
-            Removal::Kept(why) => format!("not removed: {}", shortened(&in_line(why))),
+            Removal::Kept(why) => format!("not removed: {}", shortened(&to_printable_line(why))),
         };
         wrap(&mut text, &format!("- {tag}  "), 4, &line);
     }

@@ -11,7 +11,7 @@ use super::style::{Style, shortened, wrap};
 use crate::error::Error;
 use crate::oci::release::AssemblyRefusal;
 use crate::oci::{Descriptor, ImageConfig, Manifest, NixSystem, Repository, Tag};
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.push.v1+json";
@@ -84,7 +84,7 @@ pub fn text(report: &Report) -> String {
     let pushed = match report {
         Report::Refused(refused) => {
             let mut text = String::new();
-            let line = format!("refused: {}: {}", refused.fault.code(), in_line(&refused.detail));
+            let line = format!("refused: {}: {}", refused.fault.code(), to_printable_line(&refused.detail));
             wrap(&mut text, "✗ ", 2, &shortened(&line));
             return text;
         }

@@ -15,11 +15,11 @@ use super::render::{Render, StepOutputs};
 use super::style::{Style, count, shortened, wrap};
 use crate::attestation::CommitHash;
 use crate::diagnosis::CauseGroup;
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::oci::{NixSystem, Repository};
 use crate::policy::rejected_votes::RejectedVote;
 use crate::reason::RebuildCode;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild.v1+json";
 
@@ -154,11 +154,14 @@ impl Row {
 
     pub(crate) fn failed(self, error: &Error) -> Self {
         let status = match error.kind() {
-            Kind::No => Progress::Contradiction,
-            Kind::Request => Progress::Invalid,
-            Kind::Undecided | Kind::Interrupted => Progress::Failed,
+            ErrorKind::No => Progress::Contradiction,
+            ErrorKind::Request => Progress::Invalid,
+            ErrorKind::Undecided | ErrorKind::Interrupted => Progress::Failed,
         };
-        Self { hint: error.next().map(str::to_owned), ..self.with(status, error.with_causes()) }
+        Self {
+            hint: error.hint_text().map(str::to_owned),
+            ..self.with(status, error.to_string_with_causes())
+        }
     }
 
     /// The row of a candidate without a counted vote. `rejected` begins with the most important vote.
@@ -197,7 +200,7 @@ impl Row {
     /// The ref, the platform and the detail, safe to print.
     fn cells(&self) -> [String; 3] {
         let name = self.git_ref.as_deref().map_or("all refs", short_ref);
-        [name, self.platform.as_deref().unwrap_or_default(), &shortened(&self.detail)].map(in_line)
+        [name, self.platform.as_deref().unwrap_or_default(), &shortened(&self.detail)].map(to_printable_line)
     }
 }
 
@@ -235,13 +238,15 @@ impl Rebuilt {
         let builds = count(self.rows(self.outcome).count(), "build");
         let before = count(usize::try_from(self.identical).unwrap_or(usize::MAX), "identical image");
         let error = match self.outcome {
-            Progress::Differs => {
-                Error::no(format!("{builds} had another result than the published image, after {before}"))
+            Progress::Differs => Error::refusal(format!(
+                "{builds} had another result than the published image, after {before}"
+            )),
+            Progress::Unstable => {
+                Error::refusal(format!("{builds} had two different results on this machine"))
             }
-            Progress::Unstable => Error::no(format!("{builds} had two different results on this machine")),
-            Progress::Contradiction => Error::no("a vote contradicts git or the policy"),
+            Progress::Contradiction => Error::refusal("a vote contradicts git or the policy"),
             Progress::Invalid => {
-                Error::request(format!("{builds} cannot start with this policy and these options"))
+                Error::invalid_request(format!("{builds} cannot start with this policy and these options"))
             }
             Progress::Failed => Error::undecided(format!("{builds} could not be finished")),
             Progress::Rejected => {

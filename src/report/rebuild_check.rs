@@ -12,7 +12,7 @@ use super::style::{Headline, Mark, Style, count};
 use crate::attestation::CommitHash;
 use crate::diagnosis::{CauseGroup, DriftWarning};
 use crate::oci::Platform;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild-check.v1+json";
 
@@ -79,8 +79,13 @@ impl Render for CheckReport {
         for FileWarning { file, warning } in &self.warnings {
             let place = file.as_ref().zip(warning.line_number).map(|(file, line)| format!("{file}:{line}: "));
             let line = format!("{}{}", place.unwrap_or_default(), warning.detail);
-            let _ =
-                write!(text, "  ! {}  {}\n{}", warning.code, in_line(&line), describe_fix(&warning.fix, 6));
+            let _ = write!(
+                text,
+                "  ! {}  {}\n{}",
+                warning.code,
+                to_printable_line(&line),
+                describe_fix(&warning.fix, 6)
+            );
             if let Some(image) = &warning.unpinned_image {
                 let _ = writeln!(text, "      `quorate resolve {image}` prints the digest");
             }

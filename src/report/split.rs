@@ -6,9 +6,9 @@ use super::causes::{CauseJson, describe_causes, list_causes};
 use super::json::json_types;
 pub use crate::compat::report::split::*;
 use crate::diagnosis::CauseGroup;
-use crate::oci::difference::{BuildDifference, Cause};
+use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
 use crate::oci::{Digest, Platform};
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 use super::style::{shortened, wrap};
 
@@ -32,8 +32,12 @@ pub struct Split {
 
 impl Split {
     /// The most severe difference.
-    pub fn cause(&self) -> Cause {
-        self.differences.iter().map(|difference| difference.cause).min().unwrap_or(Cause::Unknown)
+    pub fn cause(&self) -> DifferenceCauseCode {
+        self.differences
+            .iter()
+            .map(|difference| difference.cause)
+            .min()
+            .unwrap_or(DifferenceCauseCode::Unknown)
     }
 
     /// The names of the builders.
@@ -47,7 +51,7 @@ pub fn text(splits: &[Split]) -> String {
     let mut text = String::new();
     for split in splits {
         let cause = split.cause();
-        let who = in_line(&split.who());
+        let who = to_printable_line(&split.who());
         let line = format!("{} image of {who}: {}: {}", split.platform, cause.code(), cause.text());
         wrap(&mut text, "≠ ", 2, &line);
         text.push_str(&describe_differences(split, ["image ", "theirs"]));
@@ -63,7 +67,7 @@ pub(super) fn describe_differences(split: &Split, [one, other]: [&str; 2]) -> St
     let mut text = String::new();
     for BuildDifference { at, ours, theirs, cause } in &split.differences {
         let at = if at.is_empty() { cause.code() } else { at };
-        let [at, ours, theirs] = [at, ours, theirs].map(|text| shortened(&in_line(text)));
+        let [at, ours, theirs] = [at, ours, theirs].map(|text| shortened(&to_printable_line(text)));
         let _ = writeln!(text, "    {at}\n      {one} {ours}\n      {other} {theirs}");
     }
     text

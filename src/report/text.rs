@@ -7,7 +7,7 @@ use super::split;
 use super::style::{COLUMNS, Headline, Mark, Style, shortened, wrap};
 use super::verdict::{Asked, Verified, lacking};
 use crate::policy::{Verdict, VerdictOutcome};
-use crate::text::{in_line, printable};
+use crate::text::{strip_hidden_chars, to_printable_line};
 
 /// The result for one image as text.
 pub fn render_verified(verified: &Verified, style: Style) -> String {
@@ -27,18 +27,18 @@ pub fn render_list(all: &[Asked], style: Style) -> String {
         Ok(found) => {
             let mut text = render_verified(found, style);
             if matches!(found.verdict.outcome, VerdictOutcome::Short) {
-                wrap(&mut text, "", 2, &in_line(&lacking(&found.verdict)));
+                wrap(&mut text, "", 2, &to_printable_line(&lacking(&found.verdict)));
             }
             text
         }
         Err(error) => {
             let mut text = Headline::new(Mark::Open, "undecided").text(asked, style);
-            let _ = writeln!(text, "{}", printable(&error.to_string()));
+            let _ = writeln!(text, "{}", strip_hidden_chars(&error.to_string()));
             for cause in error.causes() {
-                let _ = writeln!(text, "  caused by: {}", printable(&cause));
+                let _ = writeln!(text, "  caused by: {}", strip_hidden_chars(&cause));
             }
-            if let Some(hint) = error.next() {
-                let _ = writeln!(text, "hint: {}", printable(hint));
+            if let Some(hint) = error.hint_text() {
+                let _ = writeln!(text, "hint: {}", strip_hidden_chars(hint));
             }
             text
         }
@@ -55,11 +55,11 @@ pub fn render_verdict(verdict: &Verdict, style: Style) -> String {
 pub(super) fn render(document: &Document, image: impl Display, style: Style) -> String {
     let mut text = document.headline.text(image, style);
     for line in &document.build {
-        let _ = writeln!(text, "  {}", in_line(line));
+        let _ = writeln!(text, "  {}", to_printable_line(line));
     }
     let _ = writeln!(text, "  {}", document.digest);
     for refusal in &document.refusals {
-        wrap(&mut text, "✗ ", 2, &shortened(&in_line(refusal)));
+        wrap(&mut text, "✗ ", 2, &shortened(&to_printable_line(refusal)));
     }
     if !document.votes.0.is_empty() {
         text.push('\n');
@@ -69,7 +69,7 @@ pub(super) fn render(document: &Document, image: impl Display, style: Style) -> 
         text.push('\n');
     }
     for remark in &document.remarks {
-        wrap(&mut text, "", 2, &shortened(&in_line(&remark.text)));
+        wrap(&mut text, "", 2, &shortened(&to_printable_line(&remark.text)));
         if let Some(found) = &remark.disagreement {
             disagreement(&mut text, found);
         }
@@ -82,7 +82,7 @@ pub(super) fn render(document: &Document, image: impl Display, style: Style) -> 
     }
     text.push_str(&split::text(document.splits));
     for note in &document.notes {
-        let _ = writeln!(text, "{}", in_line(note));
+        let _ = writeln!(text, "{}", to_printable_line(note));
     }
     text
 }
@@ -92,7 +92,7 @@ fn disagreement(text: &mut String, found: &Disagreement) {
     for (name, differs, values) in found.fields() {
         if differs {
             for ((side, _), value) in found.sides.iter().zip(values) {
-                let _ = writeln!(text, "  ≠ {name} of {}\n    {value}", in_line(side));
+                let _ = writeln!(text, "  ≠ {name} of {}\n    {value}", to_printable_line(side));
             }
         } else if let Some(value) = values.first() {
             let _ = writeln!(text, "  = {name}\n    {value}");
@@ -125,7 +125,7 @@ fn table(text: &mut String, table: &Table, style: Style) {
 
 /// The width of a column in characters, with the space after it.
 fn column_width(column: &[Field]) -> usize {
-    column.iter().map(|field| in_line(&field.text).chars().count()).max().unwrap_or(0) + 2
+    column.iter().map(|field| to_printable_line(&field.text).chars().count()).max().unwrap_or(0) + 2
 }
 
 fn width(columns: &[Vec<Field>]) -> usize {
@@ -137,7 +137,7 @@ fn columns(text: &mut String, columns: &[Vec<Field>], style: Style) {
         let mut line = String::new();
         for column in columns {
             let Some(field) = column.get(number) else { continue };
-            let word = in_line(&field.text);
+            let word = to_printable_line(&field.text);
             let padding = " ".repeat(column_width(column).saturating_sub(word.chars().count()));
             line.push_str(&match field.mark {
                 _ if number == 0 => style.paint("1", &word),

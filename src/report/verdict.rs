@@ -3,18 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use quorate_core::offline::LogCheck;
+use quorate_core::offline::ReleaseLogCheck;
 
 use super::split::Split;
 use super::style::{Headline, Mark, either};
 use crate::anchor::ReleaseLogEntry;
+pub use crate::compat::renamed::report::verdict::*;
 pub use crate::compat::report::verdict::*;
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::oci::{Digest, Reference, Tag};
 use crate::policy::{BuilderCell, Candidate, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
-pub use crate::reason::Note;
 use crate::reason::Reason;
-use crate::text::in_line;
+pub use crate::reason::VerdictNoteCode;
+use crate::text::to_printable_line;
 
 /// The media type of `verify`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.verify.v1+json";
@@ -29,7 +30,7 @@ pub struct Verified {
     /// The tag that was resolved to the image, if the image was named by a tag.
     pub tag: Option<Tag>,
     /// Limits of this check.
-    pub notes: Vec<Note>,
+    pub notes: Vec<VerdictNoteCode>,
     /// With `--explain-split`: what differs between the images of the builders.
     pub split: Option<Vec<Split>>,
     /// The entry of the image in each release log of the policy.
@@ -40,10 +41,10 @@ pub struct Verified {
 
 impl Verified {
     /// The result for an image that is named by digest. It adds the notes that follow from the image and the logs.
-    pub(crate) fn new(candidate: &Candidate, logs: LogCheck, mut notes: Vec<Note>) -> Self {
-        let LogCheck { verdict, held, unavailable } = logs;
-        notes.extend(candidate.is_single().then_some(Note::Single));
-        notes.extend((!unavailable.is_empty()).then_some(Note::LogMissed));
+    pub(crate) fn new(candidate: &Candidate, logs: ReleaseLogCheck, mut notes: Vec<VerdictNoteCode>) -> Self {
+        let ReleaseLogCheck { verdict, entries: held, unreachable_logs: unavailable } = logs;
+        notes.extend(candidate.is_single().then_some(VerdictNoteCode::Single));
+        notes.extend((!unavailable.is_empty()).then_some(VerdictNoteCode::LogMissed));
         Self { verdict, tag: None, notes, split: None, anchors: held, holds: candidate.config_digests() }
     }
 }
@@ -55,8 +56,8 @@ pub type Asked = (Reference, Result<Verified, Error>);
 fn severity(result: &Result<Verified, Error>) -> u8 {
     match result {
         Ok(verified) if verified.verdict.approval().is_some() => 0,
-        Err(error) if matches!(error.kind(), Kind::Undecided | Kind::Interrupted) => 1,
-        Err(error) if error.kind() == Kind::Request => 2,
+        Err(error) if matches!(error.kind(), ErrorKind::Undecided | ErrorKind::Interrupted) => 1,
+        Err(error) if error.kind() == ErrorKind::Request => 2,
         _ => 3,
     }
 }
@@ -119,7 +120,7 @@ pub(crate) fn refusal(verdict: &Verdict) -> Option<Error> {
         (_, Some(why)) => format!("{what} ({why})"),
         (_, None) => what.to_owned(),
     };
-    Some(Error::no(message).hint(hint))
+    Some(Error::refusal(message).hint(hint))
 }
 
 /// Why a release is not approved, and the next step; `None` if it is approved.
@@ -189,7 +190,7 @@ pub fn why(verdict: &Verdict) -> Option<String> {
         _ => VoteStatus::Dissent,
     };
     let cells = verdict.platforms.iter().flat_map(|row| &row.cells).filter(|cell| cell.status == status);
-    let names: BTreeSet<String> = cells.map(|cell| in_line(&cell.builder)).collect();
+    let names: BTreeSet<String> = cells.map(|cell| to_printable_line(&cell.builder)).collect();
     (!names.is_empty()).then(|| names.into_iter().collect::<Vec<_>>().join(", "))
 }
 
@@ -215,7 +216,9 @@ pub(super) fn gap(verdict: &Verdict, row: &PlatformRow) -> Option<Gap> {
     if matches!(verdict.outcome, VerdictOutcome::Refused) {
         return None;
     }
-    let names = |cells: &[&BuilderCell]| cells.iter().map(|cell| in_line(&cell.builder)).collect::<Vec<_>>();
+    let names = |cells: &[&BuilderCell]| {
+        cells.iter().map(|cell| to_printable_line(&cell.builder)).collect::<Vec<_>>()
+    };
     if row.have >= row.need {
         let silent: Vec<&BuilderCell> =
             row.cells.iter().filter(|cell| cell.reason == Some(Reason::BuilderSilent)).collect();
@@ -246,7 +249,7 @@ pub(super) fn gap(verdict: &Verdict, row: &PlatformRow) -> Option<Gap> {
     if !rejected.is_empty() {
         let rejected = rejected.iter().map(|cell| {
             let reason = cell.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
-            format!("{}{reason}", in_line(&cell.builder))
+            format!("{}{reason}", to_printable_line(&cell.builder))
         });
         let _ = write!(from, "; rejected: {}", rejected.collect::<Vec<_>>().join(", "));
     }

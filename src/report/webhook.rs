@@ -10,7 +10,7 @@ use crate::cluster::install::{CERTIFICATE_SECRET_NAME, WEBHOOK_NAME};
 use crate::cluster::yaml;
 pub use crate::compat::report::webhook::*;
 use crate::error::Error;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 json_types! {
     pub(super) struct CertificateJson {
@@ -81,8 +81,9 @@ pub fn ended() -> Value {
 
 /// The warning that a changed policy or other file could not be loaded.
 pub fn trouble(error: &Error) -> String {
-    let mut text =
-        in_line(&format!("quorate could not load its new files and still uses the old ones: {error}"));
+    let mut text = to_printable_line(&format!(
+        "quorate could not load its new files and still uses the old ones: {error}"
+    ));
     if let Some((end, _)) = text.char_indices().nth(250) {
         text.truncate(end);
     }

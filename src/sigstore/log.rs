@@ -109,7 +109,7 @@ pub(crate) async fn find(
         }
         let shown = reader.trees().await?.pop().ok_or_else(|| odd("the log has no tree"))?;
         let checkpoint = Checkpoint::from_text(&shown.checkpoint)
-            .map_err(|error| odd("the checkpoint is malformed").because(error))?;
+            .map_err(|error| odd("the checkpoint is malformed").caused_by(error))?;
         let size = checkpoint.tree_size();
         if size <= index {
             continue;
@@ -130,7 +130,7 @@ pub(crate) async fn find(
             },
             "canonicalizedBody": STANDARD.encode(found.entry),
         });
-        return serde_json::from_value(entry).map_err(|error| odd("the entry is malformed").because(error));
+        return serde_json::from_value(entry).map_err(|error| odd("the entry is malformed").caused_by(error));
     }
     Err(odd("no checkpoint includes the entry"))
 }
@@ -174,7 +174,7 @@ pub(crate) async fn log_message(
     }
     serde_json::from_slice(&answer.bytes)
         .map(|entry| Logged::Entry(Box::new(entry)))
-        .map_err(|error| refused(&url, answer.status, &answer.bytes).because(error))
+        .map_err(|error| refused(&url, answer.status, &answer.bytes).caused_by(error))
 }
 
 async fn dsse(
@@ -189,7 +189,7 @@ async fn dsse(
         // Verifiers compare the PEM text, and expect LF line endings.
         By::Certificate(der) => DerCertificate::new(der.to_vec()).to_pem().replace("\r\n", "\n"),
     };
-    let unwritten = |error| Error::undecided("cannot write the log request").because(error);
+    let unwritten = |error| Error::undecided("cannot write the log request").caused_by(error);
     let request = json!({
         "apiVersion": "0.0.1",
         "kind": "dsse",
@@ -213,11 +213,11 @@ async fn dsse(
     }
     // The answer is an object with one member: the entry, under its id.
     let entries: HashMap<String, LogEntry> =
-        serde_json::from_slice(&answer.bytes).map_err(|error| odd().because(error))?;
+        serde_json::from_slice(&answer.bytes).map_err(|error| odd().caused_by(error))?;
     let mut entries = entries.into_values();
     match (entries.next(), entries.next()) {
         (Some(entry), None) => {
-            entry.to_bundle_entry(KindVersion::DsseV001).map_err(|error| odd().because(error))
+            entry.to_bundle_entry(KindVersion::DsseV001).map_err(|error| odd().caused_by(error))
         }
         _ => Err(odd()),
     }
@@ -225,6 +225,6 @@ async fn dsse(
 
 async fn post(service: &Service, url: &Url, request: &impl serde::Serialize) -> Result<Answer, Error> {
     let bytes = serde_json::to_vec(request)
-        .map_err(|error| Error::undecided("cannot write the log request").because(error))?;
+        .map_err(|error| Error::undecided("cannot write the log request").caused_by(error))?;
     service.post(url, &Body { content_type: "application/json", accept: "application/json", bytes }).await
 }

@@ -84,14 +84,15 @@ impl Tokens {
         let (from, text) = match self {
             Self::Given(source) => {
                 let text = source.read().map_err(|error| {
-                    Error::request(format!("cannot read the identity token `{source}`")).because(error)
+                    Error::invalid_request(format!("cannot read the identity token `{source}`"))
+                        .caused_by(error)
                 })?;
                 (source.to_string(), Secret::new(as_token(&text)))
             }
             Self::Job => job(service, audience).await?,
         };
         Token::read(text, clock::now(), audience).map_err(|why| {
-            Error::request(format!("the identity token from {from} cannot be used: {why}"))
+            Error::invalid_request(format!("the identity token from {from} cannot be used: {why}"))
                 .hint(format!("request a new token with the audience `{audience}`; {USE_KEY_HINT}"))
         })
     }
@@ -178,7 +179,7 @@ fn variable(name: &str) -> Option<String> {
 
 /// Gets the token of the CI job. Returns a description of the source, and the token.
 async fn job(service: &Service, audience: &str) -> Result<(String, Secret), Error> {
-    let none = |why: &str, hint: &str| Error::request(why).hint(format!("{hint}; {USE_KEY_HINT}"));
+    let none = |why: &str, hint: &str| Error::invalid_request(why).hint(format!("{hint}; {USE_KEY_HINT}"));
     if let Some(token) = variable("SIGSTORE_ID_TOKEN") {
         return Ok(("`SIGSTORE_ID_TOKEN`".to_owned(), Secret::new(as_token(&token))));
     }
@@ -209,7 +210,7 @@ async fn job(service: &Service, audience: &str) -> Result<(String, Secret), Erro
     }
     let printed = async |program: &'static str, arguments: &[&str]| {
         let token = program::line(program, arguments).await.map_err(|why| {
-            Error::undecided("this job got no identity token").because(why).hint(USE_KEY_HINT)
+            Error::undecided("this job got no identity token").caused_by(why).hint(USE_KEY_HINT)
         })?;
         Ok((format!("`{program}`"), token))
     };
@@ -244,10 +245,13 @@ async fn actions(
         value: String,
     }
     let from = "`ACTIONS_ID_TOKEN_REQUEST_URL`";
-    let mut url: Url =
-        url.parse().map_err(|error| Error::request(format!("{from} is not a URL")).because(error))?;
+    let mut url: Url = url
+        .parse()
+        .map_err(|error| Error::invalid_request(format!("{from} is not a URL")).caused_by(error))?;
     if url.scheme() != "https" && !url.host_str().is_some_and(is_loopback_host) {
-        return Err(Error::request(format!("{from} is not https, but the request contains a secret")));
+        return Err(Error::invalid_request(format!(
+            "{from} is not https, but the request contains a secret"
+        )));
     }
     url.query_pairs_mut().append_pair("audience", audience);
     let answer = service.get(&url, Some(bearer)).await?;

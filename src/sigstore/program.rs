@@ -40,7 +40,7 @@ impl Program {
         let printed = run_task(path, "public", &[]).await?;
         let shown = path.display();
         let unfit = |why: String| {
-            Error::request(format!("`{shown} public` did not print the public key: {why}")).hint(HINT)
+            Error::invalid_request(format!("`{shown} public` did not print the public key: {why}")).hint(HINT)
         };
         let text = pem::decode_key_file(printed).ok_or_else(|| unfit("it is not text".to_owned()))?;
         let public = PublicKey::from_text(&text).map_err(|error| unfit(error.to_string()))?;
@@ -112,11 +112,11 @@ async fn run_task(path: &Path, task: &str, input: &[u8]) -> Result<Vec<u8>, Erro
     match run.capture_output(MAX_OUTPUT).await {
         Ok(output) if output.status.success() => Ok(output.stdout),
         Ok(output) => Err(failed(format!("failed ({})", output.status))),
-        Err(ProgramError::NotStarted(error)) => {
-            Err(Error::request(format!("the program `{shown}` cannot be started")).because(error).hint(
-                "`--key program:PATH` names one program, which is run without a shell and without options",
-            ))
-        }
+        Err(ProgramError::NotStarted(error)) => Err(Error::invalid_request(format!(
+            "the program `{shown}` cannot be started"
+        ))
+        .caused_by(error)
+        .hint("`--key program:PATH` names one program, which is run without a shell and without options")),
         Err(error) => Err(failed(error.to_string())),
     }
 }

@@ -65,7 +65,7 @@ impl KeyPair {
     pub fn load(source: &KeySource, passphrase: &str) -> Result<Self, Error> {
         if source.is_key() {
             // The value is a secret, so the error does not show it.
-            return Err(Error::request("`--key` contains a private key")
+            return Err(Error::invalid_request("`--key` contains a private key")
                 .hint("give the name of the key file, or `env:NAME`"));
         }
         if let Some(scheme) = source.elsewhere() {
@@ -75,23 +75,23 @@ impl KeyPair {
                 }
                 _ => "use a signing program for a key in a KMS or an HSM: `--key program:PATH`",
             };
-            return Err(Error::request(format!("the key `{source}` is not a file")).hint(hint));
+            return Err(Error::invalid_request(format!("the key `{source}` is not a file")).hint(hint));
         }
         let text = source.read().map_err(|error| {
-            Error::request(format!("cannot read the key `{source}`"))
-                .because(error)
+            Error::invalid_request(format!("cannot read the key `{source}`"))
+                .caused_by(error)
                 .hint("`--key` takes a key file, or `env:NAME` for a variable")
         })?;
         let text = pem::restore_pem(&text, PLAIN);
         let refused = |why: &str| {
-            Error::request(format!("the key `{source}` cannot be used: {why}"))
+            Error::invalid_request(format!("the key `{source}` cannot be used: {why}"))
                 .hint("`quorate key generate` creates a key; `openssl pkcs8 -topk8` converts other formats")
         };
         let broken = |_| refused("its base64 is broken");
         let unfit = "it is neither an ECDSA P-256 key with its public key inside, nor Ed25519";
         if let Some(encrypted) = block(&text, ENCRYPTED) {
             let secret = variable(passphrase).map_err(|why| {
-                Error::request(format!("the key `{source}` is encrypted, and {why}")).hint(
+                Error::invalid_request(format!("the key `{source}` is encrypted, and {why}")).hint(
                     "put the passphrase into that variable, or name another: `--key-passphrase-env NAME`",
                 )
             })?;

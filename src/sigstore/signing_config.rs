@@ -59,7 +59,7 @@ impl Services {
     /// When the configuration is malformed, or has fewer services than its selectors require.
     pub fn from_json(text: &str, now: Timestamp) -> Result<Self, Error> {
         let unfit = |why: String| {
-            Error::request(format!("the signing configuration cannot be used: {why}"))
+            Error::invalid_request(format!("the signing configuration cannot be used: {why}"))
                 .hint("it must be a Sigstore SigningConfig of version 0.2")
         };
         let config = SigningConfig::from_json(text).map_err(|error| unfit(error.to_string()))?;
@@ -92,11 +92,15 @@ impl Services {
     /// When either is missing.
     pub fn timed(self) -> Result<Self, Error> {
         if self.logs.is_empty() {
-            return Err(Error::request("no transparency log is named").hint("`--rekor-url URL` names one"));
+            return Err(
+                Error::invalid_request("no transparency log is named").hint("`--rekor-url URL` names one")
+            );
         }
         if self.tsas.is_empty() && self.logs.iter().all(|log| log.version == Version::V2) {
-            return Err(Error::request("the signature would have no verified time: Rekor v2 signs no times")
-                .hint("name a timestamp authority: `--tsa-url URL`"));
+            return Err(Error::invalid_request(
+                "the signature would have no verified time: Rekor v2 signs no times",
+            )
+            .hint("name a timestamp authority: `--tsa-url URL`"));
         }
         Ok(self)
     }

@@ -19,7 +19,7 @@ use crate::http::HttpClient;
 use crate::http::service::{Service, refused};
 use crate::oci::Digest;
 use crate::policy::TrustRule;
-use crate::text::unmarked;
+use crate::text::decode_byte_order_mark;
 
 /// The TUF target with the trusted root.
 const TARGET: &str = "trusted_root.json";
@@ -227,9 +227,9 @@ impl Roots {
             TrustSource::File(path) => {
                 let shown = path.display();
                 let bytes = files::read(path).map_err(|error| {
-                    Error::undecided(format!("cannot read the trusted root `{shown}`")).because(error)
+                    Error::undecided(format!("cannot read the trusted root `{shown}`")).caused_by(error)
                 })?;
-                return only_root(unmarked(bytes), format!("`{shown}`"));
+                return only_root(decode_byte_order_mark(bytes), format!("`{shown}`"));
             }
             TrustSource::Json(bytes) => return only_root(bytes.clone(), "of the policy".to_owned()),
             TrustSource::Instance(instance) => (parse(instance.url())?, instance.root().to_vec()),
@@ -294,7 +294,7 @@ impl Roots {
             targets(updater, services).await
         };
         // The deadline of the run limits each request.
-        let targets = work.await.map_err(|error| failed().because(error).hint(hint))?;
+        let targets = work.await.map_err(|error| failed().caused_by(error).hint(hint))?;
         cache.inspect(|cache| cache.fetched());
         Ok(targets)
     }
@@ -309,7 +309,7 @@ impl Published {
     ) -> Result<SigstoreTrust, Error> {
         let from = &self.from;
         let trust = SigstoreTrust::with_operators(&self.root, transparency, operators).map_err(|error| {
-            Error::undecided(format!("the trusted root {from} cannot be used")).because(error)
+            Error::undecided(format!("the trusted root {from} cannot be used")).caused_by(error)
         })?;
         for entry in trust.ignored_entries() {
             note(&format!("an entry of the trusted root {from} cannot be read and is ignored: {entry}"));
@@ -326,7 +326,7 @@ async fn read(cache: &Cache, root: &[u8], services: Option<&str>) -> Result<Targ
     };
     work.await.map_err(|error| {
         Error::undecided(format!("the cached TUF repository is invalid: `{}`", cache.folder.display()))
-            .because(error)
+            .caused_by(error)
             .hint("run the command once without `--offline`; if the cache has not expired, find out what changed it")
     })
 }
@@ -451,7 +451,7 @@ impl MetadataStore for Cache {
 }
 
 fn parse(url: &str) -> Result<Url, Error> {
-    Url::parse(url).map_err(|error| Error::request(format!("`{url}` is not a URL")).because(error))
+    Url::parse(url).map_err(|error| Error::invalid_request(format!("`{url}` is not a URL")).caused_by(error))
 }
 
 /// Adds a trailing slash, so that `Url::join` appends to the path.

@@ -37,7 +37,7 @@ pub async fn ask(
     let url = known.url.as_deref().unwrap_or_default();
     let url: Url = url
         .parse()
-        .map_err(|error| Error::request(format!("the witness `{name}` has no valid URL: {error}")))?;
+        .map_err(|error| Error::invalid_request(format!("the witness `{name}` has no valid URL: {error}")))?;
     let url = below(&url, "add-checkpoint")?;
     let mut old = log.size_cosigned_by(&known.witness);
     for _ in 0..MAX_ATTEMPTS {

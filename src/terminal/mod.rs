@@ -13,7 +13,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 
 use crate::ci;
 use crate::error::Error;
-use crate::text::printable;
+use crate::text::strip_hidden_chars;
 
 /// When to colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -126,7 +126,7 @@ impl Printer {
     #[allow(clippy::unused_self, reason = "all output goes through a printer")]
     pub fn ask(&self, question: &str) -> std::io::Result<Option<String>> {
         // Stderr is not locked while waiting, so that an interrupt can be reported.
-        write!(std::io::stderr(), "{} ", printable(question))?;
+        write!(std::io::stderr(), "{} ", strip_hidden_chars(question))?;
         let mut answer = String::new();
         let read = std::io::stdin().read_line(&mut answer)?;
         Ok((read > 0).then(|| answer.trim().to_owned()))
@@ -144,14 +144,14 @@ impl Printer {
             |word: &str| if self.color_stderr { format!("\x1b[1;31m{word}\x1b[0m") } else { word.to_owned() };
         let columns = self.message_columns();
         let after = |label: &str, message: &str| {
-            let message = printable(message);
+            let message = strip_hidden_chars(message);
             columns.map(|columns| width::wrap(&message, label.len(), columns)).unwrap_or(message)
         };
         let mut text = format!("{} {}", bold("error:"), after("error: ", &error.to_string()));
         for cause in error.causes() {
             let _ = write!(text, "\n  caused by: {}", after("  caused by: ", &cause));
         }
-        if let Some(hint) = error.next() {
+        if let Some(hint) = error.hint_text() {
             let _ = write!(text, "\n\nhint: {}", after("hint: ", hint));
         }
         write_stderr(&self.neutralize(&text));

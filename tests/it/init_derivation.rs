@@ -5,21 +5,25 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use quorate::oci::NixSystem;
 use quorate::project::{
-    Derived, Forge, NewBuild, OldJobs, PushingLine, ReleaseTags, find_flake_images, image_package,
+    BuildMethod, DerivedSetting, ExistingCiJobs, Forge, GitTagFormat, PushingLineKind, find_flake_images,
+    find_image_package,
 };
 
 const WORKFLOW: &str = ".github/workflows/ship.yml";
 const IMAGE: &str = "ghcr.io/acme/app";
 
 /// A project on github.com with git tags such as `v1.4.2`.
-struct Checkout(OldJobs);
+struct Checkout(ExistingCiJobs);
 
 impl Checkout {
     fn with_files(files: &[(&str, &str)]) -> Self {
         let texts = files.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned())).collect();
-        let old =
-            OldJobs::find(texts, &"https://github.com/Acme/app".parse().unwrap(), &ReleaseTags::default());
-        assert_eq!(old.unreadable, []);
+        let old = ExistingCiJobs::from_ci_files(
+            texts,
+            &"https://github.com/Acme/app".parse().unwrap(),
+            &GitTagFormat::default(),
+        );
+        assert_eq!(old.unreadable_files, []);
         Self(old)
     }
 
@@ -34,14 +38,14 @@ impl Checkout {
         Self::with_files(&[(WORKFLOW, &format!("{head}{}", steps.concat()).replace('\n', line_end))])
     }
 
-    fn list_lines(&self) -> Vec<(usize, PushingLine)> {
+    fn list_lines(&self) -> Vec<(usize, PushingLineKind)> {
         let lines = self.0.select_release_jobs(Some(&IMAGE.parse().unwrap())).list_pushing_lines();
         lines.into_iter().map(|(line, kind)| (line.number, kind)).collect()
     }
 
     /// The suffixes of the systems, and `?` if they have a doubt.
     fn describe_platforms(&self) -> String {
-        let Derived { value, doubt, .. } = self.0.select_release_jobs(None).derive_systems(&[]);
+        let DerivedSetting { value, doubt, .. } = self.0.select_release_jobs(None).derive_systems(&[]);
         let suffixes: Vec<&str> = value.iter().map(NixSystem::tag_suffix).collect();
         suffixes.join(",") + if doubt.is_some() { "?" } else { "" }
     }
@@ -56,7 +60,7 @@ impl Checkout {
     }
 
     /// The build in a checkout that has every Dockerfile, and this flake.
-    fn derive_build(&self, flake: &str) -> Result<Derived<NewBuild>, Option<String>> {
+    fn derive_build(&self, flake: &str) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
         let images = find_flake_images(&BTreeMap::from([("flake.nix".to_owned(), flake.to_owned())]));
         self.0
             .select_release_jobs(None)
@@ -85,7 +89,7 @@ fn commands_that_push_a_release_tag_are_listed() {
     ] {
         let checkout =
             Checkout::with_steps(&format!("- run: |\n\n    true\n    {}", command.replace("IMAGE", IMAGE)));
-        assert_eq!(checkout.list_lines(), [(9, PushingLine::ReleaseTag)], "{command}");
+        assert_eq!(checkout.list_lines(), [(9, PushingLineKind::ReleaseTag)], "{command}");
     }
 }
 
@@ -114,7 +118,11 @@ fn other_lines_are_not_listed() {
   run: docker push IMAGE:latest";
     for line_end in ["\n", "\r\n", "\r"] {
         let lines = Checkout::with_line_ends(&steps.replace("IMAGE", IMAGE), line_end).list_lines();
-        assert_eq!(lines, [(19, PushingLine::ReleaseTag), (21, PushingLine::UnknownTag)], "{line_end:?}");
+        assert_eq!(
+            lines,
+            [(19, PushingLineKind::ReleaseTag), (21, PushingLineKind::UnknownTag)],
+            "{line_end:?}"
+        );
     }
 }
 
@@ -135,8 +143,8 @@ fn the_rules_of_the_metadata_action_are_listed() {
     push: ${{ github.event_name != 'pull_request' }}
     tags: ${{ steps.meta.outputs.tags }}";
     let checkout = Checkout::with_steps(steps);
-    let versions = [(12, PushingLine::ReleaseTag), (13, PushingLine::ReleaseTag)];
-    assert_eq!(checkout.list_lines(), [&[(7, PushingLine::ImplicitLatest)], &versions[..]].concat());
+    let versions = [(12, PushingLineKind::ReleaseTag), (13, PushingLineKind::ReleaseTag)];
+    assert_eq!(checkout.list_lines(), [&[(7, PushingLineKind::ImplicitLatest)], &versions[..]].concat());
     assert_eq!((checkout.derive_image(), checkout.derive_tag_prefix()), (IMAGE.to_owned(), "v".to_owned()));
     let without_latest = steps.replace("value=edge", "value=edge\n    flavor: latest=false");
     assert_eq!(Checkout::with_steps(&without_latest).list_lines(), versions);
@@ -219,8 +227,8 @@ jobs:
         (checkout.derive_image(), checkout.derive_tag_prefix()),
         ("quay.io/acme/app".to_owned(), "v".to_owned())
     );
-    assert_eq!(checkout.derive_build("").unwrap().value, NewBuild::Flake("docker".parse().unwrap()));
-    assert_eq!(checkout.list_lines(), [(18, PushingLine::ReleaseTag)]);
+    assert_eq!(checkout.derive_build("").unwrap().value, BuildMethod::Flake("docker".parse().unwrap()));
+    assert_eq!(checkout.list_lines(), [(18, PushingLineKind::ReleaseTag)]);
 }
 
 #[test]
@@ -246,12 +254,12 @@ review:
         (checkout.describe_platforms(), checkout.derive_tag_prefix()),
         ("amd64,s390x".to_owned(), "v".to_owned())
     );
-    assert_eq!(checkout.list_lines(), [(6, PushingLine::ReleaseTag)]);
+    assert_eq!(checkout.list_lines(), [(6, PushingLineKind::ReleaseTag)]);
 }
 
 /// The lines of the build script that differ between projects.
-fn list_script_settings(build: &NewBuild) -> Vec<String> {
-    let NewBuild::Dockerfile(build) = build else { panic!("{build:?}") };
+fn list_script_settings(build: &BuildMethod) -> Vec<String> {
+    let BuildMethod::Dockerfile(build) = build else { panic!("{build:?}") };
     let is_setting =
         |line: &&str| ["dockerfile=", "context=", "set --"].iter().any(|start| line.starts_with(start));
     build.render_script().text.lines().filter(is_setting).map(str::to_owned).collect()
@@ -260,7 +268,7 @@ fn list_script_settings(build: &NewBuild) -> Vec<String> {
 #[test]
 fn the_build_is_the_build_of_the_old_jobs() {
     let build = "- run: docker build --push -t a/b -f ./web/Dockerfile --target run --build-arg A=1 --build-arg V=$GITHUB_SHA web/";
-    let Derived { value, source, doubt } =
+    let DerivedSetting { value, source, doubt } =
         Checkout::with_steps(build).derive_build("app-image = 1;").unwrap();
     let settings =
         ["dockerfile=web/Dockerfile", "context=web", "set -- --opt target=run --opt build-arg:A=1"];
@@ -289,7 +297,7 @@ fn the_build_is_the_build_of_the_old_jobs() {
             .unwrap()
             .ends_with("`a-image`, `b-image`")
     );
-    assert_eq!(script.list_lines(), [(6, PushingLine::Script)]);
+    assert_eq!(script.list_lines(), [(6, PushingLineKind::Script)]);
 }
 
 #[test]
@@ -298,9 +306,12 @@ fn hostile_files_are_bounded() {
     let bomb = format!("a0: &a0 x\n{}", aliases.collect::<Vec<_>>().concat());
     for text in [bomb, "[".repeat(10_000), "a: [".to_owned()] {
         let home = "https://github.com/acme/app".parse().unwrap();
-        let old =
-            OldJobs::find(BTreeMap::from([(WORKFLOW.to_owned(), text)]), &home, &ReleaseTags::default());
-        assert_eq!(old.unreadable.len(), 1);
+        let old = ExistingCiJobs::from_ci_files(
+            BTreeMap::from([(WORKFLOW.to_owned(), text)]),
+            &home,
+            &GitTagFormat::default(),
+        );
+        assert_eq!(old.unreadable_files.len(), 1);
     }
     let script =
         format!("A=a; A=b; {} B={}; docker push a/b:$A", "A=$A$A; ".repeat(5000), "${A:-".repeat(5000));
@@ -333,7 +344,7 @@ fn find_names(files: &[(&str, &str)]) -> Vec<String> {
 
 #[test]
 fn a_package_is_found_if_it_is_unambiguous() {
-    let found = |flake: &str| image_package(flake).map(|package| package.as_str().to_owned());
+    let found = |flake: &str| find_image_package(flake).map(|package| package.as_str().to_owned());
     for flake in [
         "packages.x86_64-linux.app-image = x;\npackages.aarch64-linux.app-image = x;",
         "  app-image = pkgs.dockerTools.buildImage { name = \"app\"; };\n  # other-image = 1;",
@@ -380,6 +391,6 @@ proptest! {
 
     #[test]
     fn no_flake_causes_a_panic(text in r#"(\PC|let |in |inherit |buildImage|''|\$\{|[="';:{}\\#\n])*"#) {
-        image_package(&text);
+        find_image_package(&text);
     }
 }

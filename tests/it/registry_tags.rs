@@ -122,7 +122,11 @@ async fn an_immutable_tag_that_names_the_image_is_accepted() {
     let other = ImageIndex::parse([index.bytes(), b"\n"].concat()).unwrap();
     let error = write(&bed, &tags, &other).await.unwrap_err();
     assert!(error.causes()[0].contains("TAG_INVALID"), "{:?}", error.causes());
-    assert!(error.next().unwrap().contains("does not allow tags to be overwritten"), "{:?}", error.next());
+    assert!(
+        error.hint_text().unwrap().contains("does not allow tags to be overwritten"),
+        "{:?}",
+        error.hint_text()
+    );
     assert_eq!(named(&bed, "one"), Some(index.digest().to_string()));
 }
 

@@ -3,10 +3,12 @@
 use std::error::Error as StdError;
 use std::fmt;
 
+pub use crate::compat::renamed::error::root::*;
+
 /// An error with its causes and a hint. A refusal is an error too, next to its report.
 #[derive(Debug)]
 pub struct Error {
-    kind: Kind,
+    kind: ErrorKind,
     message: String,
     source: Option<Box<dyn StdError + Send + Sync>>,
     hint: Option<String>,
@@ -16,7 +18,7 @@ pub struct Error {
 
 /// The kind of an error, from which the exit code follows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum ErrorKind {
     /// A check refused the request. Exit code 1.
     No,
     /// The request is invalid: arguments, a reference, a policy or a key file. Exit code 2.
@@ -29,7 +31,7 @@ pub enum Kind {
 
 impl Error {
     /// An error of the given kind.
-    pub fn new(kind: Kind, message: impl Into<String>) -> Self {
+    pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         Self {
             kind,
             message: message.into(),
@@ -41,18 +43,18 @@ impl Error {
     }
 
     /// A refusal.
-    pub fn no(message: impl Into<String>) -> Self {
-        Self::new(Kind::No, message)
+    pub fn refusal(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::No, message)
     }
 
     /// An invalid request.
-    pub fn request(message: impl Into<String>) -> Self {
-        Self::new(Kind::Request, message)
+    pub fn invalid_request(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Request, message)
     }
 
     /// A check or work that could not be finished.
     pub fn undecided(message: impl Into<String>) -> Self {
-        Self::new(Kind::Undecided, message)
+        Self::new(ErrorKind::Undecided, message)
     }
 
     /// A service is down: no connection, a timeout, 429 or 5xx. Only then do cached votes decide.
@@ -63,12 +65,12 @@ impl Error {
 
     /// An interrupted run.
     pub fn interrupted(message: impl Into<String>) -> Self {
-        Self::new(Kind::Interrupted, message)
+        Self::new(ErrorKind::Interrupted, message)
     }
 
     /// Adds the cause.
     #[must_use]
-    pub fn because(mut self, source: impl Into<Box<dyn StdError + Send + Sync>>) -> Self {
+    pub fn caused_by(mut self, source: impl Into<Box<dyn StdError + Send + Sync>>) -> Self {
         self.source = Some(source.into());
         self
     }
@@ -83,7 +85,7 @@ impl Error {
     /// Marks an error that can pass by itself although no service is down, such as a tag that is not visible yet.
     #[doc(hidden)]
     #[must_use]
-    pub fn awaitable(self) -> Self {
+    pub fn into_awaitable(self) -> Self {
         Self { is_awaitable: true, ..self }
     }
 
@@ -95,13 +97,13 @@ impl Error {
 
     /// A copy of the error, for another object that it affects.
     #[must_use]
-    pub fn repeated(&self) -> Self {
-        let mut repeated = Self::new(self.kind, &*self.message);
+    pub fn duplicate(&self) -> Self {
+        let mut copy = Self::new(self.kind, &*self.message);
         let causes = self.causes().join(": ");
-        repeated.source = (!causes.is_empty()).then(|| causes.into());
-        repeated.hint.clone_from(&self.hint);
-        repeated.is_outage = self.is_outage();
-        repeated
+        copy.source = (!causes.is_empty()).then(|| causes.into());
+        copy.hint.clone_from(&self.hint);
+        copy.is_outage = self.is_outage();
+        copy
     }
 
     /// Whether this error, or one of its causes, is an [outage](Self::outage).
@@ -112,18 +114,18 @@ impl Error {
     }
 
     /// The kind, from which the exit code follows.
-    pub fn kind(&self) -> Kind {
+    pub fn kind(&self) -> ErrorKind {
         self.kind
     }
 
     /// The hint: what to do next.
-    pub fn next(&self) -> Option<&str> {
+    pub fn hint_text(&self) -> Option<&str> {
         self.hint.as_deref()
     }
 
     /// The message and its causes as one text.
     #[doc(hidden)]
-    pub fn with_causes(&self) -> String {
+    pub fn to_string_with_causes(&self) -> String {
         [vec![self.to_string()], self.causes()].concat().join(": ")
     }
 
@@ -179,9 +181,14 @@ mod tests {
 
     #[test]
     fn a_clone_has_the_kind_the_hint_and_each_cause() {
-        let error = Error::request("outer").because(Error::outage("middle").because("inner")).hint("next");
+        let error = Error::invalid_request("outer")
+            .caused_by(Error::outage("middle").caused_by("inner"))
+            .hint("next");
         let clone = error.clone();
-        assert_eq!((clone.kind(), clone.next(), clone.is_outage()), (Kind::Request, Some("next"), true));
+        assert_eq!(
+            (clone.kind(), clone.hint_text(), clone.is_outage()),
+            (ErrorKind::Request, Some("next"), true)
+        );
         assert_eq!(clone.to_string(), error.to_string());
         assert_eq!(clone.causes(), ["middle", "inner"]);
     }

@@ -10,7 +10,7 @@ use std::str::FromStr;
 pub enum GitAddressError {
     /// Another transport, such as `ext::`.
     #[error("it is not an https, http, ssh, git or file address")]
-    Scheme,
+    GitScheme,
     /// A malformed host, port or user.
     #[error("its host is not valid; write `git.example.org` or `git.example.org:8443`")]
     Host,
@@ -39,7 +39,7 @@ impl GitHost {
         };
         let is_valid = match name.strip_prefix('[').and_then(|name| name.strip_suffix(']')) {
             Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
-            None => is_word(name, "._-"),
+            None => has_only_allowed_characters(name, "._-"),
         };
         if is_valid { Ok(Self { name: name.to_ascii_lowercase(), port }) } else { Err(GitAddressError::Host) }
     }
@@ -64,7 +64,7 @@ impl fmt::Display for GitHost {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Scheme {
+enum GitScheme {
     Https,
     Http,
     Git,
@@ -73,7 +73,7 @@ enum Scheme {
     Scp,
 }
 
-impl Scheme {
+impl GitScheme {
     /// The schemes of URLs, with their prefixes and default ports.
     const OF_URLS: [(Self, &str, u16); 6] = [
         (Self::Https, "https://", 443),
@@ -90,20 +90,20 @@ impl Scheme {
 }
 
 #[derive(Clone, PartialEq, Eq)]
-struct Server {
-    scheme: Scheme,
+struct GitServer {
+    scheme: GitScheme,
     /// A user, or `user:password`.
     login: Option<String>,
     host: GitHost,
 }
 
-impl Server {
-    fn parse(scheme: Scheme, authority: &str) -> Result<Self, GitAddressError> {
+impl GitServer {
+    fn parse(scheme: GitScheme, authority: &str) -> Result<Self, GitAddressError> {
         let (login, host) =
             authority.split_once('@').map_or((None, authority), |(login, host)| (Some(login), host));
         // For ssh, git decodes `%` before it looks for the host.
-        let signs = if scheme.is_web() { "._-~+=!*$&,;:%" } else { "._-+" };
-        if login.is_some_and(|login| !is_word(login, signs)) {
+        let allowed_signs = if scheme.is_web() { "._-~+=!*$&,;:%" } else { "._-+" };
+        if login.is_some_and(|login| !has_only_allowed_characters(login, allowed_signs)) {
             return Err(GitAddressError::Host);
         }
         Ok(Self { scheme, login: login.map(str::to_owned), host: GitHost::parse(host)? })
@@ -113,12 +113,12 @@ impl Server {
 /// A repository on a server or on this machine. `{}` and `{:?}` do not show its login.
 #[derive(Clone, PartialEq, Eq)]
 pub struct GitAddress {
-    server: Option<Server>,
+    server: Option<GitServer>,
     path: String,
 }
 
 impl GitAddress {
-    fn new(server: Option<Server>, path: &str) -> Result<Self, GitAddressError> {
+    fn new(server: Option<GitServer>, path: &str) -> Result<Self, GitAddressError> {
         // Git takes a name in brackets for the host, wherever it is in an ssh address.
         let hides_host = path.contains('[') || path.to_ascii_lowercase().contains("%5b");
         let climbs = path.to_ascii_lowercase().replace("%2e", ".").split('/').any(|part| part == "..");
@@ -135,7 +135,7 @@ impl GitAddress {
     }
 
     /// The address for git, with its login.
-    pub fn expose(&self) -> String {
+    pub fn to_url_with_login(&self) -> String {
         self.to_text(self.server.as_ref().and_then(|server| server.login.as_deref()))
     }
 
@@ -150,7 +150,7 @@ impl GitAddress {
         let other: Self = reference.parse()?;
         let Some((own, named)) = self.server.as_ref().zip(other.server.as_ref()) else { return Ok(other) };
         let is_ssh_on_own_host =
-            matches!(named.scheme, Scheme::Ssh | Scheme::Scp) && named.host.name == own.host.name;
+            matches!(named.scheme, GitScheme::Ssh | GitScheme::Scp) && named.host.name == own.host.name;
         let lacks_own_login = (named.scheme, &named.host, &named.login) == (own.scheme, &own.host, &None);
         if own.scheme.is_web() && (is_ssh_on_own_host || lacks_own_login) {
             return Self::new(self.server.clone(), &format!("/{}", other.path.trim_start_matches('/')));
@@ -167,16 +167,16 @@ impl GitAddress {
                 name => parts.push(name),
             }
         }
-        let is_url = self.server.as_ref().is_some_and(|server| server.scheme != Scheme::Scp);
+        let is_url = self.server.as_ref().is_some_and(|server| server.scheme != GitScheme::Scp);
         let root = if is_url || self.path.starts_with('/') { "/" } else { "" };
         Self::new(self.server.clone(), &format!("{root}{}", parts.join("/")))
     }
 
     fn to_text(&self, login: Option<&str>) -> String {
         let path = &self.path;
-        let Some(Server { scheme, host, .. }) = &self.server else { return path.clone() };
+        let Some(GitServer { scheme, host, .. }) = &self.server else { return path.clone() };
         let login = login.map(|login| format!("{login}@")).unwrap_or_default();
-        match Scheme::OF_URLS.iter().find(|(known, ..)| known == scheme) {
+        match GitScheme::OF_URLS.iter().find(|(known, ..)| known == scheme) {
             Some((_, prefix, _)) => format!("{prefix}{login}{host}{path}"),
             None => format!("{login}{host}:{path}"),
         }
@@ -191,17 +191,17 @@ impl FromStr for GitAddress {
         if local.starts_with('/') {
             return Self::new(None, local);
         }
-        for (scheme, prefix, default_port) in Scheme::OF_URLS {
+        for (scheme, prefix, default_port) in GitScheme::OF_URLS {
             if let Some(rest) = text.strip_prefix(prefix) {
                 let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-                let mut server = Server::parse(scheme, authority)?;
+                let mut server = GitServer::parse(scheme, authority)?;
                 server.host.port.take_if(|port| *port == default_port);
                 return Self::new(Some(server), path);
             }
         }
         match text.split_once(':').filter(|_| !text.contains("://") && !text.contains("::")) {
-            Some((authority, path)) => Self::new(Some(Server::parse(Scheme::Scp, authority)?), path),
-            None => Err(GitAddressError::Scheme),
+            Some((authority, path)) => Self::new(Some(GitServer::parse(GitScheme::Scp, authority)?), path),
+            None => Err(GitAddressError::GitScheme),
         }
     }
 }
@@ -218,11 +218,11 @@ impl fmt::Debug for GitAddress {
     }
 }
 
-/// Whether a text has only letters, digits and `signs`, and is not an option.
-fn is_word(text: &str, signs: &str) -> bool {
+/// Whether a text has only letters, digits and `allowed_signs`, and is not an option.
+fn has_only_allowed_characters(text: &str, allowed_signs: &str) -> bool {
     !text.is_empty()
         && !text.starts_with('-')
-        && text.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || allowed_signs.contains(c))
 }
 
 #[cfg(test)]
@@ -255,7 +255,7 @@ mod tests {
             ("file:///srv/git/app", "../theme", "/srv/git/theme"),
         ] {
             let address = resolve(base, reference).unwrap();
-            assert_eq!(address.expose(), expected);
+            assert_eq!(address.to_url_with_login(), expected);
             assert!(!format!("{address} {address:?}").contains("secret"));
         }
     }
@@ -306,9 +306,9 @@ mod tests {
             reference in r"(https://|http://|\.\./)(git\.example|other\.example|[@:/\\#?%.\[\]]|80|\.\./){1,6}"
         ) {
             if let Ok(address) = resolve(WEB, &reference) {
-                prop_assert_eq!(&address.expose().parse::<GitAddress>().unwrap(), &address);
+                prop_assert_eq!(&address.to_url_with_login().parse::<GitAddress>().unwrap(), &address);
                 // `url` rewrites names that are numbers.
-                if let Ok(url) = url::Url::parse(&address.expose()) && let Some(domain) = url.domain() {
+                if let Ok(url) = url::Url::parse(&address.to_url_with_login()) && let Some(domain) = url.domain() {
                     prop_assert_eq!(domain, &address.host().unwrap().name);
                 }
             }

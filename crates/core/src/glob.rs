@@ -38,7 +38,7 @@ impl Glob {
 
     /// Whether the pattern matches every text that the other one matches. It is enough to match the other
     /// pattern's text: only a star can match a star.
-    pub fn covers(&self, other: &Self) -> bool {
+    pub fn is_superset_of(&self, other: &Self) -> bool {
         self.matches(&other.0)
     }
 
@@ -48,18 +48,19 @@ impl Glob {
     }
 
     /// Whether some text matches both patterns.
-    pub fn meets(&self, other: &Self) -> bool {
-        let (one, two): (Vec<char>, Vec<char>) = (self.0.chars().collect(), other.0.chars().collect());
+    pub fn overlaps(&self, other: &Self) -> bool {
+        let (own_chars, other_chars): (Vec<char>, Vec<char>) =
+            (self.0.chars().collect(), other.0.chars().collect());
         // `row[j]` tells whether the rest of `own_chars` and `other_chars[j..]` have a common match.
         // Both are compared from their ends.
-        let mut below: Vec<bool> = Vec::new();
-        for i in (0..=one.len()).rev() {
-            let mut row = vec![false; two.len() + 1];
-            for j in (0..=two.len()).rev() {
-                let down = below.get(j).copied().unwrap_or(false);
+        let mut next_row: Vec<bool> = Vec::new();
+        for i in (0..=own_chars.len()).rev() {
+            let mut row = vec![false; other_chars.len() + 1];
+            for j in (0..=other_chars.len()).rev() {
+                let down = next_row.get(j).copied().unwrap_or(false);
                 let right = row.get(j + 1).copied().unwrap_or(false);
-                let both = below.get(j + 1).copied().unwrap_or(false);
-                let meet = match (one.get(i), two.get(j)) {
+                let both = next_row.get(j + 1).copied().unwrap_or(false);
+                let has_common_match = match (own_chars.get(i), other_chars.get(j)) {
                     (None, None) => true,
                     // The star ends here, or matches one more character of the other pattern.
                     (Some('*'), None) => down,
@@ -69,12 +70,12 @@ impl Glob {
                     (None, Some(_)) | (Some(_), None) => false,
                 };
                 if let Some(cell) = row.get_mut(j) {
-                    *cell = meet;
+                    *cell = has_common_match;
                 }
             }
-            below = row;
+            next_row = row;
         }
-        below.first().copied().unwrap_or(false)
+        next_row.first().copied().unwrap_or(false)
     }
 }
 
@@ -114,7 +115,7 @@ mod tests {
             ("a*b", "a*", false),
             ("*b", "a*", false),
         ] {
-            assert_eq!(Glob::new(wide).covers(&Glob::new(narrow)), covers, "{wide} {narrow}");
+            assert_eq!(Glob::new(wide).is_superset_of(&Glob::new(narrow)), covers, "{wide} {narrow}");
         }
     }
 
@@ -134,8 +135,8 @@ mod tests {
             ("build-*.yml@main", "build-x.yml@next", false),
             ("a*b*c", "a*d", false),
         ] {
-            assert_eq!(Glob::new(one).meets(&Glob::new(two)), meet, "{one} {two}");
-            assert_eq!(Glob::new(two).meets(&Glob::new(one)), meet, "{two} {one}");
+            assert_eq!(Glob::new(one).overlaps(&Glob::new(two)), meet, "{one} {two}");
+            assert_eq!(Glob::new(two).overlaps(&Glob::new(one)), meet, "{two} {one}");
         }
     }
 }

@@ -25,7 +25,7 @@ mod compat;
 pub mod diagnosis;
 pub mod error;
 #[doc(hidden)]
-pub mod gather;
+pub mod gathered_image;
 #[doc(hidden)]
 pub mod git_address;
 #[doc(hidden)]

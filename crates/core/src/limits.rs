@@ -12,7 +12,7 @@ macro_rules! limits {
 
 limits! {
     /// The most bytes of a manifest or index.
-    MAX_MANIFEST: u64 = 4 << 20, "manifest or index";
+    MAX_MANIFEST_BYTES: u64 = 4 << 20, "manifest or index";
     /// The most bytes of a bundle. Bundles usually have 4 to 16 KiB.
     MAX_ATTESTATION_BYTES: usize = 1 << 20, "vote or other attestation";
     /// The most attestations that are read for one subject.
@@ -22,7 +22,7 @@ limits! {
     /// The most timestamps in a bundle.
     MAX_TIMESTAMPS: usize = 32, "timestamps of a vote";
     /// The most children of an index that are fetched. No policy can name more platforms.
-    MAX_CHILDREN: usize = 64, "images in an index";
+    MAX_INDEX_MANIFESTS: usize = 64, "images in an index";
     /// The most pages of one list, if its caller sets no other limit.
     MAX_REFERRER_PAGES: usize = 20, "pages of a list of referrers";
     /// The most entries in a list of referrers.
@@ -31,7 +31,7 @@ limits! {
     /// attestations as a reader accepts.
     MAX_SLOT_TAGS: usize = 300, "vote tags of one builder for one image";
     /// The most bytes of manifests, lists and blobs that one run may hold, however many there are.
-    MAX_HELD_BYTES: u64 = 16 << 20, "manifests and votes in one run";
+    MAX_BYTES_IN_MEMORY: u64 = 16 << 20, "manifests and votes in one run";
     /// The most tags in a repository that are listed. `quorate` itself adds some for each release.
     MAX_LISTED_TAGS: usize = 100_000, "tags that `promote` searches for a newer release";
     /// The highest number of repositories in `--evidence-from`.

@@ -6,23 +6,25 @@ mod explanation;
 mod table;
 
 #[doc(hidden)]
-pub use explanation::{Explanation, Topic};
+pub use explanation::{CodeExplanation, CodeTopic};
 #[doc(hidden)]
 pub use table::{
     AttachmentCode, FindingCode, NodeCode, PackCode, PushCode, RebuildCode, RegistryCode, ServiceCode,
     WeakSpotCode,
 };
-pub use table::{Cause, Fault, Mismatch, Note, Reason};
+pub use table::{BuildMismatchCode, DifferenceCauseCode, ImageFaultCode, Reason, VerdictNoteCode};
+
+pub use crate::compat::renamed::reason::root::*;
 
 /// All topics: those of the table, and the causes of differences.
 #[doc(hidden)]
-pub fn all_topics() -> impl Iterator<Item = &'static Topic> {
+pub fn all_topics() -> impl Iterator<Item = &'static CodeTopic> {
     table::list_topics().chain([&crate::diagnosis::DifferenceCause::TOPIC])
 }
 
 impl Reason {
     /// Whether only this tag stays, while the other tags of the release move.
-    pub fn is_no_failure(self) -> bool {
+    pub fn only_skips_tag(self) -> bool {
         matches!(self, Self::TagNotNewest | Self::TagPrerelease)
     }
 }

@@ -15,11 +15,11 @@ impl UnreadVotes {
     /// The error of a run that needs these votes.
     pub fn into_error(self) -> Error {
         let Self { repository, failure } = self;
-        let hint = failure.next().unwrap_or("run the same command again").to_owned();
+        let hint = failure.hint_text().unwrap_or("run the same command again").to_owned();
         Error::undecided(format!(
             "the votes in `{repository}`, which the policy lists in `names`, cannot be read"
         ))
-        .because(failure)
+        .caused_by(failure)
         .hint(hint)
     }
 }
@@ -28,21 +28,23 @@ impl UnreadVotes {
 ///
 /// A dissent or another refusal stands. An approval only stands behind an air gap: the repository is a mirror with a
 /// quorum of its own, and its origin is down or cannot be reached.
-pub fn verdict_stands(
+pub fn is_valid_without_unread_votes(
     verdict: &Verdict,
-    own: &Verdict,
+    local_verdict: &Verdict,
     repository: &Repository,
     unread: &UnreadVotes,
 ) -> bool {
     match verdict.outcome {
-        VerdictOutcome::Met(_) => is_mirror_with_quorum(own, repository) && unread.failure.is_outage(),
+        VerdictOutcome::Met(_) => {
+            is_mirror_with_quorum(local_verdict, repository) && unread.failure.is_outage()
+        }
         _ => is_final_refusal(verdict),
     }
 }
 
 /// Whether the verdict on the votes of `repository` can stand if the other repositories do not answer.
-pub fn may_stand(own: &Verdict, repository: &Repository) -> bool {
-    is_final_refusal(own) || is_mirror_with_quorum(own, repository)
+pub fn can_decide_locally(local_verdict: &Verdict, repository: &Repository) -> bool {
+    is_final_refusal(local_verdict) || is_mirror_with_quorum(local_verdict, repository)
 }
 
 fn is_final_refusal(verdict: &Verdict) -> bool {
@@ -51,6 +53,7 @@ fn is_final_refusal(verdict: &Verdict) -> bool {
 }
 
 /// Whether the image is approved by votes that name another repository.
-fn is_mirror_with_quorum(own: &Verdict, repository: &Repository) -> bool {
-    own.approval().is_some() && own.group.as_ref().is_some_and(|group| group.name != *repository)
+fn is_mirror_with_quorum(local_verdict: &Verdict, repository: &Repository) -> bool {
+    local_verdict.approval().is_some()
+        && local_verdict.group.as_ref().is_some_and(|group| group.name != *repository)
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_core::diagnosis::{
-    BuiltImage, CauseGroup, Diagnosis, DifferenceCause, LayerListing, PathSelection, find_drifting_inputs,
+    BuiltImage, CauseGroup, DifferenceCause, DifferenceDiagnosis, LayerListing, PathSelection,
+    find_drifting_inputs,
 };
 use quorate_core::oci::Digest;
 use quorate_core::oci::json::{JsonShape, parse_strict};
@@ -26,7 +27,7 @@ fn diagnose(configs: [&[u8]; 2], layers: [&LayerListing; 2]) -> Vec<CauseGroup> 
     let diff_ids = [[Digest::of(b"ours")], [Digest::of(b"theirs")]];
     let images =
         [0, 1].map(|side| BuiltImage { config: &configs[side], diff_ids: &diff_ids[side], manifest: None });
-    let mut diagnosis = Diagnosis::new(images, 1);
+    let mut diagnosis = DifferenceDiagnosis::new(images, 1);
     for pair in diagnosis.layer_pairs() {
         let mut comparison = diagnosis.compare_layers(&pair);
         comparison.add_window(layers);

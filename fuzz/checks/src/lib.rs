@@ -31,7 +31,7 @@ use quorate_core::oci::handover::{self, AssemblyPlan, DockerMetadata, PushedImag
 use quorate_core::oci::layer::ElfMachineScanner;
 use quorate_core::oci::{Digest, ImageConfig, ImageIndex, Manifest, Repository, Tag};
 use quorate_core::policy::Policy;
-use quorate_core::project::{Home, OldJobs, ReleaseTags, find_flake_images};
+use quorate_core::project::{ExistingCiJobs, ForgeRepository, GitTagFormat, find_flake_images};
 use quorate_core::tlog::{InclusionProof, LogPolicy, SignedCheckpoint, tiles};
 
 pub use diagnosis::{dockerfile, file_formats, image_causes};
@@ -218,8 +218,9 @@ pub fn policy(bytes: &[u8]) -> bool {
     };
     let _ = ContainerdConfig::parse(text);
     let file = |path: &str| BTreeMap::from([(path.to_owned(), text.to_owned())]);
-    let home: Home = "https://github.com/acme/app".parse().unwrap();
-    let _ = OldJobs::find(file(".github/workflows/release.yml"), &home, &ReleaseTags::default());
+    let home: ForgeRepository = "https://github.com/acme/app".parse().unwrap();
+    let _ =
+        ExistingCiJobs::from_ci_files(file(".github/workflows/release.yml"), &home, &GitTagFormat::default());
     let _ = find_flake_images(&file("flake.nix"));
     let Ok(policy) = Policy::parse(text, key) else { return false };
     for rule in policy.image_rules() {
@@ -236,6 +237,6 @@ pub fn git_address(bytes: &[u8]) -> bool {
     let Some(address) = std::str::from_utf8(bytes).ok().and_then(|text| base.resolve(text).ok()) else {
         return false;
     };
-    assert_eq!(address.expose().parse::<GitAddress>().unwrap().host(), address.host());
+    assert_eq!(address.to_url_with_login().parse::<GitAddress>().unwrap().host(), address.host());
     true
 }

@@ -40,7 +40,7 @@ impl ApiStoreError {
             }
             _ => "the webhook uses its own votes, and tries again",
         };
-        Error::undecided("kept votes cannot be shared through the Kubernetes API").because(self).hint(hint)
+        Error::undecided("kept votes cannot be shared through the Kubernetes API").caused_by(self).hint(hint)
     }
 }
 
@@ -72,7 +72,8 @@ impl KubernetesVoteStore {
     pub(crate) async fn restore_trusted_roots(&self, cache: &Path) -> Result<(), Error> {
         let entry = self.fetch_entry(TRUSTED_ROOTS_ENTRY).await.map_err(ApiStoreError::into_log_error)?;
         self.decode_roots(entry.as_ref()).restore_to_cache(cache).map_err(|error| {
-            Error::undecided(format!("cannot copy the trusted roots to `{}`", cache.display())).because(error)
+            Error::undecided(format!("cannot copy the trusted roots to `{}`", cache.display()))
+                .caused_by(error)
         })
     }
 

@@ -70,7 +70,7 @@ impl CacheEntry {
     ) -> Result<Self, Error> {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
         let data = encoder.write_all(content).and_then(|()| encoder.finish());
-        let data = data.map_err(|error| Error::undecided("cannot compress an entry").because(error))?;
+        let data = data.map_err(|error| Error::undecided("cannot compress an entry").caused_by(error))?;
         let (data, certificate) = (STANDARD.encode(data), STANDARD.encode(key.certificate_der()));
         let mut entry = Self {
             api_version: "quorate.dev/v1".to_owned(),

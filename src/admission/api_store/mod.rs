@@ -406,7 +406,7 @@ impl VoteStoreSync {
         let too_large =
             || Error::undecided(format!("the votes on `{image}` are too large for the Kubernetes API"));
         let encode = |votes: &SharedVotes| {
-            let content = votes.kept.to_bytes().map_err(|error| too_large().because(error))?;
+            let content = votes.kept.to_bytes().map_err(|error| too_large().caused_by(error))?;
             CacheEntry::new(
                 &image_entry_name(key),
                 image.to_string(),

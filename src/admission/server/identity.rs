@@ -58,15 +58,16 @@ impl ServerIdentity {
 
 impl ReplicaKey {
     fn new(certificate: &[u8], key: &[u8]) -> Result<Self, Error> {
-        let not_pem = || Error::request("the server's certificate is not PEM");
+        let not_pem = || Error::invalid_request("the server's certificate is not PEM");
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificate).collect();
-        let chain = chain.map_err(|error| not_pem().because(error))?;
+        let chain = chain.map_err(|error| not_pem().caused_by(error))?;
         let key = PrivateKeyDer::from_pem_slice(key)
-            .map_err(|_| Error::request("the key of the server's certificate is not PEM"))?;
+            .map_err(|_| Error::invalid_request("the key of the server's certificate is not PEM"))?;
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let recognizer = ReplicaRecognizer::from_chain(&chain, &provider).ok_or_else(not_pem)?;
         let key = CertifiedKey::from_der(chain, key, &provider).map_err(|error| {
-            Error::request("the server's certificate and its key cannot be used together").because(error)
+            Error::invalid_request("the server's certificate and its key cannot be used together")
+                .caused_by(error)
         })?;
         Ok(Self { certified_key: Arc::new(key), recognizer })
     }
@@ -80,7 +81,7 @@ impl ReplicaKey {
     pub(crate) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Error> {
         let failed = || Error::undecided("the key of the server's certificate cannot sign");
         let signer = self.certified_key.key.choose_scheme(&SIGNATURE_SCHEMES).ok_or_else(failed)?;
-        signer.sign(message).map_err(|error| failed().because(error))
+        signer.sign(message).map_err(|error| failed().caused_by(error))
     }
 
     /// Whether `certificate` belongs to a replica, and its key made this signature.

@@ -123,9 +123,9 @@ impl HttpServer {
     /// # Errors
     /// When the address cannot be used.
     pub async fn listen(address: SocketAddr, identity: Option<Arc<ServerIdentity>>) -> Result<Self, Error> {
-        let listener = bind_listener(address)
-            .await
-            .map_err(|error| Error::request(format!("cannot listen on {address}")).because(error))?;
+        let listener = bind_listener(address).await.map_err(|error| {
+            Error::invalid_request(format!("cannot listen on {address}")).caused_by(error)
+        })?;
         let tls = identity.map(|identity| {
             let clients =
                 AnyClientCertVerifier { provider: Arc::new(rustls::crypto::ring::default_provider()) };

@@ -293,7 +293,7 @@ async fn no_builder_crowds_out_the_vote_of_another() {
     parts.add_bundle(dissent.clone());
     let keep = |parts: &ImageParts| {
         let file = parts.bundles.keys().copied().collect();
-        let proven = assess(repository, parts, Vec::new(), policy, trusts).proven;
+        let proven = verify_image_parts(repository, parts, Vec::new(), policy, trusts).verified_bundles;
         select_votes_to_keep(parts, &file, &proven, MAX_ENTRY_BYTES)
     };
     let VoteSelection { bundles_to_keep: bundles, bundles_to_remove: needless } = keep(&parts);

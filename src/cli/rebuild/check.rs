@@ -13,25 +13,24 @@ use crate::ops::rebuild::check::{BUILD_SCRIPT, CheckoutCheck};
 use crate::rebuild::committed_files::{has_uncommitted_changes, read_committed_file};
 use crate::rebuild::mirror::Mirror;
 use crate::rebuild::state::StateFolder;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 impl Arguments {
     /// Builds the checkout in the current folder twice, below the folder `state`.
     pub(super) async fn check_checkout(&self, state: &Path, session: &Session) -> Result<Finished, Error> {
         let checkout = std::env::current_dir()
-            .map_err(|error| Error::request("cannot read the current folder").because(error))?;
+            .map_err(|error| Error::invalid_request("cannot read the current folder").caused_by(error))?;
         let (mirror, head) = Mirror::of_checkout(&checkout).await?;
         if !self.machine.has_fixed_recipe() && read_committed_file(BUILD_SCRIPT).await.is_none() {
-            return Err(Error::request(format!("the commit has no script `{BUILD_SCRIPT}`")).hint(
+            return Err(Error::invalid_request(format!("the commit has no script `{BUILD_SCRIPT}`")).hint(
                 "commit the script that `quorate init` writes, or add `--build COMMAND`, or `--package NAME` for a flake",
             ));
         }
         let &[system] = &self.scope.systems(None)?[..] else {
-            return Err(
-                Error::request("`--check` builds for one system").hint("run it once for each `--system`")
-            );
+            return Err(Error::invalid_request("`--check` builds for one system")
+                .hint("run it once for each `--system`"));
         };
-        let tell = |text: &str| session.printer.talk(&in_line(text));
+        let tell = |text: &str| session.printer.talk(&to_printable_line(text));
         if has_uncommitted_changes().await {
             tell(
                 "warning: only the commit HEAD is built, and this checkout has changes that are not committed",
@@ -56,7 +55,7 @@ impl Arguments {
         let report = session.interrupt.within(Duration::ZERO, check.run()).await;
         let report = report.unwrap_or_else(|| Err(Error::interrupted("interrupted")))?;
         let error = (!report.is_same).then(|| {
-            Error::no("two builds of this commit differ")
+            Error::refusal("two builds of this commit differ")
                 .hint("apply the fixes, commit them, and run the check again")
         });
         Ok(Finished::new(report, error))

@@ -29,7 +29,7 @@ pub(super) async fn refuse_own_login(
     for store in vote_stores {
         let Some(secret) = registry.find_secret(store).await else { continue };
         if let Some((option, _)) = given.iter().find(|(_, text)| contains_secret(text, &secret)) {
-            return Err(Error::request(format!(
+            return Err(Error::invalid_request(format!(
                 "`{option}` would give the build the login that pushes to `{store}`"
             ))
             .hint(READ_ONLY_HINT));
@@ -50,7 +50,7 @@ pub(super) async fn refuse_push_rights(
     for repository in repositories {
         if as_build.find_secret(repository).await.is_some() && as_build.login_can_push(repository).await? {
             let file = login.path().display();
-            return Err(Error::request(format!("`--pull-login {file}` can push to `{repository}`"))
+            return Err(Error::invalid_request(format!("`--pull-login {file}` can push to `{repository}`"))
                 .hint(READ_ONLY_HINT));
         }
     }

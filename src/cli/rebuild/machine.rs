@@ -84,7 +84,7 @@ impl MachineArguments {
     /// A machine that keeps its builds away from the secrets.
     pub(super) async fn isolated(&self, secrets: Secrets) -> Result<Machine, Error> {
         if let Some(name) = members(&self.pass_env).iter().find(|name| secrets.has_variable(name)) {
-            return Err(Error::request(format!(
+            return Err(Error::invalid_request(format!(
                 "`--pass-env {name}` would give the build a key, a login or an identity"
             ))
             .hint("leave the variable out"));
@@ -92,7 +92,7 @@ impl MachineArguments {
         let is_descriptor =
             |path: &&PathBuf| DESCRIPTOR_FOLDERS.iter().any(|folder| path.starts_with(folder));
         if let Some(path) = secrets.files.iter().find(is_descriptor) {
-            return Err(Error::request(format!(
+            return Err(Error::invalid_request(format!(
                 "cannot use the open file `{}`: it must be read again for each vote",
                 path.display()
             ))
@@ -100,7 +100,9 @@ impl MachineArguments {
         }
         let absolute = |path: &PathBuf| {
             let found = path.metadata().and_then(|_| std::path::absolute(path));
-            found.map_err(|error| Error::request(format!("cannot mount `{}`", path.display())).because(error))
+            found.map_err(|error| {
+                Error::invalid_request(format!("cannot mount `{}`", path.display())).caused_by(error)
+            })
         };
         let ids = if self.build.is_some() { Some(IdMapping::detect().await) } else { None };
         self.machine(Some(Sandbox {
@@ -121,10 +123,12 @@ impl MachineArguments {
             secret = secret.or((!matches!(found.login, Login::Anonymous)).then_some(found.key));
         }
         match secret {
-            Some(secret) => Err(Error::request(format!(
-                "with `--build-only`, the build could read {secret}"
-            ))
-            .hint("build in a container or job without secrets; for a private registry, see `--work`")),
+            Some(secret) => {
+                Err(Error::invalid_request(format!("with `--build-only`, the build could read {secret}"))
+                    .hint(
+                        "build in a container or job without secrets; for a private registry, see `--work`",
+                    ))
+            }
             None => self.machine(None).await,
         }
     }

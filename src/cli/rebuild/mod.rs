@@ -151,24 +151,27 @@ impl Command for Arguments {
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
         if self.work.is_some() && self.handover().is_none() {
-            return Err(Error::request("`--work` needs `--build-only` or `--sign-only`"));
+            return Err(Error::invalid_request("`--work` needs `--build-only` or `--sign-only`"));
         }
         if self.build_only.is_some()
             && !(session.options.creds.is_empty() && session.options.creds_env.is_empty())
         {
-            return Err(Error::request("with `--build-only`, the build could read the registry login")
-                .hint("remove the login from this container or job; for a private registry, see `--work`"));
+            return Err(Error::invalid_request(
+                "with `--build-only`, the build could read the registry login",
+            )
+            .hint("remove the login from this container or job; for a private registry, see `--work`"));
         }
         if self.record_dissent && self.build_only.is_none() && !self.needs_policy() {
-            return Err(Error::request(
+            return Err(Error::invalid_request(
                 "`--record-dissent` needs a policy: without verified votes, any pushed image could cause a dissent",
             )
             .hint("add `--policy FILE`, or leave out `--record-dissent`"));
         }
         hide_open_files_from_children();
         let path = self.state.clone().or_else(|| files::state("rebuild"));
-        let path =
-            path.ok_or_else(|| Error::request("this user has no home folder").hint("add `--state DIR`"))?;
+        let path = path.ok_or_else(|| {
+            Error::invalid_request("this user has no home folder").hint("add `--state DIR`")
+        })?;
         if self.check {
             return Box::pin(self.check_checkout(&path, session)).await;
         }
@@ -251,7 +254,7 @@ impl Arguments {
                 .transpose()?,
             dry_run: self.dry_run,
             retry,
-            tell: &|text| session.printer.talk(&crate::text::in_line(text)),
+            tell: &|text| session.printer.talk(&crate::text::to_printable_line(text)),
         };
         let (report, jobs) = rebuild.run(folder).await?;
         if let Some((path, builds)) = self.work.as_ref().zip(self.sign_only.as_ref()) {
@@ -316,7 +319,7 @@ impl Arguments {
             (None, None) => return Err(unnamed()),
         };
         found.ok_or_else(|| {
-            Error::request(format!("the policy has no builder {what}")).hint(
+            Error::invalid_request(format!("the policy has no builder {what}")).hint(
                 "the project adds it with `quorate policy add-builder NAME --operator NAME --public-key FILE >> quorate.toml`",
             )
         })
@@ -395,13 +398,13 @@ impl Arguments {
 }
 
 fn unnamed() -> Error {
-    Error::request("the name of this builder is not known").hint("add `--builder NAME`")
+    Error::invalid_request("the name of this builder is not known").hint("add `--builder NAME`")
 }
 
 fn read_jobs(path: &Path) -> Result<Vec<Job>, Error> {
     let WorkList::V1 { jobs } = serde_json::from_slice(&read(path)?).map_err(|error| {
-        Error::request(format!("`{}` is not a list of builds", shown(path)))
-            .because(error)
+        Error::invalid_request(format!("`{}` is not a list of builds", shown(path)))
+            .caused_by(error)
             .hint("write it with `--sign-only DIR --work FILE`")
     })?;
     Ok(jobs)

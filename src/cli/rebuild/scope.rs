@@ -90,7 +90,7 @@ impl ScopeArguments {
         for (repository, candidate) in self.images(policy)? {
             let rules = policy.map(|policy| policy.rules_for_repository(&repository));
             if rules.as_ref().is_some_and(Vec::is_empty) {
-                return Err(Error::request(format!("the policy has no rule for `{repository}`"))
+                return Err(Error::invalid_request(format!("the policy has no rule for `{repository}`"))
                     .hint("name a repository of the policy, or none"));
             }
             let rules = rules.unwrap_or_default();
@@ -98,7 +98,7 @@ impl ScopeArguments {
             if let Some(target) =
                 self.target.as_ref().filter(|one| !targets.is_empty() && !targets.contains(one))
             {
-                return Err(Error::request(format!(
+                return Err(Error::invalid_request(format!(
                     "the policy does not allow the target `{target}` for `{repository}`"
                 ))
                 .hint("leave out `--target`, or use one of `targets`"));
@@ -118,7 +118,7 @@ impl ScopeArguments {
         }
         // Otherwise another builder could have one image confirmed as another.
         if images.len() > 1 && (has_fixed_recipe || self.target.is_some()) {
-            return Err(Error::request(
+            return Err(Error::invalid_request(
                 "`--build`, `--package` and `--target` describe one image, but there are several",
             )
             .hint("name one IMAGE and one `--target`, and run the command once for each"));
@@ -144,7 +144,7 @@ impl ScopeArguments {
             policy.image_rules().iter().map(|rule| rule.repository().parse().ok()).collect()
         });
         let names: BTreeSet<Repository> = names.ok_or_else(|| {
-            Error::request("the images are not known: there is no policy, or it has a path with `/*`")
+            Error::invalid_request("the images are not known: there is no policy, or it has a path with `/*`")
                 .hint("name each repository: `quorate rebuild IMAGE…`")
         })?;
         Ok(names.into_iter().map(|repository| (repository, None)).collect())
@@ -159,15 +159,16 @@ impl ScopeArguments {
         let address = |uri: &str| uri.strip_prefix("git+").unwrap_or(uri).to_owned();
         let Some(url) = self.source.as_ref().or(self.source_uri.as_ref()) else {
             if allowed.is_empty() {
-                return Err(Error::request(format!("the policy has no `sources` for `{image}`")).hint(
-                    "add `sources = [\"git+https://HOST/OWNER/NAME\"]` to `[[image]]`, or `--source URL`",
-                ));
+                return Err(Error::invalid_request(format!("the policy has no `sources` for `{image}`"))
+                    .hint(
+                        "add `sources = [\"git+https://HOST/OWNER/NAME\"]` to `[[image]]`, or `--source URL`",
+                    ));
             }
             return Ok(allowed.iter().map(|uri| (address(uri), Some((*uri).clone()))).collect());
         };
         let uri = to_source_uri(self.source_uri.as_ref().unwrap_or(url)).or_else(|| self.source_uri.clone());
         if !allowed.is_empty() && uri.as_ref().is_none_or(|uri| !allowed.contains(uri)) {
-            return Err(Error::request(format!("`--source` is not in the `sources` of `{image}`"))
+            return Err(Error::invalid_request(format!("`--source` is not in the `sources` of `{image}`"))
                 .hint("if it is a mirror, add `--source-uri URI` with the name from the policy"));
         }
         Ok(vec![(address(url), uri)])
@@ -178,13 +179,13 @@ impl ScopeArguments {
         if systems.is_empty() {
             let own = NixSystem::from_any_name(std::env::consts::ARCH);
             systems.insert(own.map_err(|_| {
-                Error::request("the system of this machine is not known").hint("add `--system`")
+                Error::invalid_request("the system of this machine is not known").hint("add `--system`")
             })?);
         }
         if let Some(system) =
             systems.iter().find(|system| builder.is_some_and(|builder| !builder.can_vote_for(**system)))
         {
-            return Err(Error::request(format!(
+            return Err(Error::invalid_request(format!(
                 "the policy does not let this builder vote for {system} ({})",
                 Reason::SystemNotAllowed
             ))

@@ -6,7 +6,7 @@ use crate::attestation::PublicKey;
 use crate::credentials::Secret;
 use crate::error::Error;
 use crate::files;
-use crate::project::Home;
+use crate::project::ForgeRepository;
 use crate::sigstore::signer::{KeyPair, KeySource};
 
 /// A private key, and its file. The file is outside the checkout, so that no commit and no image can contain it.
@@ -19,7 +19,7 @@ pub(crate) struct BuilderKey {
 
 impl BuilderKey {
     /// The file for the key of a project. `None` without a home folder.
-    pub(crate) fn locate(home: &Home) -> Option<PathBuf> {
+    pub(crate) fn locate(home: &ForgeRepository) -> Option<PathBuf> {
         Some(files::state("keys")?.join(home.host()).join(home.path()).join("builder.key"))
     }
 
@@ -29,7 +29,7 @@ impl BuilderKey {
             KeyPair::generate()?
         } else {
             let bytes = files::read(&file).map_err(|error| {
-                Error::request(format!("cannot read `{}`", file.display())).because(error)
+                Error::invalid_request(format!("cannot read `{}`", file.display())).caused_by(error)
             })?;
             let pair = KeyPair::load(&KeySource::File(file.clone()), "QUORATE_KEY_PASSPHRASE")?;
             (pair, String::from_utf8_lossy(&bytes).into_owned())
@@ -45,9 +45,12 @@ impl BuilderKey {
         let created = self.file.parent().map_or(Ok(()), std::fs::create_dir_all);
         created.and_then(|()| files::write_new(&self.file, self.private.expose().as_bytes(), true)).map_err(
             |error| {
-                Error::request(format!("cannot write the key of the CI jobs to `{}`", self.file.display()))
-                    .because(error)
-                    .hint("create a key with `quorate key generate FILE`, and add `--public-key FILE.pub`")
+                Error::invalid_request(format!(
+                    "cannot write the key of the CI jobs to `{}`",
+                    self.file.display()
+                ))
+                .caused_by(error)
+                .hint("create a key with `quorate key generate FILE`, and add `--public-key FILE.pub`")
             },
         )
     }

@@ -12,7 +12,7 @@ use crate::clock;
 use crate::credentials::Secret;
 use crate::error::Error;
 use crate::http::service::{Service, Trouble, refused};
-use crate::project::{BUILDER_KEY_SECRET, Home, Project, REGISTRY_TOKEN_SECRET};
+use crate::project::{BUILDER_KEY_SECRET, ForgeRepository, ProjectSettings, REGISTRY_TOKEN_SECRET};
 use crate::report::init::ForgeChanges;
 
 /// A repository with more pages of secrets is not changed.
@@ -33,31 +33,36 @@ pub(crate) struct ForgeApi {
 
 impl ForgeApi {
     /// Checks that `login`, which is `user:password`, may change the settings of the repository.
-    pub(crate) async fn log_in(service: Service, home: &Home, login: &Secret) -> Result<Self, Error> {
+    pub(crate) async fn log_in(
+        service: Service,
+        home: &ForgeRepository,
+        login: &Secret,
+    ) -> Result<Self, Error> {
         let (user, _) = login.expose().split_once(':').ok_or_else(|| {
-            Error::request("the variable of `--forge-login-env` has no `:`").hint("set it to `user:password`")
+            Error::invalid_request("the variable of `--forge-login-env` has no `:`")
+                .hint("set it to `user:password`")
         })?;
         // A forge can be below a path of its host.
         let mut parts = home.url().rsplitn(3, '/').map(str::to_owned);
         let [name, owner, forge] = [(); 3].map(|()| parts.next().unwrap_or_default());
         let base = Url::parse(&format!("{forge}/api/v1")).map_err(|error| {
-            Error::request(format!("`{forge}` is not the address of a forge")).because(error)
+            Error::invalid_request(format!("`{forge}` is not the address of a forge")).caused_by(error)
         })?;
         let authorization = Secret::new(format!("Basic {}", STANDARD.encode(login.expose().trim())));
         let user = user.trim().to_owned();
         let mut api = Self { service, base, owner, name, user, authorization, existing_secrets: Vec::new() };
         api.existing_secrets = api.list_secrets().await.map_err(|error| {
             let message = format!("cannot read the settings of {}; nothing was written", home.url());
-            let hint = error.next().filter(|_| error.is_outage()).unwrap_or(
+            let hint = error.hint_text().filter(|_| error.is_outage()).unwrap_or(
                 "use the login of an owner of the repository, or leave out `--forge-login-env` and follow the printed steps",
             );
-            Error::new(error.kind(), message).hint(hint.to_owned()).because(error.with_causes())
+            Error::new(error.kind(), message).hint(hint.to_owned()).caused_by(error.to_string_with_causes())
         })?;
         Ok(api)
     }
 
     /// Makes the settings that the project needs. A setting that fails stays a step for the user.
-    pub(crate) async fn configure(&self, project: &Project, key: Option<&Secret>) -> ForgeChanges {
+    pub(crate) async fn configure(&self, project: &ProjectSettings, key: Option<&Secret>) -> ForgeChanges {
         let mut changes = ForgeChanges::default();
         let mut results = Vec::new();
         if let Some(key) = key {
@@ -66,7 +71,7 @@ impl ForgeApi {
                 self.store_secret(BUILDER_KEY_SECRET, async { Ok(key.clone()) }).await,
             ));
         }
-        if project.image().host() == project.home().host() {
+        if project.image().host() == project.repository().host() {
             let token = self.create_registry_token();
             results.push((REGISTRY_TOKEN_SECRET, self.store_secret(REGISTRY_TOKEN_SECRET, token).await));
         }
@@ -74,14 +79,18 @@ impl ForgeApi {
             match result {
                 Ok(()) => changes.stored_secrets.push(name),
                 Err(error) => {
-                    changes.failures.push(format!("{name} was not stored: {}", error.with_causes()));
+                    changes
+                        .failures
+                        .push(format!("{name} was not stored: {}", error.to_string_with_causes()));
                 }
             }
         }
-        match self.protect_tags(&project.tags().tag("*")).await {
+        match self.protect_tags(&project.git_tags().format_tag("*")).await {
             Ok(()) => changes.has_protected_tags = true,
             Err(error) => {
-                changes.failures.push(format!("the git tags are not protected: {}", error.with_causes()));
+                changes
+                    .failures
+                    .push(format!("the git tags are not protected: {}", error.to_string_with_causes()));
             }
         }
         changes
@@ -108,7 +117,7 @@ impl ForgeApi {
         value: impl Future<Output = Result<Secret, Error>>,
     ) -> Result<(), Error> {
         if self.existing_secrets.iter().any(|existing| existing.eq_ignore_ascii_case(name)) {
-            return Err(Error::request("the secret exists already"));
+            return Err(Error::invalid_request("the secret exists already"));
         }
         let body = json!({ "data": value.await?.expose() });
         self.call(Method::PUT, &self.locate_in_repository(&["actions", "secrets", name]), Some(&body))
@@ -151,9 +160,10 @@ impl ForgeApi {
         let answer = self.service.send_with_login(method, url, &self.authorization, body).await?;
         match answer.status {
             200..=299 => Ok(serde_json::from_slice(&answer.bytes).unwrap_or_default()),
-            401 | 403 => {
-                Err(Error::request(format!("{} refused the login with status {}", self.base, answer.status)))
-            }
+            401 | 403 => Err(Error::invalid_request(format!(
+                "{} refused the login with status {}",
+                self.base, answer.status
+            ))),
             // The response could repeat a secret.
             status => Err(refused(url, status, &[])),
         }

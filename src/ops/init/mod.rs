@@ -19,8 +19,8 @@ use crate::files::new_files;
 use crate::oci::{ImageIndex, Platform, Repository};
 use crate::policy::Policy;
 use crate::project::{
-    Home, HomeError, Latest, NewFile, Package, Project, ReleaseTags, SIGNING_CONFIG, TRUSTED_ROOT,
-    image_package,
+    FlakePackage, ForgeRepository, ForgeRepositoryError, GeneratedFile, GitTagFormat, LatestTagState,
+    ProjectSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, find_image_package,
 };
 use crate::registry::{Access, Registry};
 use crate::sigstore::signing_config::Services;
@@ -31,9 +31,9 @@ pub struct Checkout {
     /// The top folder.
     pub top: PathBuf,
     /// The package of the flake that builds the image, if that is clear.
-    pub package: Option<Package>,
+    pub package: Option<FlakePackage>,
     /// The git tags of its releases.
-    pub(crate) tags: ReleaseTags,
+    pub(crate) tags: GitTagFormat,
 }
 
 /// Finds the checkout that contains the current folder.
@@ -41,36 +41,40 @@ pub struct Checkout {
 /// # Errors
 /// If there is none, or git fails.
 pub async fn checkout() -> Result<Checkout, Error> {
-    let top =
-        git::top().await.map_err(|why| Error::undecided("git could not look for a checkout").because(why))?;
+    let top = git::top()
+        .await
+        .map_err(|why| Error::undecided("git could not look for a checkout").caused_by(why))?;
     let top = top.ok_or_else(|| {
-        Error::request("this folder is not in a git checkout")
+        Error::invalid_request("this folder is not in a git checkout")
             .hint("run `quorate init` in your project, or run `git init` first")
     })?;
     let flake = files::read(&top.join("flake.nix")).unwrap_or_default();
-    let package = image_package(&String::from_utf8_lossy(&flake));
+    let package = find_image_package(&String::from_utf8_lossy(&flake));
     let tags = git::tags().await;
-    Ok(Checkout { top, package, tags: ReleaseTags::of(tags.iter().map(String::as_str)) })
+    Ok(Checkout { top, package, tags: GitTagFormat::from_existing_tags(tags.iter().map(String::as_str)) })
 }
 
 /// The repository of the project, from the remote `origin`.
 ///
 /// # Errors
 /// If there is no such remote, or its web address is unknown.
-pub async fn home() -> Result<Home, Error> {
+pub async fn home() -> Result<ForgeRepository, Error> {
     const HINT: &str = "name the repository: `--source-uri https://github.com/acme/app`";
     let origin = git::origin().await;
-    let origin = origin
-        .map_err(|why| Error::request("the remote `origin` has no plain URL").because(why).hint(HINT))?;
+    let origin = origin.map_err(|why| {
+        Error::invalid_request("the remote `origin` has no plain URL").caused_by(why).hint(HINT)
+    })?;
     let origin = origin.ok_or_else(|| {
-        Error::request("`--source-uri` must be given: there is no remote `origin`").hint(HINT)
+        Error::invalid_request("`--source-uri` must be given: there is no remote `origin`").hint(HINT)
     })?;
     origin.parse().map_err(|error| {
         let hint = match &error {
-            HomeError::SshPort(likely) => format!("name the web address: `--source-uri {likely}`"),
+            ForgeRepositoryError::SshPort(likely) => format!("name the web address: `--source-uri {likely}`"),
             _ => HINT.to_owned(),
         };
-        Error::request("cannot derive the repository from the remote `origin`").because(error).hint(hint)
+        Error::invalid_request("cannot derive the repository from the remote `origin`")
+            .caused_by(error)
+            .hint(hint)
     })
 }
 
@@ -78,11 +82,12 @@ pub async fn home() -> Result<Home, Error> {
 ///
 /// # Errors
 /// If the policy is not valid, for example because a platform was given twice.
-pub fn plan(project: &Project) -> Result<[NewFile; 2], Error> {
-    let files = project.files();
+pub fn plan(project: &ProjectSettings) -> Result<[GeneratedFile; 2], Error> {
+    let files = project.generate_files();
     let [policy, _] = &files;
-    Policy::parse(&policy.text, |file| Err(format!("`{file}` is not expected")))
-        .map_err(|error| Error::request("these options do not make a valid policy").because(error))?;
+    Policy::parse(&policy.text, |file| Err(format!("`{file}` is not expected"))).map_err(|error| {
+        Error::invalid_request("these options do not make a valid policy").caused_by(error)
+    })?;
     Ok(files)
 }
 
@@ -95,20 +100,23 @@ pub fn free(top: &Path, paths: &[&str]) -> Result<(), Error> {
 }
 
 /// The image that the tag `latest` names, and its platforms if it is an index.
-pub(crate) async fn read_latest(registry: &Registry, repository: &Repository) -> (Latest, Vec<Platform>) {
+pub(crate) async fn read_latest(
+    registry: &Registry,
+    repository: &Repository,
+) -> (LatestTagState, Vec<Platform>) {
     let found = match ("latest".parse(), registry.announce(repository, Access::Pull)) {
         (Ok(tag), Ok(())) => registry.manifest(&repository.at_tag(tag)).await.ok(),
         _ => None,
     };
     match found {
-        None => (Latest::Unknown, Vec::new()),
-        Some(None) => (Latest::Absent, Vec::new()),
+        None => (LatestTagState::Unknown, Vec::new()),
+        Some(None) => (LatestTagState::Absent, Vec::new()),
         Some(Some(manifest)) => {
             let children = ImageIndex::parse(manifest.bytes).map(|index| index.manifests).unwrap_or_default();
             // BuildKit gives its attestations the platform `unknown/unknown`.
             let platforms = children.into_iter().filter_map(|child| child.platform);
             (
-                Latest::Names(manifest.digest),
+                LatestTagState::PointsTo(manifest.digest),
                 platforms.filter(|platform| platform.os() != "unknown").collect(),
             )
         }
@@ -119,7 +127,7 @@ pub(crate) async fn read_latest(registry: &Registry, repository: &Repository) ->
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PrivateSigstore {
     /// The files that its jobs need: the trusted root, and the services.
-    pub(crate) files: Vec<NewFile>,
+    pub(crate) files: Vec<GeneratedFile>,
     /// Whether jobs can sign without a key.
     pub(crate) has_authority: bool,
 }
@@ -137,7 +145,7 @@ impl PrivateSigstore {
         let read = |name: &str| -> Result<Option<String>, Error> {
             let Some(path) = variable(name) else { return Ok(None) };
             let bytes = files::read(Path::new(&path)).map_err(|why| {
-                Error::request(format!("cannot read `{path}`, the file in {name}")).because(why)
+                Error::invalid_request(format!("cannot read `{path}`, the file in {name}")).caused_by(why)
             })?;
             Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
         };
@@ -152,8 +160,9 @@ impl PrivateSigstore {
             // The jobs sign with the public services.
             None => true,
         };
-        let services = services.map(|text| NewFile { path: SIGNING_CONFIG, text });
-        let files = [NewFile { path: TRUSTED_ROOT, text: root }].into_iter().chain(services).collect();
+        let services = services.map(|text| GeneratedFile { path: SIGNING_CONFIG_PATH, text });
+        let files =
+            [GeneratedFile { path: TRUSTED_ROOT_PATH, text: root }].into_iter().chain(services).collect();
         Ok(Some(Self { files, has_authority }))
     }
 }
@@ -179,8 +188,9 @@ fn signing_config([fulcio, rekor, tsa]: &[Option<String>; 3], rekor_version: Opt
 }
 
 /// Leaves out files that the checkout has already.
-pub(crate) fn without_existing(top: &Path, files: Vec<NewFile>) -> Vec<NewFile> {
-    let is_there =
-        |file: &NewFile| files::read(&top.join(file.path)).is_ok_and(|bytes| bytes == file.text.as_bytes());
+pub(crate) fn without_existing(top: &Path, files: Vec<GeneratedFile>) -> Vec<GeneratedFile> {
+    let is_there = |file: &GeneratedFile| {
+        files::read(&top.join(file.path)).is_ok_and(|bytes| bytes == file.text.as_bytes())
+    };
     files.into_iter().filter(|file| !is_there(file)).collect()
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::files;
-use crate::project::{FlakeImage, Forge, Home, OldJobs, ReleaseTags, find_flake_images};
-use crate::text::unmarked;
+use crate::project::{ExistingCiJobs, FlakeImage, Forge, ForgeRepository, GitTagFormat, find_flake_images};
+use crate::text::decode_byte_order_mark;
 
 /// Larger files, and further files and folders, are not searched.
 const MAX_FILE_BYTES: usize = 256 << 10;
@@ -28,7 +28,7 @@ pub(crate) fn detect_forge(top: &Path) -> Option<Forge> {
 }
 
 /// The CI jobs of a checkout that push images, except for the jobs of quorate.
-pub(crate) fn find_old_jobs(top: &Path, home: &Home, tags: &ReleaseTags) -> OldJobs {
+pub(crate) fn find_old_jobs(top: &Path, home: &ForgeRepository, tags: &GitTagFormat) -> ExistingCiJobs {
     let listed =
         CI_FOLDERS.iter().flat_map(|(folder, levels)| list_files(top, folder, *levels, &["yml", "yaml"]));
     let gitlab = top.join(GITLAB_PIPELINE).symlink_metadata().ok().map(|_| GITLAB_PIPELINE.to_owned());
@@ -37,8 +37,8 @@ pub(crate) fn find_old_jobs(top: &Path, home: &Home, tags: &ReleaseTags) -> OldJ
         let is_generated = path.ends_with("/release-images.yml") && text.contains("quorate");
         !is_generated && !path.contains("/quorate")
     });
-    let mut jobs = OldJobs::find(texts, home, tags);
-    jobs.unreadable.extend(unreadable);
+    let mut jobs = ExistingCiJobs::from_ci_files(texts, home, tags);
+    jobs.unreadable_files.extend(unreadable);
     jobs
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn read_checkout_file(top: &Path, path: &str) -> Result<String, Strin
     if bytes.len() > MAX_FILE_BYTES {
         return Err(format!("it is larger than {} KiB", MAX_FILE_BYTES >> 10));
     }
-    Ok(String::from_utf8_lossy(&unmarked(bytes)).into_owned())
+    Ok(String::from_utf8_lossy(&decode_byte_order_mark(bytes)).into_owned())
 }
 
 /// Files of the checkout, by their paths.

@@ -10,7 +10,7 @@ use super::{ApprovedImage, Promotion};
 use crate::clock;
 use crate::error::Error;
 use crate::oci::{Digest, Tag};
-use crate::ops::gather::Gathered;
+use crate::ops::gather::GatheredImage;
 use crate::ops::log_check::{Logs, Online, check_logs};
 use crate::policy::moves::CurrentTagTarget;
 use crate::policy::plan::{
@@ -149,7 +149,7 @@ impl Promotion<'_> {
                 Ok::<_, Error>((manifest.digest, judged.gathered))
             });
         }
-        let old_images: BTreeMap<Digest, Gathered> = try_join_all(reads).await?.into_iter().collect();
+        let old_images: BTreeMap<Digest, GatheredImage> = try_join_all(reads).await?.into_iter().collect();
 
         let judge_tag = |((tag, kind), manifest): (&(Tag, TagKind), Option<Arc<RawManifest>>)| {
             let digest = manifest.as_ref().map(|manifest| manifest.digest);
@@ -159,7 +159,7 @@ impl Promotion<'_> {
                 (None, _) => (CurrentTagTarget::Absent, None),
                 (Some(digest), _) if digest == promoted_digest => (CurrentTagTarget::Same, None),
                 (Some(digest), None) => (CurrentTagTarget::Other { digest }, None),
-                (Some(_), Some(Gathered { candidate, evidence, .. })) => {
+                (Some(_), Some(GatheredImage { candidate, evidence, .. })) => {
                     let (before, verdict) = CurrentTagTarget::judge_tagged_image(
                         context.policy,
                         candidate,

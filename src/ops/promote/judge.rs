@@ -19,7 +19,7 @@ use crate::policy::promotion::{UnapprovedCommitAction, decide_promotion};
 use crate::policy::{DecisionInput, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::RawManifest;
 use crate::report::promote::Report;
-use crate::report::verdict::Note;
+use crate::report::verdict::VerdictNoteCode;
 
 /// An approved release, with the report so far.
 pub(super) struct JudgedRelease {
@@ -38,8 +38,9 @@ impl Promotion<'_> {
         let location = Location { stored_in: source, judged_as: destination };
         let judged = self.step_context().judge(location, image.clone(), &self.expected).await?;
         let mut judged = self.apply_request(judged);
-        let remarks =
-            Vec::from_iter(judged.is_without_origin().then(|| Note::OriginUnread.text().to_owned()));
+        let remarks = Vec::from_iter(
+            judged.is_without_origin().then(|| VerdictNoteCode::OriginUnread.text().to_owned()),
+        );
         let (mut copied, mut attachments) = (None, Vec::new());
         if source != destination && judged.verdict.approval().is_some() && !self.request.dry_run {
             journal.note("copying", json!({ "from": source.to_string() }))?;

@@ -157,7 +157,7 @@ impl Promotion<'_> {
         loop {
             let error = match self.step_context().registry.manifest(reference).await {
                 Ok(Some(image)) => return Ok(image),
-                Ok(None) => absent(reference).awaitable(),
+                Ok(None) => absent(reference).into_awaitable(),
                 Err(error) => error.into(),
             };
             if !wait.pause_after_error(&error).await {

@@ -11,7 +11,7 @@ use crate::clock;
 use crate::error::Error;
 use crate::oci::{Digest, Tag};
 use crate::ops::context::{Context, Judged};
-use crate::ops::gather::Gathered;
+use crate::ops::gather::GatheredImage;
 use crate::ops::log_check::{Logs, Online, check_logs};
 use crate::policy::moves::CurrentTagTarget;
 use crate::policy::{Approval, ReleaseExpectations, TagSearchScope, VerdictOutcome, VerdictPurpose, decide};
@@ -58,7 +58,7 @@ enum RivalImage {
     Irrelevant,
     /// No release by the policy.
     Unapproved,
-    Release(Box<(Approval, Gathered)>),
+    Release(Box<(Approval, GatheredImage)>),
 }
 
 impl Promotion<'_> {
@@ -99,11 +99,11 @@ impl Search<'_> {
             }
             TagList::Unsupported if self.scope == TagSearchScope::HigherVersions => Ok(None),
             TagList::Unsupported => Err(unlisted()),
-            TagList::Failed(error) => Err(unlisted().because(error.repeated())),
+            TagList::Failed(error) => Err(unlisted().caused_by(error.duplicate())),
         }
     }
 
-    async fn find_newest(&self, listed: &BTreeSet<Tag>) -> Result<Option<(Tag, Gathered)>, Error> {
+    async fn find_newest(&self, listed: &BTreeSet<Tag>) -> Result<Option<(Tag, GatheredImage)>, Error> {
         let Self { approval, tag, scope, .. } = *self;
         let context = &self.promotion.step_context();
         // Whether each image that was read is unapproved.
@@ -179,7 +179,7 @@ impl Search<'_> {
             Err(error) if is_too_much(&error) => Ok(RivalImage::Unapproved),
             Err(error) => {
                 Err(Error::undecided(format!("`{tag}` stays: `{rival}` looks newer, and cannot be read"))
-                    .because(error)
+                    .caused_by(error)
                     .hint("run the same command again"))
             }
             image => image,
@@ -191,7 +191,7 @@ impl Search<'_> {
     fn approve(
         &self,
         found_by: Tag,
-        Gathered { candidate, evidence, .. }: Gathered,
+        GatheredImage { candidate, evidence, .. }: GatheredImage,
     ) -> Result<NewerRelease, Error> {
         let Self { promotion, tag, .. } = *self;
         let purpose = VerdictPurpose::Promote(vec![tag.clone()]);
@@ -203,7 +203,7 @@ impl Search<'_> {
         }
         let why = Some(in_brief(&verdict)).filter(|why| !why.is_empty());
         Err(Error::undecided(format!("`{found_by}` is the newest valid release, and `{tag}` could not move to it"))
-            .because(why.unwrap_or_else(|| "only an older commit of its image has enough votes".to_owned()))
+            .caused_by(why.unwrap_or_else(|| "only an older commit of its image has enough votes".to_owned()))
             .hint(format!(
                 "`quorate promote {} --tag {tag}` with the same options shows what it lacks; then run this command again",
                 verdict.repository.at_tag(found_by)

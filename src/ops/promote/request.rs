@@ -89,8 +89,10 @@ impl PromoteRequest<'_> {
     /// The tags of the request, and how each may move.
     pub(super) fn named_tags(&self, policy: &Policy) -> Result<Vec<(Tag, TagKind)>, Error> {
         if let Some(tag) = self.expect_old.keys().find(|tag| !self.tags.contains(tag)) {
-            return Err(Error::request(format!("`--expect-old` names `{tag}`, which is not to be moved"))
-                .hint(format!("add `--tag {tag}`, or leave the expectation out")));
+            return Err(Error::invalid_request(format!(
+                "`--expect-old` names `{tag}`, which is not to be moved"
+            ))
+            .hint(format!("add `--tag {tag}`, or leave the expectation out")));
         }
         let mut kinds: Vec<(Tag, TagKind)> = Vec::new();
         // An image without a rule is refused by the decision, not here.
@@ -101,14 +103,14 @@ impl PromoteRequest<'_> {
         let mut first = None;
         for tag in &self.tags {
             if tag_writer::is_of_evidence(tag) {
-                return Err(Error::request(format!(
+                return Err(Error::invalid_request(format!(
                     "`{tag}` is not a release tag: votes are stored under such tags"
                 ))
                 .hint("name the release by a tag that does not begin with `sha256-`"));
             }
             let found = rules.iter().enumerate().find_map(|(at, rule)| Some((at, rule.find_tag_kind(tag)?)));
             let (at, kind) = found.ok_or_else(|| {
-                Error::request(format!(
+                Error::invalid_request(format!(
                     "the policy has no rule for the tag `{tag}` of `{}`",
                     self.destination()
                 ))
@@ -119,7 +121,7 @@ impl PromoteRequest<'_> {
             })?;
             let (before, other) = first.get_or_insert((at, tag));
             if *before != at {
-                return Err(Error::request(format!(
+                return Err(Error::invalid_request(format!(
                 "`{other}` and `{tag}` are tags of two `[[image]]` rules, but a release belongs to one rule"
             ))
             .hint("leave out `--tag` to use the tags that the policy gives the release"));

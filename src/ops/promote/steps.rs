@@ -216,7 +216,7 @@ impl Promotion<'_> {
             TagList::Unsupported => return Ok(()),
             TagList::Failed(error) => {
                 let why = "the tags were written, but it is not known whether a newer release was promoted meanwhile";
-                return Err(Error::undecided(why).because(error).hint("run the same command again"));
+                return Err(Error::undecided(why).caused_by(error).hint("run the same command again"));
             }
         };
         let own_tags: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
@@ -245,12 +245,12 @@ impl Promotion<'_> {
         let result = self.tag_writer().write(&mut plan.writes, journal).await;
         self.confirm_writes(&mut plan, result, journal).await?;
         let Some(report) = plan.writes.pop().map(|write| write.finish(false)) else { return Ok(None) };
-        match report.refusal.filter(|(reason, _)| !reason.is_no_failure()) {
+        match report.refusal.filter(|(reason, _)| !reason.only_skips_tag()) {
             None => Ok(report.after),
             Some((reason, detail)) => {
                 let why = format!("`{}` is a newer release, and `{tag}` could not move to it", newer.tag);
                 Err(Error::undecided(why)
-                    .because(format!("{detail} ({reason})"))
+                    .caused_by(format!("{detail} ({reason})"))
                     .hint("run the same command again"))
             }
         }

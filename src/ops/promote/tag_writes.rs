@@ -8,7 +8,7 @@ use futures_util::future::{join, join_all, try_join_all};
 
 use super::ApprovedImage;
 use super::current_tags::TaggedImage;
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::files::journal::Journal;
 use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Reference, Tag};
@@ -123,8 +123,8 @@ impl TagWriter<'_> {
             WriteResult::Done | WriteResult::CutOff => read.and_then(Result::err),
         };
         Err(match failure {
-            Some(error) if error.kind() != Kind::Interrupted && interrupt.came() => {
-                interrupt_error().because(error)
+            Some(error) if error.kind() != ErrorKind::Interrupted && interrupt.came() => {
+                interrupt_error().caused_by(error)
             }
             Some(error) => error,
             None => interrupt_error(),

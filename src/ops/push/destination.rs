@@ -64,7 +64,7 @@ impl<'a> Destination<'a> {
         };
         let read_all =
             async || Ok(try_join_all(self.tags.iter().map(read_tag)).await?.into_iter().flatten().collect());
-        self.tagged.get_or_init(read_all).await.as_deref().map_err(Error::repeated)
+        self.tagged.get_or_init(read_all).await.as_deref().map_err(Error::duplicate)
     }
 
     /// Sends the image, and returns the version tags that are new. Blobs are mounted from the `held` repositories.
@@ -75,7 +75,7 @@ impl<'a> Destination<'a> {
         held: &[Repository],
     ) -> Result<Vec<Tag>, Error> {
         if let Some(error) = self.failure.get() {
-            return Err(error.repeated());
+            return Err(error.duplicate());
         }
         let (repository, manifest) = (self.repository, image.manifest());
         try_join(self.send_blobs(registry, image, held), self.keep_replaced(registry, manifest)).await?;
@@ -103,7 +103,7 @@ impl<'a> Destination<'a> {
                     (ImageStore::Repository(from.clone()), ImageStore::Repository(self.repository.clone()));
                 images::bring(registry, &[(from, manifest)], &to).await
             }
-            Form::Unreadable(_, error) => Err(error.repeated()),
+            Form::Unreadable(_, error) => Err(error.duplicate()),
         }
     }
 

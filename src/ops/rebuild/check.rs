@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use crate::diagnosis::{CauseGroup, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers};
 use crate::error::Error;
 use crate::image::built::Built;
-use crate::oci::difference::{BuildDifference, Cause};
+use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
 use crate::oci::{Digest, NixSystem, Reference};
 use crate::ops::compare::open_built_image;
 use crate::ops::difference::ComparedImage;
@@ -71,7 +71,12 @@ impl CheckoutCheck<'_> {
                 let [ours, theirs] = ["one output", "another output"].map(str::to_owned);
                 (
                     false,
-                    CauseGroup::of_unexplained(&[BuildDifference { cause: Cause::Files, at, ours, theirs }]),
+                    CauseGroup::of_unexplained(&[BuildDifference {
+                        cause: DifferenceCauseCode::Files,
+                        at,
+                        ours,
+                        theirs,
+                    }]),
                 )
             }
             BuildResult::NotRepeatable => {

@@ -12,7 +12,7 @@ use crate::clock;
 use crate::error::Error;
 use crate::oci::{Digest, NixSystem, Reference, Tag};
 use crate::ops::attest::child;
-use crate::ops::gather::{Gathered, resolve};
+use crate::ops::gather::{GatheredImage, resolve};
 use crate::policy::AgreementLevel;
 use crate::policy::rebuild::{
     RebuildAction, RebuildOrder, RefToRebuild, plan_rebuild_actions, rule_allows_ref,
@@ -116,7 +116,7 @@ impl Rebuild<'_> {
                 || self.candidate_tag(commit).is_ok_and(|tag| project.repository.at_tag(tag) == *candidate)
         });
         if refs.is_empty() {
-            return Err(Error::no(format!("no allowed branch or tag names the commit of `{candidate}`"))
+            return Err(Error::refusal(format!("no allowed branch or tag names the commit of `{candidate}`"))
                 .hint("only tagged commits and the newest commit of each branch are rebuilt; check `--ref` and `refs`"));
         }
         Ok(refs)
@@ -125,7 +125,7 @@ impl Rebuild<'_> {
     fn candidate_tag(&self, commit: &CommitHash) -> Result<Tag, Error> {
         let tag = format!("{}{:.*}", self.scope.commit_prefix, self.scope.commit_length, commit.as_str());
         tag.parse().map_err(|_| {
-            Error::request(format!("`{tag}` is not a valid tag")).hint("check `--commit-prefix`")
+            Error::invalid_request(format!("`{tag}` is not a valid tag")).hint("check `--commit-prefix`")
         })
     }
 
@@ -160,7 +160,7 @@ impl Rebuild<'_> {
             refs.iter().flat_map(|one| self.scope.systems.iter().map(move |system| (one, *system)))
         {
             let target = self.scope.target.clone();
-            let work = if let Some((policy, Gathered { candidate, evidence, .. })) = &votes {
+            let work = if let Some((policy, GatheredImage { candidate, evidence, .. })) = &votes {
                 let checkout = RefToRebuild {
                     builder: &self.voter.name,
                     source: project.source_uri.as_deref(),
@@ -203,7 +203,7 @@ impl Rebuild<'_> {
             RebuildAction::Dissented => row.with(Progress::Dissented, "differs, and the dissent is signed"),
             RebuildAction::Contradiction(detail) => row.with(Progress::Contradiction, detail),
             RebuildAction::UnlistedTarget(target) => row.failed(
-                &Error::request(format!("a vote names the target {target:?}, and the policy lists no targets")).hint(format!(
+                &Error::invalid_request(format!("a vote names the target {target:?}, and the policy lists no targets")).hint(format!(
                     "if this is the released package, add `targets = [{target:?}]` to `[[image]]`, or `--target NAME`"
                 )),
             ),

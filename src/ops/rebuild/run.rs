@@ -3,7 +3,7 @@
 use super::Rebuild;
 use crate::attestation::BuildContent;
 use crate::clock;
-use crate::error::{Error, Kind};
+use crate::error::{Error, ErrorKind};
 use crate::rebuild::job::{Job, ResultScope};
 use crate::rebuild::machine::{Attempt, BuildOrder, Machine};
 use crate::rebuild::mirror::Mirror;
@@ -152,7 +152,7 @@ impl Rebuild<'_> {
             folder.mark_complete().map(|()| result)
         };
         let result = built.await.inspect_err(|error| {
-            if error.kind() != Kind::Request {
+            if error.kind() != ErrorKind::Request {
                 record.add_failure(error, clock::now());
             }
         })?;

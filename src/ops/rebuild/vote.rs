@@ -10,7 +10,7 @@ use crate::nix::NarHash;
 use crate::oci::{Digest, Repository, Slot};
 use crate::ops::attest::{Request, signs_for_contracts};
 use crate::policy::vote::predict_vote_rejection;
-use crate::reason::Mismatch;
+use crate::reason::BuildMismatchCode;
 use crate::rebuild::job::Job;
 use crate::rebuild::mirror::Mirror;
 use crate::registry::is_denied;
@@ -55,15 +55,17 @@ impl Rebuild<'_> {
                 ..self.voter.remarks.clone()
             },
         };
-        build.to_predicate().map_err(|why| Error::request(format!("the vote would be invalid: {why}")))?;
+        build
+            .to_predicate()
+            .map_err(|why| Error::invalid_request(format!("the vote would be invalid: {why}")))?;
         let policy = self.context.as_ref().map(|context| context.policy);
         match policy.and_then(|policy| {
             predict_vote_rejection(policy, &job.repository, &build, self.voter.key.as_ref())
         }) {
-            Some((reason, detail)) => {
-                Err(Error::request(format!("the policy would not count the vote ({reason}): {detail}"))
-                    .hint(format!("`quorate explain {reason}` has the fix")))
-            }
+            Some((reason, detail)) => Err(Error::invalid_request(format!(
+                "the policy would not count the vote ({reason}): {detail}"
+            ))
+            .hint(format!("`quorate explain {reason}` has the fix"))),
             None => Ok(build),
         }
     }
@@ -111,8 +113,12 @@ impl Rebuild<'_> {
             reuse_from: Some(Vec::new()),
         };
         // A registry can cause these by withholding or cutting a blob, so they are no finding.
-        let incomplete =
-            [Mismatch::ConfigAbsent, Mismatch::LayerAbsent, Mismatch::LayerMalformed].map(Mismatch::code);
+        let incomplete = [
+            BuildMismatchCode::ConfigAbsent,
+            BuildMismatchCode::LayerAbsent,
+            BuildMismatchCode::LayerMalformed,
+        ]
+        .map(BuildMismatchCode::code);
         match sign(request).await.map_err(|error| self.offer_own_repository(error))?.pop() {
             Some(Report::Unfinished(unfinished)) => Err(self.offer_own_repository(unfinished.error)),
             Some(Report::Differs(difference)) if incomplete.contains(&difference.reason) => {
@@ -127,7 +133,7 @@ impl Rebuild<'_> {
         if self.voter.attach_to.is_some() || !is_denied(&error) {
             return error;
         }
-        let next = error.next().map(|next| format!("{next}; ")).unwrap_or_default();
+        let next = error.hint_text().map(|next| format!("{next}; ")).unwrap_or_default();
         error.hint(format!(
             "{next}without write access to the project's registry, store the votes in a repository of your own with \
              `--attach-to REPOSITORY`"

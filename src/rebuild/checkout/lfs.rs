@@ -22,9 +22,9 @@ impl CheckoutCompletion<'_> {
         let Some(first) = tracked.first() else { return Ok(()) };
         let what = format!("the LFS file `{}{first}`", tree.prefix);
         require_program("git-lfs", "git-lfs").map_err(|missing| {
-            Error::request(format!("cannot fetch {what}"))
-                .hint(missing.next().unwrap_or_default())
-                .because(missing)
+            Error::invalid_request(format!("cannot fetch {what}"))
+                .hint(missing.hint_text().unwrap_or_default())
+                .caused_by(missing)
         })?;
         self.fetch_lfs_objects(tree, &what).await?;
         text(git().args(["lfs", "install", "--local"])).await?;
@@ -67,7 +67,9 @@ impl CheckoutCompletion<'_> {
         let settings = read_settings(&tree.folder, ".lfsconfig").await?;
         let named = SERVER_KEYS.iter().find_map(|key| find_setting(&settings, key));
         let address = self.resolve_allowed(tree, named.unwrap_or("./"), what)?;
-        let fetched = run_fetch(&mut fetch(&address.expose(), named.map(|_| address.expose()))).await;
+        let fetched =
+            run_fetch(&mut fetch(&address.to_url_with_login(), named.map(|_| address.to_url_with_login())))
+                .await;
         fetched.map_err(|error| {
             fetch_error("the LFS files", &address, &error)
                 .hint("check that `git lfs pull` works for this user in a clone of the project")

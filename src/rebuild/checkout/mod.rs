@@ -56,7 +56,7 @@ impl CheckoutCompletion<'_> {
             Err(error) => reference.parse().map_err(|_| *error),
         };
         let address = resolved.map_err(|error| {
-            Error::request(format!("cannot use the address of {what}")).because(error).hint(
+            Error::invalid_request(format!("cannot use the address of {what}")).caused_by(error).hint(
                 "write a URL or `user@host:path`; a relative address needs a source in one of these forms",
             )
         })?;
@@ -64,12 +64,14 @@ impl CheckoutCompletion<'_> {
         match address.host() {
             Some(host) if self.hosts.iter().any(|allowed| allowed.covers(host)) => Ok(address),
             Some(host) => {
-                Err(Error::request(format!("{what} would be fetched from another host: `{address}`"))
+                Err(Error::invalid_request(format!("{what} would be fetched from another host: `{address}`"))
                     .hint(format!("if this builder may contact that host, add `--git-host {host}`")))
             }
             None if is_local_tree => Ok(address),
-            None => Err(Error::request(format!("{what} would be read from this machine: `{address}`"))
-                .hint("the project must name an address on a git host")),
+            None => {
+                Err(Error::invalid_request(format!("{what} would be read from this machine: `{address}`"))
+                    .hint("the project must name an address on a git host"))
+            }
         }
     }
 
@@ -83,9 +85,10 @@ impl CheckoutCompletion<'_> {
 
 /// The error for a failed fetch. The messages of git can contain the login of the address.
 fn fetch_error(what: &str, address: &GitAddress, error: &Error) -> Error {
-    let exposed = address.expose();
+    let exposed = address.to_url_with_login();
     let login = exposed.split_once("://").and_then(|(_, rest)| rest.split_once('@')).map(|(login, _)| login);
-    let cause =
-        login.into_iter().fold(error.with_causes(), |cause, login| cause.replace(&format!("{login}@"), ""));
-    Error::undecided(format!("cannot fetch {what} from `{address}`")).because(cause)
+    let cause = login
+        .into_iter()
+        .fold(error.to_string_with_causes(), |cause, login| cause.replace(&format!("{login}@"), ""));
+    Error::undecided(format!("cannot fetch {what} from `{address}`")).caused_by(cause)
 }

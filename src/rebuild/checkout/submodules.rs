@@ -39,7 +39,7 @@ impl CheckoutCompletion<'_> {
             let what = format!("the submodule `{}{path}`", tree.prefix);
             let commit = fields.split(' ').nth(1).unwrap_or_default();
             let submodule = Submodule::find(&settings, path, commit).ok_or_else(|| {
-                Error::request(format!("{what} has no URL in `.gitmodules`"))
+                Error::invalid_request(format!("{what} has no URL in `.gitmodules`"))
                     .hint("the project must add the URL, or remove the entry with `git rm --cached`")
             })?;
             if find_setting(&settings, &format!("{}.update", submodule.section)) == Some("none") {
@@ -71,7 +71,7 @@ impl CheckoutCompletion<'_> {
         submodule
             .check_out(&parent.folder, staging)
             .await
-            .map_err(|error| Error::undecided(format!("cannot check out {what}")).because(error))?;
+            .map_err(|error| Error::undecided(format!("cannot check out {what}")).caused_by(error))?;
         Ok(WorkingTree {
             folder: parent.folder.join(path),
             prefix: format!("{}{path}/", parent.prefix),
@@ -118,7 +118,7 @@ async fn fetch_from_address(
     what: &str,
 ) -> Result<(), Error> {
     let is_remote = address.host().is_some();
-    fetch_commit(staging, address.expose().as_ref(), commit, is_remote).await.map_err(|error| {
+    fetch_commit(staging, address.to_url_with_login().as_ref(), commit, is_remote).await.map_err(|error| {
         fetch_error(what, address, &error).hint(if is_remote {
             "check that `git clone` of this address works for this user, and that the commit is pushed"
         } else {

@@ -6,11 +6,11 @@ use std::path::Path;
 use crate::attestation::summary::SUMMARY_V1;
 use crate::oci::NixSystem;
 use crate::project::{
-    BUILDER_KEY_SECRET, BUILDKIT_VERSION, Derived, Forge, Latest, LinkedSources, OldBuild, OldJobs, POLICY,
-    Project, PushingLine, SIGNING_RUNNER,
+    BUILDER_KEY_SECRET, BUILDKIT_VERSION, DerivedSetting, ExistingBuild, ExistingCiJobs, Forge,
+    LatestTagState, LinkedSources, POLICY_PATH, ProjectSettings, PushingLineKind, SIGNING_RUNNER_LABEL,
 };
 use crate::report::style::wrap_to_width;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The most lines of old jobs that are listed.
 const MAX_LINES: usize = 30;
@@ -18,7 +18,7 @@ const MAX_LINES: usize = 30;
 /// A setting of the project as text, with its source.
 pub(crate) struct ShownSetting {
     pub(crate) name: &'static str,
-    pub(crate) derived: Derived<String>,
+    pub(crate) derived: DerivedSetting<String>,
     /// The option that changes the setting, or the place in the files.
     pub(crate) changed_by: &'static str,
 }
@@ -34,13 +34,13 @@ pub(crate) struct ForgeChanges {
 
 /// Everything that the advice depends on.
 pub(crate) struct InitAdvice<'a> {
-    pub(crate) project: &'a Project,
+    pub(crate) project: &'a ProjectSettings,
     pub(crate) settings: &'a [ShownSetting],
-    pub(crate) old: &'a OldJobs,
+    pub(crate) old: &'a ExistingCiJobs,
     pub(crate) linked_sources: &'a LinkedSources,
     /// Whether `init` writes the script that runs BuildKit.
     pub(crate) has_new_script: bool,
-    pub(crate) latest: Latest,
+    pub(crate) latest: LatestTagState,
     /// The private key that `init` created.
     pub(crate) key_file: Option<&'a Path>,
     pub(crate) forge_changes: &'a ForgeChanges,
@@ -64,9 +64,9 @@ impl Paragraph {
 
     fn write(&self, text: &mut String, label: &str, columns: usize) {
         let indent = label.chars().count();
-        wrap_to_width(text, label, indent, &in_line(&self.text), columns);
+        wrap_to_width(text, label, indent, &to_printable_line(&self.text), columns);
         for line in &self.lines {
-            let _ = writeln!(text, "{:indent$}  {}", "", in_line(line));
+            let _ = writeln!(text, "{:indent$}  {}", "", to_printable_line(line));
         }
     }
 }
@@ -124,9 +124,9 @@ impl InitAdvice<'_> {
         let protected = has_protected_tags.then(|| {
             Paragraph::new(format!(
                 "protected the git tags `{}`. Add other maintainers here:",
-                self.project.tags().tag("*")
+                self.project.git_tags().format_tag("*")
             ))
-            .with_lines([format!("{}/settings/tags", self.project.home().url())])
+            .with_lines([format!("{}/settings/tags", self.project.repository().url())])
         });
         stored.chain(protected).collect()
     }
@@ -135,7 +135,7 @@ impl InitAdvice<'_> {
         let doubts = self.settings.iter().filter_map(|ShownSetting { name, derived, changed_by }| {
             Some(Paragraph::new(format!("check the {name} ({changed_by}): {}", derived.doubt.as_ref()?)))
         });
-        let unreadable = self.old.unreadable.iter().map(|(path, why)| {
+        let unreadable = self.old.unreadable_files.iter().map(|(path, why)| {
             Paragraph::new(format!("check whether {path} pushes images: `init` cannot search it ({why})"))
         });
         doubts.chain(unreadable).collect()
@@ -145,7 +145,7 @@ impl InitAdvice<'_> {
     fn list_ci_steps(&self) -> Vec<Paragraph> {
         let (forge, image) = (self.project.forge(), self.project.image());
         let mut steps = Vec::new();
-        if self.project.has_own_pieces() && forge == Forge::GitHub {
+        if self.project.has_workflow_copies() && forge == Forge::GitHub {
             steps.push(
                 Paragraph::new(
                     "make `quorate` available to the jobs: no public repository with its source is known. Use runners that \
@@ -155,7 +155,7 @@ impl InitAdvice<'_> {
             );
         }
         if forge == Forge::GitLab {
-            let workflow = forge.workflow();
+            let workflow = forge.release_workflow_path();
             steps.push(Paragraph::new(format!(
                 "add `include: {workflow}` to .gitlab-ci.yml, or `- {workflow}` to an existing list. If the file has \
                  `stages`, they must include `build` and `deploy`"
@@ -164,7 +164,10 @@ impl InitAdvice<'_> {
         steps.extend(self.describe_secrets());
         steps.extend(self.describe_runners());
         steps.extend(self.describe_linked_sources());
-        if image.host() == "ghcr.io" && self.old.is_empty() && matches!(self.latest, Latest::Names(_)) {
+        if image.host() == "ghcr.io"
+            && self.old.is_empty()
+            && matches!(self.latest, LatestTagState::PointsTo(_))
+        {
             steps.push(Paragraph::new(format!(
                 "let this repository write the package {image}: in the settings of the package, below \"Manage Actions \
                  access\", add the repository with the role Write"
@@ -174,7 +177,7 @@ impl InitAdvice<'_> {
     }
 
     fn describe_secrets(&self) -> Option<Paragraph> {
-        let mut secrets = self.project.secrets();
+        let mut secrets = self.project.required_secrets();
         secrets
             .retain(|secret| !self.forge_changes.stored_secrets.iter().any(|name| secret.starts_with(name)));
         let needs_key = secrets.first()?.starts_with(BUILDER_KEY_SECRET);
@@ -186,7 +189,7 @@ impl InitAdvice<'_> {
         let key =
             self.key_file.filter(|_| needs_key).map(|file| format!("the private key: {}", file.display()));
         let step = Paragraph::new(format!("add these secrets to the CI jobs: {}", secrets.join(", ")));
-        Some(step.with_lines([format!("{}/{page}", self.project.home().url())]).with_lines(key))
+        Some(step.with_lines([format!("{}/{page}", self.project.repository().url())]).with_lines(key))
     }
 
     /// GitHub has hosted runners.
@@ -194,12 +197,12 @@ impl InitAdvice<'_> {
         let project = self.project;
         let labels = project.systems().iter().map(|system| format!("`{}`", project.runner_label(*system)));
         let labels = labels.collect::<Vec<_>>().join(", ");
-        let mut programs = match project.build() {
+        let mut programs = match project.build_command() {
             Some(_) if self.has_new_script => format!("Docker, or BuildKit {BUILDKIT_VERSION} and runc"),
             Some(_) => "the programs of the build".to_owned(),
             None => "nix".to_owned(),
         };
-        if project.build().is_some() && self.linked_sources.has_lfs_files {
+        if project.build_command().is_some() && self.linked_sources.has_lfs_files {
             programs.push_str("; also git-lfs");
         }
         Some(Paragraph::new(match project.forge() {
@@ -213,7 +216,7 @@ impl InitAdvice<'_> {
             }
             Forge::Forgejo | Forge::Gitea => format!(
                 "provide a runner for each of these labels, or the jobs never start: {labels} (with {programs}), and \
-                 `{SIGNING_RUNNER}` (with quorate). All need git and node"
+                 `{SIGNING_RUNNER_LABEL}` (with quorate). All need git and node"
             ),
         }))
     }
@@ -221,7 +224,7 @@ impl InitAdvice<'_> {
     /// The step for a project with submodules or LFS files, if the user may have to act.
     fn describe_linked_sources(&self) -> Option<Paragraph> {
         let LinkedSources { has_submodules, has_lfs_files, .. } = *self.linked_sources;
-        match self.project.build() {
+        match self.project.build_command() {
             Some(_) if has_submodules => Some(Paragraph::new(
                 "the jobs fetch all submodules. If a submodule is private, add the secret PULL_LOGIN, with a read-only login \
                  as `HOST=USER:PASSWORD`",
@@ -240,17 +243,19 @@ impl InitAdvice<'_> {
         let found = self.old.select_release_jobs(Some(self.project.image())).list_pushing_lines();
         if found.is_empty() {
             let may_have_pushed = !self.old.is_empty()
-                || matches!(self.latest, Latest::Names(_))
-                || self.latest == Latest::Unknown && self.old.has_files();
+                || matches!(self.latest, LatestTagState::PointsTo(_))
+                || self.latest == LatestTagState::Unknown && self.old.has_files();
             let text =
                 format!("check that no old job pushes `latest` or a version: none was found, but {CAN_MISS}");
             return may_have_pushed.then(|| Paragraph::new(text));
         }
         let lines = found.iter().take(MAX_LINES).map(|(line, kind)| match kind {
-            PushingLine::ReleaseTag => format!("{line}: {}", self.old.quote_line(line)),
-            PushingLine::ImplicitLatest => format!("{line}: adds `latest`; set `flavor: latest=false`"),
-            PushingLine::UnknownTag => format!("{line} (if it is such a tag): {}", self.old.quote_line(line)),
-            PushingLine::Script => format!("{line} (if it pushes images): {}", self.old.quote_line(line)),
+            PushingLineKind::ReleaseTag => format!("{line}: {}", self.old.line_text(line)),
+            PushingLineKind::ImplicitLatest => format!("{line}: adds `latest`; set `flavor: latest=false`"),
+            PushingLineKind::UnknownTag => {
+                format!("{line} (if it is such a tag): {}", self.old.line_text(line))
+            }
+            PushingLineKind::Script => format!("{line} (if it pushes images): {}", self.old.line_text(line)),
         });
         let more = found
             .len()
@@ -265,7 +270,8 @@ impl InitAdvice<'_> {
 
     fn list_release_steps(&self) -> Vec<Paragraph> {
         let project = self.project;
-        let (url, image, workflow) = (project.home().url(), project.image(), project.forge().workflow());
+        let (url, image, workflow) =
+            (project.repository().url(), project.image(), project.forge().release_workflow_path());
         let (adopt, rule, page) = match project.forge() {
             Forge::GitHub => ("`adopt: DIGEST` below `release:`, `with:`", "a tag ruleset", "settings/rules"),
             Forge::GitLab => ("`adopt: DIGEST` below `inputs:`", "protected tags", "-/settings/repository"),
@@ -274,7 +280,7 @@ impl InitAdvice<'_> {
             }
         };
         let resolve = format!("quorate resolve {image}:latest");
-        let adoption = (self.latest == Latest::Unknown).then(|| {
+        let adoption = (self.latest == LatestTagState::Unknown).then(|| {
             let text = format!(
                 "if {image}:latest exists already, add {adopt} in {workflow}, so that the first release can replace it. This \
                  prints the digest:"
@@ -284,13 +290,13 @@ impl InitAdvice<'_> {
         let commit =
             Paragraph::new("commit the files to the default branch: releases use the policy of this branch");
         let protection = (!self.forge_changes.has_protected_tags).then(|| {
-            let tags = project.tags().tag("*");
+            let tags = project.git_tags().format_tag("*");
             let text =
                 format!("protect the tags `{tags}` with {rule}: with a quorum of one, everyone who can push such a tag can release");
             Paragraph::new(text).with_lines([format!("{url}/{page}")])
         });
         let mut release = "release".to_owned();
-        if let Latest::Names(digest) = self.latest {
+        if let LatestTagState::PointsTo(digest) = self.latest {
             let _ = write!(release, ". `latest` then moves from {digest} to the release");
             if !self.old.is_empty() {
                 let _ = write!(
@@ -299,7 +305,7 @@ impl InitAdvice<'_> {
                 );
             }
         }
-        let tag = project.tags().next_tag();
+        let tag = project.git_tags().next_tag();
         let release =
             Paragraph::new(release + ":").with_lines([format!("git tag {tag} && git push origin {tag}")]);
         [adoption, Some(commit), self.describe_check(), protection, Some(release)]
@@ -315,25 +321,25 @@ impl InitAdvice<'_> {
         };
         let image = format!("{}:{}", self.project.image(), self.project.image_tag("1.4.2"));
         Paragraph::new(format!("to withdraw a release, commit this change of the policy, and {start}:"))
-            .with_lines([format!("quorate policy withdraw {image} >> {POLICY}")])
+            .with_lines([format!("quorate policy withdraw {image} >> {POLICY_PATH}")])
     }
 
     /// How to try the new jobs, and how to return to the old ones.
     fn describe_way_back(&self) -> Vec<Paragraph> {
-        let (image, workflow) = (self.project.image(), self.project.forge().workflow());
+        let (image, workflow) = (self.project.image(), self.project.forge().release_workflow_path());
         let dry_run = match self.project.forge() {
             Forge::GitHub => "`dry-run: true` below `release:`, `with:`",
             Forge::GitLab => "`dry-run: true` below `inputs:`",
             Forge::Forgejo | Forge::Gitea => "`--dry-run` to the command `quorate promote`",
         };
         let mut paragraphs = Vec::new();
-        if self.latest != Latest::Absent || !self.old.is_empty() {
+        if self.latest != LatestTagState::Absent || !self.old.is_empty() {
             let text = format!(
                 "to try the new jobs in addition to the old ones, add {dry_run} in {workflow}. Then no tag moves"
             );
             paragraphs.push(Paragraph::new(text));
         }
-        if let Latest::Names(digest) = self.latest {
+        if let LatestTagState::PointsTo(digest) = self.latest {
             let text =
                 format!("to go back, restore the old workflow, remove {workflow}, and move `latest` back:");
             let command = format!("docker buildx imagetools create --tag {image}:latest {image}@{digest}");
@@ -347,14 +353,14 @@ impl InitAdvice<'_> {
         let project = Some(self.project).filter(|project| project.forge() == Forge::GitHub)?;
         let jobs = self.old.select_release_jobs(Some(project.image()));
         let (path, name, output) = jobs.builds().find_map(|(line, build)| match build {
-            OldBuild::Dockerfile(_) if self.old.quote_line(line).contains("build-push-action") => Some((
+            ExistingBuild::Dockerfile(_) if self.old.line_text(line).contains("build-push-action") => Some((
                 &line.path,
                 "docker/build-push-action (with `id: build` and `provenance: false`; for equal builds, also with the variable \
                  SOURCE_DATE_EPOCH and `outputs: type=image,rewrite-timestamp=true`)",
                 "build-metadata: ${{ steps.build.outputs.metadata }}",
             )),
-            OldBuild::Ko(_) => Some((&line.path, "ko (with `--oci-layout-path result`)", "result: result")),
-            OldBuild::Jib => Some((
+            ExistingBuild::Ko(_) => Some((&line.path, "ko (with `--oci-layout-path result`)", "result: result")),
+            ExistingBuild::Jib => Some((
                 &line.path,
                 "jib (the code of the commit can then sign as this builder)",
                 "build-metadata: target/jib-image.id",
@@ -364,23 +370,23 @@ impl InitAdvice<'_> {
         let signer = if project.has_key() {
             "Give `attest` the input `key: env:BUILDER_KEY` and this secret".to_owned()
         } else {
-            let san = format!("{}/{path}@{}", project.home().url(), project.tags().refs());
-            format!("Give the job `id-token: write`, and set `san = \"{san}\"` in {POLICY}")
+            let san = format!("{}/{path}@{}", project.repository().url(), project.git_tags().refs_pattern());
+            format!("Give the job `id-token: write`, and set `san = \"{san}\"` in {POLICY_PATH}")
         };
         let arch = project.systems().iter().map(NixSystem::tag_suffix).collect::<Vec<_>>().join(",");
         let text = format!(
             "to keep the build of {path}, add two steps after {name}, in one job for each platform. The build must push the tag \
              in `image`. {signer}. Move the job `release` there, with your job in `needs:`, and `arch: {arch}` instead of \
              `quorate:`. Run that workflow for git tags, and remove {}",
-            project.forge().workflow()
+            project.forge().release_workflow_path()
         );
         Some(Paragraph::new(text).with_lines([
-            format!("- uses: {}", project.action("setup")),
-            format!("- uses: {}", project.action("attest")),
+            format!("- uses: {}", project.action_reference("setup")),
+            format!("- uses: {}", project.action_reference("attest")),
             "  with:".to_owned(),
             format!("    image: {}:git-${{{{ github.sha }}}}-amd64", project.image()),
             "    builder: github".to_owned(),
-            format!("    target: {}", project.target()),
+            format!("    target: {}", project.vote_target()),
             "    system: x86_64-linux".to_owned(),
             format!("    {output}"),
         ]))
@@ -389,7 +395,8 @@ impl InitAdvice<'_> {
     /// Lines for the README of the project, and the settings that they need.
     fn describe_readme(&self) -> [Paragraph; 3] {
         let project = self.project;
-        let (url, image, workflow) = (project.home().url(), project.image(), project.forge().workflow());
+        let (url, image, workflow) =
+            (project.repository().url(), project.image(), project.forge().release_workflow_path());
         let (place, page, record) = match project.forge() {
             Forge::GitHub => (
                 "releases",
@@ -407,7 +414,7 @@ impl InitAdvice<'_> {
         [
             Paragraph::new("tell users in your README how to check the image:").with_lines([
                 format!("- In a browser: [download the HTML page of a release]({url}/{place}) and open it."),
-                format!("- With quorate, in a clone: `quorate verify {image}:latest --policy {POLICY}{root}`"),
+                format!("- With quorate, in a clone: `quorate verify {image}:latest --policy {POLICY_PATH}{root}`"),
                 format!(
                     "- With cosign, which trusts our release job instead of counting votes: `cosign verify-attestation \
                      --type {SUMMARY_V1} --key record.key.pub{root} {image}:latest`"

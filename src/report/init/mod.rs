@@ -15,13 +15,13 @@ use super::json::{document, json_types};
 use super::render::Render;
 use super::style::Style;
 pub use crate::compat::report::init::*;
-use crate::project::NewFile;
+use crate::project::GeneratedFile;
 
 /// The media type of `init`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.init.v1+json";
 
 /// The files, a line each, as they are named from the current folder.
-pub fn text(top: &Path, files: &[NewFile]) -> String {
+pub fn text(top: &Path, files: &[GeneratedFile]) -> String {
     let files = files.iter().map(|file| top.join(file.path).display().to_string());
     files.collect::<Vec<_>>().join("\n")
 }
@@ -41,7 +41,7 @@ json_types! {
 }
 
 /// The JSON document of `init`: the files with their content.
-pub fn json(top: &Path, files: &[NewFile], written: bool) -> Value {
+pub fn json(top: &Path, files: &[GeneratedFile], written: bool) -> Value {
     let files = files
         .iter()
         .map(|file| FileJson { file: top.join(file.path).display().to_string(), text: &file.text });
@@ -50,7 +50,7 @@ pub fn json(top: &Path, files: &[NewFile], written: bool) -> Value {
 }
 
 /// What is in the files, for a person.
-pub fn shown(files: &[NewFile]) -> String {
+pub fn shown(files: &[GeneratedFile]) -> String {
     let mut text = String::new();
     for file in files {
         let _ = writeln!(text, "{}:", file.path);
@@ -66,7 +66,7 @@ pub fn shown(files: &[NewFile]) -> String {
 pub(crate) struct InitReport {
     /// The top folder of the checkout.
     pub(crate) top: PathBuf,
-    pub(crate) files: Vec<NewFile>,
+    pub(crate) files: Vec<GeneratedFile>,
     pub(crate) is_written: bool,
 }
 

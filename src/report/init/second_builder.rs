@@ -4,7 +4,9 @@ use std::fmt::Write as _;
 
 use super::advice::{InitAdvice, Paragraph};
 use crate::oci::NixSystem;
-use crate::project::{BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, Forge, POLICY, SIGNING_CONFIG, TRUSTED_ROOT};
+use crate::project::{
+    BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, Forge, POLICY_PATH, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH,
+};
 
 /// The placeholder for a repository that belongs to the second builder.
 const VOTES_REPOSITORY: &str = "REGISTRY/OWNER/votes";
@@ -12,7 +14,7 @@ const VOTES_REPOSITORY: &str = "REGISTRY/OWNER/votes";
 impl InitAdvice<'_> {
     /// The step that finds the causes of differing builds, if the build is a command that runs in the sandbox.
     pub(super) fn describe_check(&self) -> Option<Paragraph> {
-        let build = self.project.build().filter(|build| !needs_docker(build))?;
+        let build = self.project.build_command().filter(|build| !needs_docker(build))?;
         let mut command = format!("quorate rebuild --check{} --network", self.format_git_hosts());
         if build != BUILD_SCRIPT_COMMAND {
             let _ = write!(command, " --build {}", quote_for_shell(build));
@@ -31,7 +33,7 @@ impl InitAdvice<'_> {
             "its owner runs it in a clone of the project, with {}, and with a registry login that can push votes",
             self.list_programs()
         );
-        if project.build().is_some_and(needs_docker) {
+        if project.build_command().is_some_and(needs_docker) {
             start.push_str(". COMMAND must build the same image as the CI jobs, without a Docker daemon");
         } else if self.has_new_script && project.systems().len() > 1 {
             start.push_str(". `RUN` steps for another platform need QEMU");
@@ -43,15 +45,16 @@ impl InitAdvice<'_> {
         };
         let read_votes = format!(
             "in that case, add `{setting}: {VOTES_REPOSITORY}` below {place} in {}. Users must name the repository too:",
-            project.forge().workflow()
+            project.forge().release_workflow_path()
         );
         let verify = format!(
-            "quorate verify {}:latest --policy {POLICY}{} --evidence-from {VOTES_REPOSITORY}",
+            "quorate verify {}:latest --policy {POLICY_PATH}{} --evidence-from {VOTES_REPOSITORY}",
             project.image(),
             self.format_trusted_root()
         );
-        let add_builder =
-            format!("quorate policy add-builder home --operator NAME --public-key home.key.pub >> {POLICY}");
+        let add_builder = format!(
+            "quorate policy add-builder home --operator NAME --public-key home.key.pub >> {POLICY_PATH}"
+        );
         [
             Paragraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
                 .with_lines(["quorate key generate home.key".to_owned(), add_builder]),
@@ -66,7 +69,7 @@ impl InitAdvice<'_> {
     /// The option for a private Sigstore after a space, or an empty text.
     pub(super) fn format_trusted_root(&self) -> String {
         if self.project.has_trusted_root() {
-            format!(" --trusted-root {TRUSTED_ROOT}")
+            format!(" --trusted-root {TRUSTED_ROOT_PATH}")
         } else {
             String::new()
         }
@@ -80,14 +83,14 @@ impl InitAdvice<'_> {
     fn compose_rebuild(&self) -> String {
         let systems: Vec<&str> = self.project.systems().iter().map(NixSystem::tag_suffix).collect();
         let mut command = format!(
-            "quorate rebuild --policy {POLICY} --key home.key --system {} --every 10m{}",
+            "quorate rebuild --policy {POLICY_PATH} --key home.key --system {} --every 10m{}",
             systems.join(","),
             self.format_trusted_root()
         );
         if self.project.has_signing_config() {
-            let _ = write!(command, " --signing-config {SIGNING_CONFIG}");
+            let _ = write!(command, " --signing-config {SIGNING_CONFIG_PATH}");
         }
-        if let Some(build) = self.project.build() {
+        if let Some(build) = self.project.build_command() {
             let build = if needs_docker(build) { "COMMAND".to_owned() } else { quote_for_shell(build) };
             let _ = write!(command, "{} --network --build {build}", self.format_git_hosts());
         }
@@ -97,7 +100,7 @@ impl InitAdvice<'_> {
     /// The programs that `rebuild` needs for this project.
     fn list_programs(&self) -> String {
         let lfs = if self.linked_sources.has_lfs_files { ", git-lfs" } else { "" };
-        match self.project.build() {
+        match self.project.build_command() {
             Some(_) if self.has_new_script => {
                 format!("bubblewrap{lfs}, runc and BuildKit {BUILDKIT_VERSION}")
             }

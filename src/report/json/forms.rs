@@ -4,7 +4,7 @@ use schemars::Schema;
 use schemars::transform::Transform;
 use serde_json::{Value, json};
 
-use crate::reason::Topic;
+use crate::reason::CodeTopic;
 
 /// The schema with the definitions that several documents use.
 pub(super) const COMMON: &str = "common.v1.json";
@@ -23,7 +23,7 @@ pub(crate) enum FieldForm<'a> {
     /// Any reason code.
     Reason,
     /// One of these reason codes.
-    Codes(&'a [Topic]),
+    Codes(&'a [CodeTopic]),
     Verdict,
     /// The answer about an image in a cluster.
     Answer,

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 
-use crate::text::unmarked;
+use crate::text::decode_byte_order_mark;
 
 const BEGIN_MARKER: &str = "-----BEGIN ";
 /// The first byte of every key in DER.
@@ -42,7 +42,7 @@ pub fn restore_pem<'a>(text: &'a str, label: &str) -> Cow<'a, str> {
 /// The text of a key file in UTF-8 or UTF-16. A key in DER becomes base64. `None` for other bytes.
 #[doc(hidden)]
 pub fn decode_key_file(bytes: Vec<u8>) -> Option<String> {
-    match String::from_utf8(unmarked(bytes)) {
+    match String::from_utf8(decode_byte_order_mark(bytes)) {
         Ok(text) => Some(text),
         Err(error) if error.as_bytes().first() == Some(&DER_SEQUENCE) => {
             Some(STANDARD.encode(error.as_bytes()))

@@ -9,7 +9,7 @@ pub use crate::compat::renamed::attestation::predicate::*;
 use crate::nix::NarHash;
 use crate::oci::json::JsonShape;
 use crate::oci::{Digest, NixSystem};
-use crate::text::is_hidden;
+use crate::text::is_hidden_char;
 
 /// The predicate type of a build statement.
 pub const BUILD_V1: &str = "https://quorate.dev/predicates/build/v1";
@@ -208,7 +208,7 @@ struct RawBuilderId {
 }
 
 fn check_printable(field: &str, text: &str) -> Result<(), String> {
-    if text.is_empty() || text.len() > 1024 || text.chars().any(is_hidden) {
+    if text.is_empty() || text.len() > 1024 || text.chars().any(is_hidden_char) {
         return Err(format!("`{field}` is empty, too long, or has control characters"));
     }
     Ok(())

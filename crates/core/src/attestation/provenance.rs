@@ -14,7 +14,7 @@ use crate::nix::NarHash;
 use crate::oci::json::JsonShape;
 use crate::oci::{Digest, NixSystem, Repository};
 use crate::reason::Reason;
-use crate::text::is_hidden;
+use crate::text::is_hidden_char;
 
 /// The predicate type of SLSA provenance.
 pub const SLSA_V1: &str = "https://slsa.dev/provenance/v1";
@@ -247,7 +247,7 @@ fn parse_nix_seed(
 }
 
 fn require_printable(field: &str, text: String) -> Result<String, String> {
-    if text.is_empty() || text.len() > MAX_TEXT_BYTES || text.chars().any(is_hidden) {
+    if text.is_empty() || text.len() > MAX_TEXT_BYTES || text.chars().any(is_hidden_char) {
         return Err(format!("`{field}` is empty, too long, or has control characters"));
     }
     Ok(text)

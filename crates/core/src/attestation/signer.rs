@@ -210,7 +210,9 @@ impl SanPattern {
 
     fn overlaps(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Email(one), Self::Email(other)) | (Self::Uri(one), Self::Uri(other)) => one.meets(other),
+            (Self::Email(one), Self::Email(other)) | (Self::Uri(one), Self::Uri(other)) => {
+                one.overlaps(other)
+            }
             _ => false,
         }
     }

@@ -15,7 +15,7 @@ pub use crate::compat::renamed::attestation::summary::*;
 use crate::oci::json::{self, JsonShape};
 use crate::oci::{Digest, Repository};
 use crate::reason::Reason;
-use crate::text::is_hidden;
+use crate::text::is_hidden_char;
 
 /// The predicate type of a verification summary.
 pub const SUMMARY_V1: &str = "https://slsa.dev/verification_summary/v1";
@@ -160,7 +160,7 @@ impl VerificationSummary {
         let sha256 = |value: &Value| Digest::from_hex(value.pointer("/digest/sha256")?.as_str()?).ok();
         let inputs = value.pointer("/predicate/inputAttestations")?.as_array()?.iter().map(|input| {
             let (_, manifest) = input.get("uri")?.as_str()?.rsplit_once('@')?;
-            let builder = input.get("name")?.as_str().filter(|name| !name.chars().any(is_hidden))?;
+            let builder = input.get("name")?.as_str().filter(|name| !name.chars().any(is_hidden_char))?;
             Some(InputAttestation {
                 manifest: manifest.parse().ok()?,
                 builder: builder.to_owned(),

@@ -19,7 +19,7 @@ use super::operators::log_name_from_url;
 use super::{PublicKey, witness};
 use crate::oci::Digest;
 use crate::oci::json::{self, JsonShape};
-use crate::text::{in_line, shortened};
+use crate::text::{to_printable_line, truncate_explanation};
 
 /// The usable entries of a trusted root.
 pub(super) struct UsableTrustedRoot {
@@ -188,7 +188,7 @@ fn describe_ignored_entry(list: &str, index: usize, entry: &Value, why: &str) ->
     let address = ["baseUrl", "uri"].iter().find_map(|field| entry[*field].as_str());
     let address = address.filter(|address| !address.is_empty());
     let name = address.map_or(String::new(), |address| format!(" ({address})"));
-    shortened(in_line(&format!("`{list}[{index}]`{name}: {why}")))
+    truncate_explanation(to_printable_line(&format!("`{list}[{index}]`{name}: {why}")))
 }
 
 /// Why a trusted root cannot be used.

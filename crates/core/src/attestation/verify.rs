@@ -25,7 +25,7 @@ use super::{
 pub use crate::compat::renamed::attestation::verify::*;
 use crate::oci::Digest;
 use crate::reason::Reason;
-use crate::text::shortened;
+use crate::text::truncate_explanation;
 
 /// A statement with a verified signature, certificate, log entries and time.
 ///
@@ -167,7 +167,7 @@ impl Attestation {
 
 impl BundleRejection {
     pub(super) fn new(bundle: Digest, (reason, detail): RejectionReason, signer: Option<Signer>) -> Self {
-        Self { bundle, reason, detail: shortened(detail), signer, manifest: None }
+        Self { bundle, reason, detail: truncate_explanation(detail), signer, manifest: None }
     }
 
     /// Rejects bytes that are not a readable bundle.

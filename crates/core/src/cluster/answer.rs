@@ -1,9 +1,9 @@
 //! The decision of a cluster about an image.
 
 pub use crate::compat::renamed::cluster::answer::*;
-use crate::error::Kind;
+use crate::error::ErrorKind;
 use crate::oci::Digest;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// Whether a cluster may run an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub enum AdmissionDecision {
     /// The image is exempt. With a digest, the exemption applies only to that digest.
     Exempt(Option<Digest>),
     /// An error of this kind prevented a decision.
-    Undecided(Kind),
+    Undecided(ErrorKind),
     /// No policy rule and no exemption matches the image.
     Uncovered,
     /// The policy refuses the image with this digest.
@@ -44,9 +44,9 @@ impl AdmissionDecision {
     pub fn hint_text(self, image: &str) -> Option<String> {
         Some(match self {
             Self::Met(_) | Self::Exempt(_) => return None,
-            Self::Refused(_) => format!("`quorate verify {}` shows the votes", in_line(image)),
+            Self::Refused(_) => format!("`quorate verify {}` shows the votes", to_printable_line(image)),
             Self::Uncovered => "ask the cluster administrator for a rule or an exemption".to_owned(),
-            Self::Undecided(Kind::Request) => "check the name and the tag of the image".to_owned(),
+            Self::Undecided(ErrorKind::Request) => "check the name and the tag of the image".to_owned(),
             Self::Undecided(_) => {
                 "try again; if the error persists, ask the cluster administrator".to_owned()
             }
@@ -57,7 +57,7 @@ impl AdmissionDecision {
     pub fn severity(self) -> u8 {
         match self {
             Self::Met(_) | Self::Exempt(_) => 0,
-            Self::Undecided(Kind::Request) => 2,
+            Self::Undecided(ErrorKind::Request) => 2,
             Self::Undecided(_) => 1,
             Self::Uncovered => 3,
             Self::Refused(_) => 4,

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::document::{DocumentError, DocumentNode};
 use super::yaml_reader::parse_yaml_with_keys;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// Fields of a user that would change the identity, and that only `kubectl` supports.
 const UNSUPPORTED_USER_FIELDS: [&str; 3] = ["as", "username", "auth-provider"];
@@ -92,7 +92,7 @@ pub enum KubeconfigError {
     #[error("the kubeconfig has no `current-context`")]
     NoCurrentContext,
     /// A context, cluster or user is not defined.
-    #[error("the kubeconfig has no {kind} `{}`", in_line(.name))]
+    #[error("the kubeconfig has no {kind} `{}`", to_printable_line(.name))]
     NoEntry {
         /// `context`, `cluster` or `user`.
         kind: &'static str,

@@ -8,7 +8,7 @@ use super::document::DocumentNode;
 use super::object::parse_workload;
 use super::{AdmissionDecision, ImageUse, Workload};
 use crate::oci::Digest;
-use crate::text::in_line;
+use crate::text::to_printable_line;
 
 /// The maximum length of the message of an Event, in bytes.
 const MAX_MESSAGE_BYTES: usize = 1_024;
@@ -61,7 +61,7 @@ impl ListedPod {
         let namespace = self.workload.namespace.clone()?;
         let identity = Digest::of(format!("{} {reason} {}", self.uid, image.written).as_bytes());
         let name = format!("quorate.{}", data_encoding::HEXLOWER.encode(identity.as_bytes().get(..16)?));
-        let mut message = in_line(&format!("{}: {explanation}", image.written));
+        let mut message = to_printable_line(&format!("{}: {explanation}", image.written));
         while message.len() > MAX_MESSAGE_BYTES {
             message.pop();
         }
@@ -88,7 +88,7 @@ impl ListedPod {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::Kind;
+    use crate::error::ErrorKind;
 
     fn listed_pod(uid: &str) -> ListedPod {
         let metadata = json!({ "name": "web", "namespace": "shop", "uid": uid, "resourceVersion": "1" });
@@ -117,7 +117,7 @@ mod tests {
         for answer in [
             AdmissionDecision::Met(digest),
             AdmissionDecision::Exempt(None),
-            AdmissionDecision::Undecided(Kind::Undecided),
+            AdmissionDecision::Undecided(ErrorKind::Undecided),
         ] {
             assert!(event("1", answer, "").is_none());
         }

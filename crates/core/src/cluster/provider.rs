@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::review::DecidedImage;
 use super::{AdmissionDecision, ImageUse, Workload};
 pub use crate::compat::renamed::cluster::provider::*;
-use crate::error::Kind;
-use crate::text::{in_line, shortened};
+use crate::error::ErrorKind;
+use crate::text::{to_printable_line, truncate_explanation};
 
 /// The kinds of a request and a response.
 const REQUEST_AND_RESPONSE_KINDS: (&str, &str) = ("ProviderRequest", "ProviderResponse");
@@ -77,7 +77,7 @@ impl ProviderRequest {
         let describe_error = |DecidedImage { one, answer, why, .. }: &DecidedImage<'_>| {
             let next =
                 answer.hint_text(&one.written).map(|next| format!("; next: {next}")).unwrap_or_default();
-            shortened(in_line(&format!("{why}{next}")))
+            truncate_explanation(to_printable_line(&format!("{why}{next}")))
         };
         let to_item = |decided: &DecidedImage<'_>| {
             let key = &decided.one.written;
@@ -94,7 +94,7 @@ impl ProviderRequest {
             }
         };
         let is_undecided = |decided: &&DecidedImage<'_>| {
-            matches!(decided.answer, AdmissionDecision::Undecided(Kind::Undecided))
+            matches!(decided.answer, AdmissionDecision::Undecided(ErrorKind::Undecided))
         };
         let undecided = decisions
             .iter()
@@ -104,7 +104,7 @@ impl ProviderRequest {
         let response = if undecided.is_empty() {
             json!({ "idempotent": true, "items": decisions.iter().map(to_item).collect::<Vec<_>>() })
         } else {
-            json!({ "idempotent": true, "systemError": shortened(in_line(&undecided.join("; "))) })
+            json!({ "idempotent": true, "systemError": truncate_explanation(to_printable_line(&undecided.join("; "))) })
         };
         json!({ "apiVersion": self.api_version, "kind": REQUEST_AND_RESPONSE_KINDS.1, "response": response })
     }
@@ -163,14 +163,14 @@ mod tests {
                 .collect();
             parsed.to_response_json(&answered)["response"].clone()
         };
-        let undecided = response(Kind::Undecided);
+        let undecided = response(ErrorKind::Undecided);
         assert!(
             undecided["systemError"].as_str().unwrap().starts_with("app:2: not read; next: try again"),
             "{undecided}"
         );
         assert_eq!(undecided.get("items"), None);
         // The error for a wrong name may be cached.
-        assert_eq!(response(Kind::Request)["items"][1]["key"], "app:2");
+        assert_eq!(response(ErrorKind::Request)["items"][1]["key"], "app:2");
     }
 
     #[test]

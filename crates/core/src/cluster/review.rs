@@ -14,7 +14,7 @@ use super::object::parse_workload;
 use super::{AdmissionDecision, EnforcementMode, ImageUse, Workload};
 pub use crate::compat::renamed::cluster::review::*;
 use crate::oci::Digest;
-use crate::text::{in_line, shortened};
+use crate::text::{to_printable_line, truncate_explanation};
 
 /// The API version and kind of requests and responses.
 const API_VERSION_AND_KIND: (&str, &str) = ("admission.k8s.io/v1", "AdmissionReview");
@@ -141,7 +141,9 @@ impl AdmissionRequest {
     pub fn parse(bytes: &[u8]) -> Result<Self, AdmissionReviewError> {
         let RawAdmissionReview { api_version, kind, request } = serde_json::from_slice(bytes)?;
         if (api_version.as_str(), kind.as_str()) != API_VERSION_AND_KIND {
-            return Err(AdmissionReviewError::Version(shortened(in_line(&format!("{api_version} {kind}")))));
+            return Err(AdmissionReviewError::Version(truncate_explanation(to_printable_line(&format!(
+                "{api_version} {kind}"
+            )))));
         }
         let request: RawAdmissionRequest = request.ok_or(AdmissionReviewError::Empty)?;
         let subject = match request.operation.as_str() {
@@ -258,13 +260,16 @@ impl AdmissionResponse {
         let answer = most_severe.map_or("met", |decided| decided.answer.as_str()).to_owned();
         let mut annotations = vec![("answer", answer), ("policy", policy_digest.to_string())];
         if !problems.is_empty() {
-            annotations.push(("detail", shortened(problems.join("; "))));
+            annotations.push(("detail", truncate_explanation(problems.join("; "))));
         }
         let refused =
             (mode == EnforcementMode::Enforce).then(|| describe_refusal(effect, decisions)).flatten();
         let warns = refused.is_none() && mode != EnforcementMode::Audit;
         let outage_warnings = decisions.iter().filter(|decided| decided.late).map(|decided| {
-            in_line(&format!("{}: its registry does not answer: cached votes were used", decided.one.written))
+            to_printable_line(&format!(
+                "{}: its registry does not answer: cached votes were used",
+                decided.one.written
+            ))
         });
         let warnings = if warns {
             limit_warnings(&problems.into_iter().chain(outage_warnings).collect::<Vec<_>>())
@@ -321,7 +326,7 @@ fn describe_refusal(effect: &AdmissionEffect, decisions: &[DecidedImage<'_>]) ->
     // An approved image still has its tag if the mutating webhook ran out of time.
     let hint = most_severe.answer.hint_text(&most_severe.one.written);
     let hint = hint.as_deref().unwrap_or("try again, or name the digest");
-    Some(shortened(format!("{}\nnext: {hint}", lines.join("\n"))))
+    Some(truncate_explanation(format!("{}\nnext: {hint}", lines.join("\n"))))
 }
 
 /// Why an image may not run, in one line.
@@ -345,7 +350,7 @@ fn describe_problem(
         AdmissionDecision::Met(_) | AdmissionDecision::Exempt(_) => return None,
         _ => why,
     };
-    Some(in_line(&format!("{name}: {reason}")))
+    Some(to_printable_line(&format!("{name}: {reason}")))
 }
 
 /// Limits the number and the length of warnings.
@@ -365,7 +370,7 @@ fn limit_warnings(problems: &[String]) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::cluster::ImageRole;
-    use crate::error::Kind;
+    use crate::error::ErrorKind;
 
     const POD_EFFECT: &AdmissionEffect = &AdmissionEffect::StartsContainers;
 
@@ -430,9 +435,9 @@ mod tests {
         let answer = |image: &str| match image.split(':').next() {
             Some("good") => AdmissionDecision::Met(digest),
             Some("bad") => AdmissionDecision::Refused(digest),
-            Some("down") => AdmissionDecision::Undecided(Kind::Undecided),
+            Some("down") => AdmissionDecision::Undecided(ErrorKind::Undecided),
             Some("auto") => AdmissionDecision::Uncovered,
-            _ => AdmissionDecision::Undecided(Kind::Request),
+            _ => AdmissionDecision::Undecided(ErrorKind::Request),
         };
         let all = workload.uses.iter().map(|one| DecidedImage {
             one,
@@ -592,7 +597,7 @@ mod tests {
         let object = pod_json(&names.iter().map(|name| ("a", name.as_str())).collect::<Vec<_>>());
         let workload =
             parse_workload("Pod", &serde_json::from_value::<DocumentNode>(object).unwrap()).unwrap();
-        let answer = AdmissionDecision::Undecided(Kind::Undecided);
+        let answer = AdmissionDecision::Undecided(ErrorKind::Undecided);
         let all: Vec<_> = workload
             .uses
             .iter()

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use crate::diagnosis::{BuiltImage, Diagnosis, LayerListing};
+use crate::diagnosis::{BuiltImage, DifferenceDiagnosis, LayerListing};
 use crate::oci::Digest;
-use crate::oci::difference::{BuildDifference, Cause};
+use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
 use crate::oci::tar::{HeaderPart, TarEntry, TarError, TarReader, Visit};
 
 /// Reads an archive in pieces, and keeps the headers and content hash of each file.
@@ -63,14 +63,14 @@ pub fn archives(ours: &Files, theirs: &Files) -> BuildDifference {
     let diff_ids = [[Digest::of(b"ours")], [Digest::of(b"theirs")]];
     let images =
         diff_ids.each_ref().map(|diff_ids| BuiltImage { config: &Value::Null, diff_ids, manifest: None });
-    let mut diagnosis = Diagnosis::new(images, 1);
+    let mut diagnosis = DifferenceDiagnosis::new(images, 1);
     let found = diagnosis.layer_pairs().first().and_then(|pair| {
         let mut layers = diagnosis.compare_layers(pair);
         layers.add_window([&ours.0, &theirs.0]);
         layers.finish()
     });
     found.unwrap_or(BuildDifference {
-        cause: Cause::Headers,
+        cause: DifferenceCauseCode::Headers,
         at: String::new(),
         ours: String::new(),
         theirs: String::new(),
@@ -82,14 +82,14 @@ mod tests {
     use super::*;
     use crate::oci::tar::{TarAttributes, TarEntryKind};
 
-    fn file(path: &str, content: &str, mtime: u64, mode: u64) -> (TarEntry, Vec<u8>) {
+    fn file_entry(path: &str, content: &str, mtime: u64, mode: u64) -> (TarEntry, Vec<u8>) {
         let attributes = TarAttributes { mode, owner: (0, 0), mtime: mtime.to_string() };
         let kind = TarEntryKind::File { executable: false };
         let size = content.len() as u64;
         (TarEntry { path: path.to_owned(), kind, size, offset: 0, attributes }, content.as_bytes().to_vec())
     }
 
-    fn files(entries: &[(TarEntry, Vec<u8>)]) -> Files {
+    fn listing_of(entries: &[(TarEntry, Vec<u8>)]) -> Files {
         let mut files = Files::default();
         for (entry, content) in entries {
             files.0.entry(entry.clone());
@@ -101,32 +101,36 @@ mod tests {
 
     #[test]
     fn the_most_severe_difference_is_reported_at_its_first_file() {
-        let base = [file("a", "1", 0, 0o644), file("b", "2", 0, 0o644), file("c", "3", 0, 0o644)];
+        let base =
+            [file_entry("a", "1", 0, 0o644), file_entry("b", "2", 0, 0o644), file_entry("c", "3", 0, 0o644)];
         let [a, b, c] = base.clone();
-        let with = |entries: &[&(TarEntry, Vec<u8>)]| {
+        let diff_with = |entries: &[&(TarEntry, Vec<u8>)]| {
             let entries: Vec<_> = entries.iter().map(|entry| (*entry).clone()).collect();
-            let found = archives(&files(&base), &files(&entries));
+            let found = archives(&listing_of(&base), &listing_of(&entries));
             (found.cause, found.at)
         };
         let (late, open, other) =
-            (file("b", "2", 9, 0o644), file("b", "2", 9, 0o755), file("b", "4", 9, 0o755));
-        assert_eq!(with(&[&a, &b, &c]), (Cause::Headers, String::new()));
-        assert_eq!(with(&[&b, &a, &c]), (Cause::Order, String::new()));
-        assert_eq!(with(&[&late, &a, &c]), (Cause::Timestamps, "b".to_owned()));
-        assert_eq!(with(&[&a, &open, &c]), (Cause::Permissions, "b".to_owned()));
-        assert_eq!(with(&[&a, &other, &c]), (Cause::Files, "b".to_owned()));
-        assert_eq!(with(&[&a, &other]), (Cause::Files, "b and 1 more".to_owned()));
-        assert_eq!(with(&[&a, &b, &c, &file("d", "", 0, 0)]), (Cause::Files, "d".to_owned()));
+            (file_entry("b", "2", 9, 0o644), file_entry("b", "2", 9, 0o755), file_entry("b", "4", 9, 0o755));
+        assert_eq!(diff_with(&[&a, &b, &c]), (DifferenceCauseCode::Headers, String::new()));
+        assert_eq!(diff_with(&[&b, &a, &c]), (DifferenceCauseCode::Order, String::new()));
+        assert_eq!(diff_with(&[&late, &a, &c]), (DifferenceCauseCode::Timestamps, "b".to_owned()));
+        assert_eq!(diff_with(&[&a, &open, &c]), (DifferenceCauseCode::Permissions, "b".to_owned()));
+        assert_eq!(diff_with(&[&a, &other, &c]), (DifferenceCauseCode::Files, "b".to_owned()));
+        assert_eq!(diff_with(&[&a, &other]), (DifferenceCauseCode::Files, "b and 1 more".to_owned()));
+        assert_eq!(
+            diff_with(&[&a, &b, &c, &file_entry("d", "", 0, 0)]),
+            (DifferenceCauseCode::Files, "d".to_owned())
+        );
     }
 
     #[test]
     fn an_archive_that_is_too_large_is_not_equal() {
         const MAX_FILES: usize = 200_000;
-        let many: Vec<_> = (0..=MAX_FILES).map(|n| file(&n.to_string(), "", 0, 0)).collect();
+        let many: Vec<_> = (0..=MAX_FILES).map(|n| file_entry(&n.to_string(), "", 0, 0)).collect();
         let mut late = many.clone();
-        late[MAX_FILES] = file("late", "x", 0, 0);
-        assert_eq!(archives(&files(&many), &files(&late)).cause, Cause::Unknown);
-        late[1] = file("1", "x", 0, 0);
-        assert_eq!(archives(&files(&many), &files(&late)).cause, Cause::Files);
+        late[MAX_FILES] = file_entry("late", "x", 0, 0);
+        assert_eq!(archives(&listing_of(&many), &listing_of(&late)).cause, DifferenceCauseCode::Unknown);
+        late[1] = file_entry("1", "x", 0, 0);
+        assert_eq!(archives(&listing_of(&many), &listing_of(&late)).cause, DifferenceCauseCode::Files);
     }
 }

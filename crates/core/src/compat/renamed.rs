@@ -5,8 +5,12 @@
 pub(crate) mod anchor;
 pub(crate) mod attestation;
 pub(crate) mod cluster;
+pub(crate) mod error;
+mod glob;
 pub(crate) mod monitor;
 pub(crate) mod nix;
 pub(crate) mod oci;
 pub(crate) mod policy;
+pub(crate) mod project;
+pub(crate) mod reason;
 pub(crate) mod tlog;

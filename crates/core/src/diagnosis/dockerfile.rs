@@ -2,7 +2,7 @@
 
 /// An instruction, with its continuation lines and here-documents.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Instruction {
+pub(super) struct DockerfileInstruction {
     /// The number of its first line, from 1.
     pub(super) line_number: usize,
     /// The first word, in capitals.
@@ -11,7 +11,7 @@ pub(super) struct Instruction {
     pub(super) arguments: String,
 }
 
-pub(super) fn parse_instructions(text: &str) -> Vec<Instruction> {
+pub(super) fn parse_instructions(text: &str) -> Vec<DockerfileInstruction> {
     let text = text.trim_start_matches('\u{feff}');
     let mut directives = text.lines().take_while(|line| line.starts_with('#'));
     let escape = if directives.any(|line| line.replace(' ', "").eq_ignore_ascii_case("#escape=`")) {
@@ -39,7 +39,11 @@ pub(super) fn parse_instructions(text: &str) -> Vec<Instruction> {
             }
         }
         let arguments = all_arguments.replace("\\\n", " ");
-        instructions.push(Instruction { line_number, keyword: keyword.to_ascii_uppercase(), arguments });
+        instructions.push(DockerfileInstruction {
+            line_number,
+            keyword: keyword.to_ascii_uppercase(),
+            arguments,
+        });
     }
     instructions
 }

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::content::{FileFacts, SHADOW_PATH};
-use super::dockerfile::{Instruction, parse_instructions};
+use super::dockerfile::{DockerfileInstruction, parse_instructions};
 use super::entries::choose_shadow_fix;
-use super::fix::{Fix, FixAction, is_safe_word};
+use super::fix::{FixAction, SuggestedFix, is_safe_word};
 use super::listing::LayerListing;
 use super::table::EPOCH_ARGUMENT;
 use crate::oci::Digest;
@@ -42,7 +42,7 @@ const OPTIONS_WITH_VALUE: [&str; 22] = [
 ];
 
 /// A command that installs packages by name.
-struct Installer {
+struct PackageInstaller {
     programs: &'static [&'static str],
     verbs: &'static [&'static str],
     /// What stands between the name of a package and its version.
@@ -51,46 +51,46 @@ struct Installer {
     pinning_options: &'static [&'static str],
 }
 
-const INSTALLERS: &[Installer] = &[
-    Installer {
+const INSTALLERS: &[PackageInstaller] = &[
+    PackageInstaller {
         programs: &["apt-get", "apt"],
         verbs: &["install"],
         separator: "=",
         pinning_options: &["--snapshot"],
     },
-    Installer { programs: &["apk"], verbs: &["add"], separator: "=", pinning_options: &[] },
-    Installer {
+    PackageInstaller { programs: &["apk"], verbs: &["add"], separator: "=", pinning_options: &[] },
+    PackageInstaller {
         programs: &["dnf", "microdnf", "yum"],
         verbs: &["install"],
         separator: "-",
         pinning_options: &[],
     },
-    Installer {
+    PackageInstaller {
         programs: &["pip", "pip3", "pipx"],
         verbs: &["install"],
         separator: "==",
         pinning_options: &["--require-hashes", "-c", "--constraint", "--no-index"],
     },
-    Installer {
+    PackageInstaller {
         programs: &["npm", "pnpm", "yarn"],
         verbs: &["install", "i", "add"],
         separator: "@",
         pinning_options: &[],
     },
-    Installer { programs: &["go"], verbs: &["install", "get"], separator: "@", pinning_options: &[] },
-    Installer {
+    PackageInstaller { programs: &["go"], verbs: &["install", "get"], separator: "@", pinning_options: &[] },
+    PackageInstaller {
         programs: &["cargo"],
         verbs: &["install"],
         separator: "@",
         pinning_options: &["--version", "--path", "--rev"],
     },
-    Installer {
+    PackageInstaller {
         programs: &["gem"],
         verbs: &["install"],
         separator: ":",
         pinning_options: &["-v", "--version"],
     },
-    Installer { programs: &["composer"], verbs: &["require"], separator: ":", pinning_options: &[] },
+    PackageInstaller { programs: &["composer"], verbs: &["require"], separator: ":", pinning_options: &[] },
 ];
 
 /// An input that will change without a commit.
@@ -103,7 +103,7 @@ pub struct DriftWarning {
     /// What will change.
     pub detail: String,
     /// The line that fixes the input.
-    pub fix: Fix,
+    pub fix: SuggestedFix,
     /// The image whose digest the fix lacks, with its registry and tag.
     pub unpinned_image: Option<String>,
 }
@@ -119,7 +119,7 @@ impl DriftWarning {
         self.unpinned_image = None;
     }
 
-    fn new(code: &'static str, detail: &str, fix: Fix) -> Self {
+    fn new(code: &'static str, detail: &str, fix: SuggestedFix) -> Self {
         Self { code, line_number: None, detail: cut_long_value(detail), fix, unpinned_image: None }
     }
 }
@@ -156,12 +156,12 @@ pub fn check_shadow_day(layers: &LayerListing, committer_time: u64) -> Option<Dr
     let (action, line) = EPOCH_ARGUMENT;
     let detail = "the step that adds a user has written the day of the build to /etc/shadow";
     (u64::from(*day) > committer_time / SECONDS_PER_DAY)
-        .then(|| DriftWarning::new("late-shadow-day", detail, Fix::new(action, line)))
+        .then(|| DriftWarning::new("late-shadow-day", detail, SuggestedFix::new(action, line)))
 }
 
 /// What the earlier instructions of a stage have set.
 #[derive(Debug, Default)]
-struct Stage {
+struct BuildStage {
     has_epoch: bool,
     has_fixed_go: bool,
 }
@@ -173,13 +173,13 @@ struct DockerfileScan<'a> {
     arguments: BTreeMap<String, String>,
     /// The names of the earlier stages.
     stages: BTreeSet<String>,
-    stage: Option<Stage>,
+    stage: Option<BuildStage>,
 }
 
 impl DockerfileScan<'_> {
     fn check_instruction(
         &mut self,
-        Instruction { keyword, arguments, .. }: &Instruction,
+        DockerfileInstruction { keyword, arguments, .. }: &DockerfileInstruction,
     ) -> Vec<DriftWarning> {
         let words: Vec<&str> = arguments.split_whitespace().collect();
         match (keyword.as_str(), &mut self.stage) {
@@ -206,7 +206,7 @@ impl DockerfileScan<'_> {
             ("ADD", _) if !arguments.contains("--checksum") => {
                 let is_download =
                     words.iter().any(|word| word.starts_with("https://") || word.starts_with("http://"));
-                let fix = Fix::new(FixAction::ChangeCommand, "ADD --checksum=sha256:DIGEST");
+                let fix = SuggestedFix::new(FixAction::ChangeCommand, "ADD --checksum=sha256:DIGEST");
                 let warning =
                     DriftWarning::new("unpinned-download", "`ADD` downloads a file without a checksum", fix);
                 return is_download.then_some(warning).into_iter().collect();
@@ -222,7 +222,7 @@ impl DockerfileScan<'_> {
         let (unpinned, name) = (self.find_unpinned_image(words[at]), self.replace_arguments(words[at]));
         // The official image of Go has one version, and a later stage inherits it.
         let has_fixed_go = unpinned.is_none() || name.is_some_and(|name| has_full_go_version(&name));
-        self.stage = Some(Stage { has_epoch: false, has_fixed_go });
+        self.stage = Some(BuildStage { has_epoch: false, has_fixed_go });
         self.stages.extend(words.get(at + 2).map(|name| name.to_lowercase()));
         let image = unpinned?;
         let pinned = format!("{image}@sha256:DIGEST");
@@ -281,7 +281,7 @@ impl DockerfileScan<'_> {
             && !std::mem::replace(&mut stage.has_fixed_go, true)
             && !script.contains("GOTOOLCHAIN=go")
         {
-            let fix = Fix::new(FixAction::AddBeforeStep, "ENV GOTOOLCHAIN=goVERSION");
+            let fix = SuggestedFix::new(FixAction::AddBeforeStep, "ENV GOTOOLCHAIN=goVERSION");
             return Some(DriftWarning::new("unpinned-go", "Go has no fixed version in this stage", fix));
         }
         let adds_user = words
@@ -291,10 +291,10 @@ impl DockerfileScan<'_> {
         let (action, line) = adds_user.then(|| choose_shadow_fix(&words.join(" ")))?;
         let is_fixed = stage.has_epoch && (action, line) == EPOCH_ARGUMENT || script.contains("/etc/shadow");
         let detail = "a new user gets the day of the build in /etc/shadow";
-        (!is_fixed).then(|| DriftWarning::new("late-shadow-day", detail, Fix::new(action, line)))
+        (!is_fixed).then(|| DriftWarning::new("late-shadow-day", detail, SuggestedFix::new(action, line)))
     }
 
-    fn check_installer(&self, installer: &Installer, words: &[&str]) -> Option<DriftWarning> {
+    fn check_installer(&self, installer: &PackageInstaller, words: &[&str]) -> Option<DriftWarning> {
         let name_of = |word: &&'_ str| word.rsplit('/').next().unwrap_or_default().to_owned();
         let start = words.iter().position(|word| installer.programs.contains(&name_of(word).as_str()))?;
         let program = name_of(&words[start]);
@@ -318,7 +318,7 @@ impl DockerfileScan<'_> {
             }
         }
         if packages.is_empty() && program == "npm" && !self.files.contains_key("package-lock.json") {
-            let fix = Fix::new(FixAction::ChangeCommand, "npm ci");
+            let fix = SuggestedFix::new(FixAction::ChangeCommand, "npm ci");
             return Some(DriftWarning::new(
                 "unpinned-packages",
                 "npm has no package-lock.json; commit one",
@@ -331,7 +331,11 @@ impl DockerfileScan<'_> {
         let pins: Vec<String> = names.iter().map(|name| format!("{name}{separator}VERSION")).collect();
         let detail = format!("{program} installs the newest version of {}", names.join(", "));
         (!names.is_empty()).then(|| {
-            DriftWarning::new("unpinned-packages", &detail, Fix::new(FixAction::PinVersion, pins.join(" ")))
+            DriftWarning::new(
+                "unpinned-packages",
+                &detail,
+                SuggestedFix::new(FixAction::PinVersion, pins.join(" ")),
+            )
         })
     }
 
@@ -348,7 +352,7 @@ fn warn_about_image(image: &str, line: String) -> DriftWarning {
     let warning = DriftWarning::new(
         "unpinned-base",
         &format!("{image} has no digest"),
-        Fix::new(FixAction::ReplaceFrom, line),
+        SuggestedFix::new(FixAction::ReplaceFrom, line),
     );
     DriftWarning { unpinned_image: Some(complete_image_name(image)), ..warning }
 }

@@ -6,13 +6,13 @@ use jiff::Timestamp;
 
 use super::content::{FileFacts, JAVA_ARCHIVES, extension_of};
 use super::fix::FixAction;
-use super::groups::Finding;
+use super::groups::CauseFinding;
 use super::listing::{EntryType, LayerListing, ListedEntry, list_folders_above};
 use super::packages::ChangedPackages;
 use super::table::{DifferenceCause, EPOCH_ARGUMENT, FixLine, PathMatch, find_path_rule};
 use super::timeless::TimedFormat;
 use crate::oci::Digest;
-use crate::oci::difference::Cause;
+use crate::oci::difference::DifferenceCauseCode;
 
 /// The bits that a umask usually clears.
 const GROUP_AND_OTHER_BITS: u64 = 0o077;
@@ -90,37 +90,39 @@ impl<'a> EntryPair<'a> {
     }
 
     /// The most severe kind of difference. `None` if the entries are equal.
-    pub(super) fn find_severity(&self) -> Option<Cause> {
+    pub(super) fn find_severity(&self) -> Option<DifferenceCauseCode> {
         let Some((ours, theirs)) = self.both().filter(|_| self.has_same_content()) else {
-            return Some(Cause::Files);
+            return Some(DifferenceCauseCode::Files);
         };
         if (ours.mode, ours.owner, ours.attributes) != (theirs.mode, theirs.owner, theirs.attributes) {
-            Some(Cause::Permissions)
+            Some(DifferenceCauseCode::Permissions)
         } else if ours.mtime != theirs.mtime {
-            Some(Cause::Timestamps)
+            Some(DifferenceCauseCode::Timestamps)
         } else {
-            (ours.format != theirs.format).then_some(Cause::Headers)
+            (ours.format != theirs.format).then_some(DifferenceCauseCode::Headers)
         }
     }
 
     /// The value of each side for a kind of difference.
-    pub(super) fn describe(&self, kind: Cause) -> [String; 2] {
+    pub(super) fn describe(&self, kind: DifferenceCauseCode) -> [String; 2] {
         let has_other_attributes =
             self.both().is_some_and(|(ours, theirs)| ours.attributes != theirs.attributes);
         let describe_entry = |entry: &ListedEntry| match (kind, entry.kind) {
-            (Cause::Permissions, _) => {
+            (DifferenceCauseCode::Permissions, _) => {
                 let (mode, (user, group)) = (entry.mode, entry.owner);
                 let has_attributes = has_other_attributes && entry.attributes.iter().any(|byte| *byte != 0);
                 let more = if has_attributes { ", further attributes" } else { "" };
                 format!("mode {mode:o}, owner {user}:{group}{more}")
             }
-            (Cause::Timestamps, _) => {
+            (DifferenceCauseCode::Timestamps, _) => {
                 let (seconds, nanoseconds) = entry.mtime;
                 let time =
                     i32::try_from(nanoseconds).ok().and_then(|part| Timestamp::new(seconds, part).ok());
                 time.map_or_else(|| format!("mtime {seconds}"), |time| format!("mtime {time}"))
             }
-            (Cause::Headers, _) => format!("header format {:02x}{:02x}", entry.format[0], entry.format[1]),
+            (DifferenceCauseCode::Headers, _) => {
+                format!("header format {:02x}{:02x}", entry.format[0], entry.format[1])
+            }
             (_, EntryType::File) => format!("{} bytes, {}", entry.size, entry.content),
             (_, EntryType::Symlink) => format!("a link to {}", entry.link_target().unwrap_or_default()),
             (_, EntryType::HardLink) => format!("the file {}", entry.link_target().unwrap_or_default()),
@@ -132,7 +134,7 @@ impl<'a> EntryPair<'a> {
 }
 
 /// A cause of an entry, with the value of each side.
-pub(super) type EntryCause = (Finding, [String; 2]);
+pub(super) type EntryCause = (CauseFinding, [String; 2]);
 
 /// The rules, with what they know about all entries of two listings.
 #[derive(Debug)]
@@ -170,7 +172,7 @@ impl<'a> EntryRules<'a> {
         if pair.has_same_content() {
             return Some(causes);
         }
-        let of_content = |finding: Finding| (finding, pair.describe(Cause::Files));
+        let of_content = |finding: CauseFinding| (finding, pair.describe(DifferenceCauseCode::Files));
         if let Some(finding) = self.match_path(pair, step) {
             // The fix removes the file, so its headers do not matter.
             return Some(vec![of_content(finding)]);
@@ -199,17 +201,21 @@ impl<'a> EntryRules<'a> {
             return None;
         }
         let differences = [
-            (has_other_mode, DifferenceCause::UmaskModes, Cause::Permissions),
-            (has_other_owner, DifferenceCause::FileOwners, Cause::Permissions),
-            (ours.mtime != theirs.mtime, DifferenceCause::FileTimes, Cause::Timestamps),
-            (ours.format != theirs.format && !has_other_owner, DifferenceCause::TarHeaders, Cause::Headers),
+            (has_other_mode, DifferenceCause::UmaskModes, DifferenceCauseCode::Permissions),
+            (has_other_owner, DifferenceCause::FileOwners, DifferenceCauseCode::Permissions),
+            (ours.mtime != theirs.mtime, DifferenceCause::FileTimes, DifferenceCauseCode::Timestamps),
+            (
+                ours.format != theirs.format && !has_other_owner,
+                DifferenceCause::TarHeaders,
+                DifferenceCauseCode::Headers,
+            ),
         ];
         let present = differences.into_iter().filter(|(differs, ..)| *differs);
-        Some(present.map(|(_, cause, kind)| (Finding::of(cause), pair.describe(kind))).collect())
+        Some(present.map(|(_, cause, kind)| (CauseFinding::from_cause(cause), pair.describe(kind))).collect())
     }
 
     /// The cause by the paths of the table. It never applies to a link, a device or a changed program.
-    fn match_path(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<Finding> {
+    fn match_path(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
         let is_harmless = match pair.find_missing_side() {
             Some((side, entry)) if entry.is_program => {
                 // Git never runs its sample hooks. Caches keep equal programs in folders with random names.
@@ -223,22 +229,26 @@ impl<'a> EntryRules<'a> {
         }
         let PathMatch { rule, target } = find_path_rule(pair.path)?;
         Some(if rule.cause == DifferenceCause::GitFolder && !runs_command(step) {
-            Finding::with_lines(rule.cause, &[(FixAction::AddToDockerignore, "**/.git")])
+            CauseFinding::with_lines(rule.cause, &[(FixAction::AddToDockerignore, "**/.git")])
         } else if rule.lines.is_empty() {
-            Finding { removal: Some(target.unwrap_or_else(|| "PATH".to_owned())), ..Finding::of(rule.cause) }
+            CauseFinding {
+                removal: Some(target.unwrap_or_else(|| "PATH".to_owned())),
+                ..CauseFinding::from_cause(rule.cause)
+            }
         } else {
-            Finding::with_lines(rule.cause, rule.lines)
+            CauseFinding::with_lines(rule.cause, rule.lines)
         })
     }
 
     /// The cause of a data file or folder that only one side has.
-    fn find_leftover_cause(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<Finding> {
+    fn find_leftover_cause(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
         let (_, entry) =
             pair.find_missing_side().filter(|(_, entry)| is_plain(entry) && !entry.is_program)?;
         if self.has_other_tools && entry.size == 0 && MOUNT_POINTS.contains(&pair.path) {
-            return Some(Finding::of(DifferenceCause::BuildTool));
+            return Some(CauseFinding::from_cause(DifferenceCause::BuildTool));
         }
-        self.find_empty_folder(pair, step).map(|_| Finding::of(DifferenceCause::MissingSubmodule))
+        self.find_empty_folder(pair, step)
+            .map(|_| CauseFinding::from_cause(DifferenceCause::MissingSubmodule))
     }
 
     /// The folder above an entry that is empty on the side that lacks the entry, as a submodule would be.
@@ -275,32 +285,34 @@ fn file_name_of(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
-fn find_time_cause(pair: EntryPair<'_>, step: Option<&str>) -> Option<Finding> {
+fn find_time_cause(pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
     let (ours, theirs) = pair.both().filter(|(ours, theirs)| ours.kind == theirs.kind)?;
     let (format, _) = ours.timeless.filter(|_| ours.timeless == theirs.timeless)?;
     Some(match format {
-        TimedFormat::Pyc => Finding::of(DifferenceCause::PycTimes),
+        TimedFormat::Pyc => CauseFinding::from_cause(DifferenceCause::PycTimes),
         TimedFormat::Zip if JAVA_ARCHIVES.contains(&extension_of(pair.path)) => {
-            Finding::of(DifferenceCause::JarTimes)
+            CauseFinding::from_cause(DifferenceCause::JarTimes)
         }
-        TimedFormat::Zip => Finding::of(DifferenceCause::ZipTimes),
-        TimedFormat::Gzip => Finding::of(DifferenceCause::GzipTimes),
-        TimedFormat::Ar => Finding::of(DifferenceCause::ArTimes),
+        TimedFormat::Zip => CauseFinding::from_cause(DifferenceCause::ZipTimes),
+        TimedFormat::Gzip => CauseFinding::from_cause(DifferenceCause::GzipTimes),
+        TimedFormat::Ar => CauseFinding::from_cause(DifferenceCause::ArTimes),
         TimedFormat::Text if pair.is_program() => return None,
-        TimedFormat::Text => Finding::of(DifferenceCause::TextTimes),
-        TimedFormat::Shadow => {
-            Finding::with_lines(DifferenceCause::ShadowDay, &[choose_shadow_fix(step.unwrap_or_default())])
-        }
+        TimedFormat::Text => CauseFinding::from_cause(DifferenceCause::TextTimes),
+        TimedFormat::Shadow => CauseFinding::with_lines(
+            DifferenceCause::ShadowDay,
+            &[choose_shadow_fix(step.unwrap_or_default())],
+        ),
     })
 }
 
-fn find_lfs_cause(pair: EntryPair<'_>) -> Option<Finding> {
+fn find_lfs_cause(pair: EntryPair<'_>) -> Option<CauseFinding> {
     let (ours, theirs) = pair.both()?;
     let points_to = |pointer: &ListedEntry, file: &ListedEntry| {
         file.kind == EntryType::File
             && pointer.facts.as_deref() == Some(&FileFacts::LfsPointer(file.content, file.size))
     };
-    (points_to(ours, theirs) || points_to(theirs, ours)).then(|| Finding::of(DifferenceCause::LfsPointer))
+    (points_to(ours, theirs) || points_to(theirs, ours))
+        .then(|| CauseFinding::from_cause(DifferenceCause::LfsPointer))
 }
 
 fn find_go_cause(pair: EntryPair<'_>) -> Option<EntryCause> {

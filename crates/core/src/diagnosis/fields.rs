@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
-use super::fix::{Fix, FixAction, is_safe_word};
-use super::groups::{DifferingEntry, Finding, GroupCollector, Origin};
+use super::fix::{FixAction, SuggestedFix, is_safe_word};
+use super::groups::{CauseFinding, DifferingEntry, GroupCollector, LayerOrigin};
 use super::history::{BASE_DIGEST, BASE_NAME, BUILDAH_LABEL, BuildTool, BuiltImage, ImagePair};
 use super::table::{COMMIT_DATE, DifferenceCause};
 use crate::oci::Digest;
@@ -29,14 +29,15 @@ const TOOL_FIELDS: [&str; 8] = [
 const MAX_STAMPS: usize = 16;
 
 /// A label that differs.
-struct Stamp {
-    finding: Finding,
+struct BuildStamp {
+    finding: CauseFinding,
     values: [String; 2],
 }
 
 /// Adds each field that differs to the group of its cause.
 pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector) {
-    let mut add = |finding: Finding, entry: DifferingEntry| groups.add(&Origin::default(), finding, entry);
+    let mut add =
+        |finding: CauseFinding, entry: DifferingEntry| groups.add(&LayerOrigin::default(), finding, entry);
     if pair.has_moved_base {
         let [ours, theirs] = pair.images.map(|image| describe_base(&image));
         add(find_base_fix(pair), DifferingEntry::of_field("base image", &ours, &theirs));
@@ -45,48 +46,52 @@ pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector)
     if has_other_tools {
         let [ours, theirs] = pair.images.map(|image| describe_tool(&image));
         add(
-            Finding::of(DifferenceCause::BuildTool),
+            CauseFinding::from_cause(DifferenceCause::BuildTool),
             DifferingEntry::of_field("config/history", &ours, &theirs),
         );
     }
     let [ours, theirs] = [0, 1].map(|side| select_compared_fields(pair, side, has_other_tools));
     let mut stamps = Vec::new();
-    visit_differing_fields("config", &ours, &theirs, &mut |at, ours, theirs| {
+    visit_differing_fields("config", &ours, &theirs, &mut |field_path, ours, theirs| {
         let texts =
             ours.as_str().zip(theirs.as_str()).filter(|(one, other)| !one.is_empty() && !other.is_empty());
-        if let (Some(finding), Some((one, other))) = (classify_label(at, ours, theirs), texts)
+        if let (Some(finding), Some((one, other))) = (classify_label(field_path, ours, theirs), texts)
             && stamps.len() < MAX_STAMPS
         {
-            stamps.push(Stamp { finding, values: [one.to_owned(), other.to_owned()] });
+            stamps.push(BuildStamp { finding, values: [one.to_owned(), other.to_owned()] });
         }
     });
     let has_other_layers = pair.images[0].diff_ids != pair.images[1].diff_ids;
-    visit_differing_fields("config", &ours, &theirs, &mut |at, ours, theirs| {
-        let is_checksum = at.ends_with("/created_by") && differs_in_checksum(ours, theirs);
+    visit_differing_fields("config", &ours, &theirs, &mut |field_path, ours, theirs| {
+        let is_checksum = field_path.ends_with("/created_by") && differs_in_checksum(ours, theirs);
         // The checksum of copied files follows from the layer, whose entries have the cause.
         if is_checksum && has_other_layers {
             return;
         }
         let finding = if is_checksum {
-            Finding::with_lines(
+            CauseFinding::with_lines(
                 DifferenceCause::BuildTool,
                 &[(FixAction::AddBuildahOption, "--omit-history")],
             )
         } else {
-            let finding = classify_label(at, ours, theirs).or_else(|| classify_field(at, ours, theirs, pair));
-            let finding = finding.or_else(|| find_repeated_stamp(at, ours, theirs, &stamps));
-            finding.unwrap_or_else(|| Finding::of(DifferenceCause::Unexplained))
+            let finding = classify_label(field_path, ours, theirs)
+                .or_else(|| classify_field(field_path, ours, theirs, pair));
+            let finding = finding.or_else(|| find_repeated_stamp(field_path, ours, theirs, &stamps));
+            finding.unwrap_or_else(|| CauseFinding::from_cause(DifferenceCause::Unexplained))
         };
-        add(finding, DifferingEntry::of_field(at, &ours.to_string(), &theirs.to_string()));
+        add(finding, DifferingEntry::of_field(field_path, &ours.to_string(), &theirs.to_string()));
     });
     let [ours, theirs] = pair.images.map(|image| image.diff_ids.len());
     if ours != theirs && !pair.has_moved_base {
         let cause = if has_other_tools { DifferenceCause::BuildTool } else { DifferenceCause::Unexplained };
-        add(Finding::of(cause), DifferingEntry::of_field("layers", &ours.to_string(), &theirs.to_string()));
+        add(
+            CauseFinding::from_cause(cause),
+            DifferingEntry::of_field("layers", &ours.to_string(), &theirs.to_string()),
+        );
     }
     if groups.is_empty() && !has_other_layers && pair.images[0].config != pair.images[1].config {
         let entry = DifferingEntry::of_field("config", "the same values", "written in another form");
-        groups.add(&Origin::default(), Finding::of(DifferenceCause::BuildTool), entry);
+        groups.add(&LayerOrigin::default(), CauseFinding::from_cause(DifferenceCause::BuildTool), entry);
     }
 }
 
@@ -118,14 +123,17 @@ fn describe_base(image: &BuiltImage<'_>) -> String {
     }
 }
 
-fn find_base_fix(pair: &ImagePair<'_>) -> Finding {
+fn find_base_fix(pair: &ImagePair<'_>) -> CauseFinding {
     let image = pair.images[0];
     let name =
         image.annotation(BASE_NAME).and_then(|name| name.split('@').next()).filter(|name| is_safe_word(name));
     let digest = image.annotation(BASE_DIGEST).and_then(|digest| digest.parse::<Digest>().ok());
     let digest = digest.map_or_else(|| "sha256:DIGEST".to_owned(), |digest| digest.to_string());
     let line = format!("FROM {}@{digest}", name.unwrap_or("IMAGE"));
-    Finding::with_fixes(DifferenceCause::BaseImage, vec![Fix::new(FixAction::ReplaceFrom, line)])
+    CauseFinding::with_fixes(
+        DifferenceCause::BaseImage,
+        vec![SuggestedFix::new(FixAction::ReplaceFrom, line)],
+    )
 }
 
 fn describe_tool(image: &BuiltImage<'_>) -> String {
@@ -137,46 +145,60 @@ fn describe_tool(image: &BuiltImage<'_>) -> String {
     }
 }
 
-fn classify_label(at: &str, ours: &Value, theirs: &Value) -> Option<Finding> {
-    let name = at.strip_prefix(LABELS)?;
+fn classify_label(field_path: &str, ours: &Value, theirs: &Value) -> Option<CauseFinding> {
+    let name = field_path.strip_prefix(LABELS)?;
     let lower_case = name.to_ascii_lowercase();
     let mut words = lower_case.split(|c: char| !c.is_ascii_alphabetic());
     if name == BUILDAH_LABEL {
-        Some(Finding::of(DifferenceCause::BuildTool))
+        Some(CauseFinding::from_cause(DifferenceCause::BuildTool))
     } else if name == BASE_DIGEST || name == BASE_NAME {
-        Some(Finding::with_lines(DifferenceCause::BaseImage, &[]))
-    } else if is_time(ours) && is_time(theirs) {
-        Some(Finding::with_lines(DifferenceCause::ImageTimes, &[COMMIT_DATE]))
+        Some(CauseFinding::with_lines(DifferenceCause::BaseImage, &[]))
+    } else if is_timestamp(ours) && is_timestamp(theirs) {
+        Some(CauseFinding::with_lines(DifferenceCause::ImageTimes, &[COMMIT_DATE]))
     } else {
-        words.any(|word| STAMP_WORDS.contains(&word)).then(|| Finding::of(DifferenceCause::VersionStamp))
+        words
+            .any(|word| STAMP_WORDS.contains(&word))
+            .then(|| CauseFinding::from_cause(DifferenceCause::VersionStamp))
     }
 }
 
-fn classify_field(at: &str, ours: &Value, theirs: &Value, pair: &ImagePair<'_>) -> Option<Finding> {
-    let is_history = at.starts_with("config/history/");
-    let is_created = at == "config/created" || is_history && at.ends_with("/created");
+fn classify_field(
+    field_path: &str,
+    ours: &Value,
+    theirs: &Value,
+    pair: &ImagePair<'_>,
+) -> Option<CauseFinding> {
+    let is_history = field_path.starts_with("config/history/");
+    let is_created = field_path == "config/created" || is_history && field_path.ends_with("/created");
     let is_other_epoch =
         || is_history && remove_epoch(ours).is_some_and(|text| Some(text) == remove_epoch(theirs));
-    if is_created && [ours, theirs].iter().all(|value| is_time(value) || value.is_null()) || is_other_epoch()
+    if is_created && [ours, theirs].iter().all(|value| is_timestamp(value) || value.is_null())
+        || is_other_epoch()
     {
-        return Some(Finding::of(DifferenceCause::ImageTimes));
+        return Some(CauseFinding::from_cause(DifferenceCause::ImageTimes));
     }
-    if is_history && at.ends_with("/comment") && pair.has_moved_base {
-        return Some(Finding::with_lines(DifferenceCause::BaseImage, &[]));
+    if is_history && field_path.ends_with("/comment") && pair.has_moved_base {
+        return Some(CauseFinding::with_lines(DifferenceCause::BaseImage, &[]));
     }
-    let is_within =
-        |field: &&str| at.strip_prefix(*field).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
+    let is_within = |field: &&str| {
+        field_path.strip_prefix(*field).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
     let folder = |value: &'_ Value| value.as_str().unwrap_or_default().trim_end_matches('/').to_owned();
-    let is_other_spelling = is_empty(ours) && is_empty(theirs) && at.matches('/').count() <= 2
-        || at == "config/config/WorkingDir" && folder(ours) == folder(theirs);
+    let is_other_spelling = is_empty(ours) && is_empty(theirs) && field_path.matches('/').count() <= 2
+        || field_path == "config/config/WorkingDir" && folder(ours) == folder(theirs);
     (is_other_spelling || pair.has_other_tools() && TOOL_FIELDS.iter().any(is_within))
-        .then(|| Finding::of(DifferenceCause::BuildTool))
+        .then(|| CauseFinding::from_cause(DifferenceCause::BuildTool))
 }
 
 /// The cause of a step, or of a variable, that only differs in the values of labels.
-fn find_repeated_stamp(at: &str, ours: &Value, theirs: &Value, stamps: &[Stamp]) -> Option<Finding> {
+fn find_repeated_stamp(
+    field_path: &str,
+    ours: &Value,
+    theirs: &Value,
+    stamps: &[BuildStamp],
+) -> Option<CauseFinding> {
     let (ours, theirs) = ours.as_str().zip(theirs.as_str())?;
-    if at.starts_with("config/config/Env/") {
+    if field_path.starts_with("config/config/Env/") {
         let ((name, one), (other_name, other)) = ours.split_once('=').zip(theirs.split_once('='))?;
         let is_stamp_name = name.to_ascii_lowercase().split('_').any(|word| STAMP_WORDS.contains(&word));
         let stamp = stamps.iter().find(|stamp| stamp.values == [one, other])?;
@@ -186,11 +208,11 @@ fn find_repeated_stamp(at: &str, ours: &Value, theirs: &Value, stamps: &[Stamp])
     let remove_stamps = |text: &str, side: usize| {
         stamps.iter().fold(text.to_owned(), |text, stamp| text.replace(&stamp.values[side], "\0"))
     };
-    (at.starts_with("config/history/") && remove_stamps(ours, 0) == remove_stamps(theirs, 1))
+    (field_path.starts_with("config/history/") && remove_stamps(ours, 0) == remove_stamps(theirs, 1))
         .then(|| stamp.finding.clone())
 }
 
-fn is_time(value: &Value) -> bool {
+fn is_timestamp(value: &Value) -> bool {
     value.as_str().is_some_and(|text| text.parse::<Timestamp>().is_ok())
 }
 

@@ -7,14 +7,14 @@ const MAX_WORD_BYTES: usize = 255;
 
 /// A line that removes a cause.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fix {
+pub struct SuggestedFix {
     /// Where the line goes.
     pub action: FixAction,
     /// The text to paste. Words in capitals are placeholders, if they are not variables or instructions.
     pub line: String,
 }
 
-impl Fix {
+impl SuggestedFix {
     pub(super) fn new(action: FixAction, line: impl Into<String>) -> Self {
         Self { action, line: line.into() }
     }

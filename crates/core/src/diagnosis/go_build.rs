@@ -2,8 +2,8 @@
 
 use memchr::memmem;
 
-use super::fix::{Fix, FixAction, is_safe_word, pick_later_version};
-use super::groups::Finding;
+use super::fix::{FixAction, SuggestedFix, is_safe_word, pick_later_version};
+use super::groups::CauseFinding;
 use super::table::DifferenceCause;
 
 const MAGIC: &[u8] = b"\xff Go buildinf:";
@@ -77,13 +77,14 @@ impl GoBuild {
     }
 
     /// The cause if two programs were compiled in different ways, and how each was compiled.
-    pub(super) fn find_cause(&self, other: &Self) -> Option<(Finding, [String; 2])> {
-        let set_variable = |variable: &str| Fix::new(FixAction::AddToBuildStage, format!("ENV {variable}"));
+    pub(super) fn find_cause(&self, other: &Self) -> Option<(CauseFinding, [String; 2])> {
+        let set_variable =
+            |variable: &str| SuggestedFix::new(FixAction::AddToBuildStage, format!("ENV {variable}"));
         if self.version != other.version {
             let version = pick_later_version(&self.version, &other.version);
             let version = version.split(' ').next().filter(|version| is_safe_word(version));
             let fix = set_variable(&format!("GOTOOLCHAIN={}", version.unwrap_or("VERSION")));
-            let finding = Finding::with_fixes(DifferenceCause::GoVersion, vec![fix]);
+            let finding = CauseFinding::with_fixes(DifferenceCause::GoVersion, vec![fix]);
             return Some((finding, [self.version.clone(), other.version.clone()]));
         }
         let [ours, theirs] = [(self, other), (other, self)].map(|(one, other)| {
@@ -106,6 +107,6 @@ impl GoBuild {
         let describe = |settings: Vec<String>| {
             if settings.is_empty() { "not set".to_owned() } else { settings.join(" ") }
         };
-        Some((Finding::with_fixes(DifferenceCause::GoSettings, fixes), [ours, theirs].map(describe)))
+        Some((CauseFinding::with_fixes(DifferenceCause::GoSettings, fixes), [ours, theirs].map(describe)))
     }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::fix::{Fix, FixAction};
+use super::fix::{FixAction, SuggestedFix};
 use super::history::{BuildTool, copies_files};
 use super::table::{CauseEvidence, DifferenceCause, FixLine};
 use crate::limits::MAX_LISTED_DIFFERENCES;
@@ -32,7 +32,7 @@ pub struct CauseGroup {
     /// The entries, programs first.
     pub entries: Vec<DifferingEntry>,
     /// The lines that remove the cause.
-    pub fixes: Vec<Fix>,
+    pub fixes: Vec<SuggestedFix>,
 }
 
 impl CauseGroup {
@@ -40,7 +40,11 @@ impl CauseGroup {
     pub fn of_unexplained(differences: &[BuildDifference]) -> Vec<Self> {
         let mut groups = GroupCollector::new(1, None);
         for difference in differences {
-            groups.add(&Origin::default(), Finding::of(DifferenceCause::Unexplained), difference.into());
+            groups.add(
+                &LayerOrigin::default(),
+                CauseFinding::from_cause(DifferenceCause::Unexplained),
+                difference.into(),
+            );
         }
         groups.finish()
     }
@@ -83,38 +87,41 @@ impl DifferingEntry {
 }
 
 impl From<&BuildDifference> for DifferingEntry {
-    fn from(BuildDifference { at, ours, theirs, .. }: &BuildDifference) -> Self {
-        Self { path: at.clone(), is_program: false, ours: ours.clone(), theirs: theirs.clone() }
+    fn from(BuildDifference { at: field_path, ours, theirs, .. }: &BuildDifference) -> Self {
+        Self { path: field_path.clone(), is_program: false, ours: ours.clone(), theirs: theirs.clone() }
     }
 }
 
 /// The layer and the step that an entry comes from.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Origin<'a> {
+pub(super) struct LayerOrigin<'a> {
     pub(super) layer: Option<LayerNumber>,
     pub(super) step: Option<&'a str>,
 }
 
 /// The cause of one entry, and its fix.
 #[derive(Debug, Clone)]
-pub(super) struct Finding {
+pub(super) struct CauseFinding {
     pub(super) cause: DifferenceCause,
-    pub(super) fixes: Vec<Fix>,
+    pub(super) fixes: Vec<SuggestedFix>,
     /// A path that the step should remove.
     pub(super) removal: Option<String>,
 }
 
-impl Finding {
+impl CauseFinding {
     /// A cause with the fixes in its row of the table.
-    pub(super) fn of(cause: DifferenceCause) -> Self {
+    pub(super) fn from_cause(cause: DifferenceCause) -> Self {
         Self::with_lines(cause, cause.fix_lines())
     }
 
     pub(super) fn with_lines(cause: DifferenceCause, lines: &[FixLine]) -> Self {
-        Self::with_fixes(cause, lines.iter().map(|(action, line)| Fix::new(*action, *line)).collect())
+        Self::with_fixes(
+            cause,
+            lines.iter().map(|(action, line)| SuggestedFix::new(*action, *line)).collect(),
+        )
     }
 
-    pub(super) fn with_fixes(cause: DifferenceCause, fixes: Vec<Fix>) -> Self {
+    pub(super) fn with_fixes(cause: DifferenceCause, fixes: Vec<SuggestedFix>) -> Self {
         Self { cause, fixes, removal: None }
     }
 }
@@ -139,8 +146,8 @@ impl GroupCollector {
         self.groups.is_empty()
     }
 
-    pub(super) fn add(&mut self, origin: &Origin<'_>, finding: Finding, entry: DifferingEntry) {
-        let Finding { cause, fixes, removal } = finding;
+    pub(super) fn add(&mut self, origin: &LayerOrigin<'_>, finding: CauseFinding, entry: DifferingEntry) {
+        let CauseFinding { cause, fixes, removal } = finding;
         let (group, removals) = self.groups.entry((cause, origin.layer)).or_insert_with(|| {
             let (layer, step) = (origin.layer, origin.step.map(cut_long_value));
             let (entries, fixes) = (Vec::new(), Vec::new());
@@ -180,24 +187,26 @@ impl GroupCollector {
 }
 
 /// One command that removes all paths.
-fn join_removals(paths: &BTreeSet<String>) -> Option<Fix> {
+fn join_removals(paths: &BTreeSet<String>) -> Option<SuggestedFix> {
     let is_below =
         |path: &str, folder: &str| path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
     let topmost = paths.iter().filter(|path| !paths.iter().any(|folder| is_below(path, folder)));
     let topmost: Vec<&str> = topmost.map(String::as_str).collect();
     (!topmost.is_empty())
-        .then(|| Fix::new(FixAction::AppendToStep, format!("&& rm -rf {}", topmost.join(" "))))
+        .then(|| SuggestedFix::new(FixAction::AppendToStep, format!("&& rm -rf {}", topmost.join(" "))))
 }
 
 /// The form of a fix for a step and a tool. `None` if the fix is for another tool.
-fn adapt_fix(fix: Fix, step: Option<&str>, tool: Option<BuildTool>) -> Option<Fix> {
+fn adapt_fix(fix: SuggestedFix, step: Option<&str>, tool: Option<BuildTool>) -> Option<SuggestedFix> {
     let is_copy = step.is_some_and(copies_files);
     match (fix.action, tool) {
         (FixAction::AddBuildOption, Some(BuildTool::Buildah))
         | (FixAction::AddBuildahOption, Some(BuildTool::BuildKit)) => None,
-        (FixAction::AddBeforeStep, _) if is_copy => Some(Fix::new(FixAction::AddToBuildStage, fix.line)),
+        (FixAction::AddBeforeStep, _) if is_copy => {
+            Some(SuggestedFix::new(FixAction::AddToBuildStage, fix.line))
+        }
         (FixAction::AppendToStep, _) if is_copy => {
-            Some(Fix::new(FixAction::RemoveBeforeCopy, fix.line.trim_start_matches("&& ")))
+            Some(SuggestedFix::new(FixAction::RemoveBeforeCopy, fix.line.trim_start_matches("&& ")))
         }
         _ => Some(fix),
     }

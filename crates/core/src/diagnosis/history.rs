@@ -6,7 +6,7 @@ use std::ops::Range;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use super::groups::{LayerNumber, Origin};
+use super::groups::{LayerNumber, LayerOrigin};
 use crate::oci::{Digest, Manifest};
 
 pub(super) const BASE_DIGEST: &str = "org.opencontainers.image.base.digest";
@@ -206,10 +206,10 @@ impl<'a> ImagePair<'a> {
         ours != theirs
     }
 
-    pub(super) fn origin(&self, side: usize, layer: usize) -> Origin<'_> {
+    pub(super) fn origin(&self, side: usize, layer: usize) -> LayerOrigin<'_> {
         let number = LayerNumber { number: layer + 1, total: self.images[side].diff_ids.len() };
         let step = self.layer_steps[side].get(layer).filter(|step| !step.is_empty());
-        Origin { layer: Some(number), step: step.map(String::as_str) }
+        LayerOrigin { layer: Some(number), step: step.map(String::as_str) }
     }
 
     pub(super) fn pair_layers(&self) -> Vec<LayerPair> {

@@ -3,12 +3,12 @@
 use std::ops::Range;
 
 use super::entries::{EntryPair, EntryRules};
-use super::groups::{DifferingEntry, Finding, GroupCollector, Origin};
+use super::groups::{CauseFinding, DifferingEntry, GroupCollector, LayerOrigin};
 use super::history::{ImagePair, LayerPair};
 use super::listing::{LayerListing, ListedEntry, PathSelection};
 use super::lower_layers::{MAX_LOOKUPS, can_look_up, has_equal_entry, select_lookup};
 use super::table::DifferenceCause;
-use crate::oci::difference::{BuildDifference, Cause, cut_long_value};
+use crate::oci::difference::{BuildDifference, DifferenceCauseCode, cut_long_value};
 
 /// How often a pair of layers is read at most. It is enough for two million entries with usual paths.
 const MAX_WINDOWS: usize = 32;
@@ -53,7 +53,7 @@ impl<'a> LayerComparison<'a> {
             let Some(severity) = pair.find_severity() else { continue };
             let origin = self.find_origin(pair);
             let causes = if self.pair.is_moved_base {
-                Some(vec![(Finding::of(DifferenceCause::BaseImage), pair.describe(severity))])
+                Some(vec![(CauseFinding::from_cause(DifferenceCause::BaseImage), pair.describe(severity))])
             } else {
                 rules.find_causes(pair, origin.step)
             };
@@ -71,7 +71,7 @@ impl<'a> LayerComparison<'a> {
                 let [ours, theirs] =
                     pair.sides.map(|entry| if entry.is_some() { "has files" } else { "empty" });
                 let entry = DifferingEntry::of_field(folder, ours, theirs);
-                self.groups.add(&origin, Finding::of(DifferenceCause::MissingSubmodule), entry);
+                self.groups.add(&origin, CauseFinding::from_cause(DifferenceCause::MissingSubmodule), entry);
                 last_folder = folder;
             }
             match pair.find_missing_side() {
@@ -116,31 +116,46 @@ impl<'a> LayerComparison<'a> {
             self.add_lookup(side, &LayerListing::default());
         }
         let origin = self.find_origin(EntryPair { path: "", sides: [None, None] });
-        let mut add_for_layer = |cause: DifferenceCause, kind: Cause, text: &str| {
-            self.groups.add(&origin, Finding::of(cause), DifferingEntry::of_field("the archive", text, text));
+        let mut add_for_layer = |cause: DifferenceCause, kind: DifferenceCauseCode, text: &str| {
+            self.groups.add(
+                &origin,
+                CauseFinding::from_cause(cause),
+                DifferingEntry::of_field("the archive", text, text),
+            );
             BuildDifference { cause: kind, at: String::new(), ours: text.to_owned(), theirs: text.to_owned() }
         };
         if self.next_window.is_some() {
-            let unknown =
-                add_for_layer(DifferenceCause::Unexplained, Cause::Unknown, "not all entries were compared");
+            let unknown = add_for_layer(
+                DifferenceCause::Unexplained,
+                DifferenceCauseCode::Unknown,
+                "not all entries were compared",
+            );
             return Some(
-                self.most_severe.finish().filter(|found| found.cause == Cause::Files).unwrap_or(unknown),
+                self.most_severe
+                    .finish()
+                    .filter(|found| found.cause == DifferenceCauseCode::Files)
+                    .unwrap_or(unknown),
             );
         }
         let is_one_layer = self.pair.layers.iter().all(|layers| layers.len() == 1);
         self.most_severe.finish().or_else(|| {
-            (is_one_layer && self.pair.has_other_diff_ids)
-                .then(|| add_for_layer(DifferenceCause::TarHeaders, Cause::Headers, "the same files"))
+            (is_one_layer && self.pair.has_other_diff_ids).then(|| {
+                add_for_layer(DifferenceCause::TarHeaders, DifferenceCauseCode::Headers, "the same files")
+            })
         })
     }
 
     fn add_with_cause(&mut self, pair: EntryPair<'_>, cause: DifferenceCause) {
-        let values = pair.describe(pair.find_severity().unwrap_or(Cause::Files));
-        self.groups.add(&self.find_origin(pair), Finding::of(cause), describe_entry(pair, values));
+        let values = pair.describe(pair.find_severity().unwrap_or(DifferenceCauseCode::Files));
+        self.groups.add(
+            &self.find_origin(pair),
+            CauseFinding::from_cause(cause),
+            describe_entry(pair, values),
+        );
     }
 
     /// The layer of an entry. It is counted in the first image, unless several layers are merged.
-    fn find_origin(&self, pair: EntryPair<'_>) -> Origin<'a> {
+    fn find_origin(&self, pair: EntryPair<'_>) -> LayerOrigin<'a> {
         let [ours, theirs] = &self.pair.layers;
         let (side, layer) = match pair.sides {
             [Some(entry), _] => (0, entry.layer()),
@@ -168,7 +183,7 @@ impl<'a> LayerComparison<'a> {
             let origin = self.find_origin(EntryPair { path: ours, sides: [None, None] });
             let entry = DifferingEntry::of_field("the order", ours, theirs);
             self.most_severe.add_order(&entry);
-            self.groups.add(&origin, Finding::of(DifferenceCause::FileOrder), entry);
+            self.groups.add(&origin, CauseFinding::from_cause(DifferenceCause::FileOrder), entry);
         }
     }
 }
@@ -198,7 +213,7 @@ struct MostSevere {
 }
 
 impl MostSevere {
-    fn add(&mut self, pair: EntryPair<'_>, cause: Cause, has_cause: bool) {
+    fn add(&mut self, pair: EntryPair<'_>, cause: DifferenceCauseCode, has_cause: bool) {
         let rank = if has_cause { 2 } else { u8::from(!pair.is_program()) };
         let known = self.first.as_ref().map(|first| first.cause);
         if known.is_some_and(|known| known < cause) {
@@ -213,10 +228,12 @@ impl MostSevere {
     }
 
     fn add_order(&mut self, entry: &DifferingEntry) {
-        if self.first.as_ref().is_none_or(|first| first.cause > Cause::Order) {
+        if self.first.as_ref().is_none_or(|first| first.cause > DifferenceCauseCode::Order) {
             let (ours, theirs) = (entry.ours.clone(), entry.theirs.clone());
-            (self.first, self.count) =
-                (Some(BuildDifference { cause: Cause::Order, at: String::new(), ours, theirs }), 1);
+            (self.first, self.count) = (
+                Some(BuildDifference { cause: DifferenceCauseCode::Order, at: String::new(), ours, theirs }),
+                1,
+            );
         }
     }
 

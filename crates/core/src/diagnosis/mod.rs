@@ -32,24 +32,24 @@ mod timeless;
 use std::ops::Range;
 
 pub use drift::{DriftWarning, check_shadow_day, find_drifting_inputs};
-pub use fix::{Fix, FixAction};
+pub use fix::{FixAction, SuggestedFix};
 pub use groups::{CauseGroup, DifferingEntry, LayerNumber};
 pub use history::{BuiltImage, LayerPair};
 pub use layers::LayerComparison;
 pub use listing::{LayerListing, PathSelection};
 pub use table::{CauseEvidence, DifferenceCause};
 
-use groups::{Finding, GroupCollector, Origin};
+use groups::{CauseFinding, GroupCollector, LayerOrigin};
 use history::ImagePair;
 
 /// The comparison of two images. The caller reads the layers that [`Self::layer_pairs`] names.
 #[derive(Debug)]
-pub struct Diagnosis<'a> {
+pub struct DifferenceDiagnosis<'a> {
     images: ImagePair<'a>,
     groups: GroupCollector,
 }
 
-impl<'a> Diagnosis<'a> {
+impl<'a> DifferenceDiagnosis<'a> {
     /// Compares the configurations. All `comparisons` of one report share the limit for listed entries.
     pub fn new(images: [BuiltImage<'a>; 2], comparisons: usize) -> Self {
         let images = ImagePair::new(images);
@@ -70,7 +70,11 @@ impl<'a> Diagnosis<'a> {
 
     /// Notes a part of the images that differs, and whose entries are not known.
     pub fn add_unexplained(&mut self, entry: DifferingEntry) {
-        self.groups.add(&Origin::default(), Finding::of(DifferenceCause::Unexplained), entry);
+        self.groups.add(
+            &LayerOrigin::default(),
+            CauseFinding::from_cause(DifferenceCause::Unexplained),
+            entry,
+        );
     }
 
     /// The differences by cause. Unexplained programs come first.

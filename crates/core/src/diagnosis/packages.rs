@@ -8,8 +8,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 
 use super::content::FileFacts;
-use super::fix::{Fix, FixAction, is_safe_word, pick_later_version};
-use super::groups::Finding;
+use super::fix::{FixAction, SuggestedFix, is_safe_word, pick_later_version};
+use super::groups::CauseFinding;
 use super::listing::{LayerListing, ListedEntry, list_folders_above};
 use super::table::DifferenceCause;
 
@@ -324,7 +324,7 @@ impl ChangedPackages {
         &self,
         path: &str,
         entries: [Option<&ListedEntry>; 2],
-    ) -> Option<(Finding, [String; 2])> {
+    ) -> Option<(CauseFinding, [String; 2])> {
         if self.changes.is_empty() {
             return None;
         }
@@ -348,8 +348,8 @@ impl ChangedPackages {
         let version = pick_later_version(&versions[0], &versions[1]);
         let [name_to_pin, version] = [(name.as_str(), "NAME"), (version, "VERSION")]
             .map(|(word, placeholder)| if is_safe_word(word) { word } else { placeholder });
-        let fix = Fix::new(FixAction::PinVersion, format!("{name_to_pin}{separator}{version}"));
-        let finding = Finding::with_fixes(DifferenceCause::PackageVersions, vec![fix]);
+        let fix = SuggestedFix::new(FixAction::PinVersion, format!("{name_to_pin}{separator}{version}"));
+        let finding = CauseFinding::with_fixes(DifferenceCause::PackageVersions, vec![fix]);
         Some((finding, versions.each_ref().map(|version| format!("{name} {version}"))))
     }
 }

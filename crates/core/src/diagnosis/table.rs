@@ -7,7 +7,7 @@ use super::fix::FixAction::{
     ChangeCommand, CheckOutWith, RunBeforeBuild,
 };
 use super::fix::{FixAction, is_safe_word};
-use crate::reason::{Explanation, Topic};
+use crate::reason::{CodeExplanation, CodeTopic};
 
 /// The place and the text of a fix.
 pub(super) type FixLine = (FixAction, &'static str);
@@ -69,10 +69,10 @@ macro_rules! causes {
             pub const ALL: &[Self] = &[$(Self::$variant),+];
 
             /// The explanations for `quorate explain`.
-            pub const TOPIC: Topic = Topic {
+            pub const TOPIC: CodeTopic = CodeTopic {
                 title: "Causes of differences",
-                about: Some("`compare`, `rebuild` and `verify --explain-split` group all differences by these causes."),
-                codes: &[$(Explanation { code: $code, meaning: $meaning, cause: None, fix: $fix, manual: None }),+],
+                introduction: Some("`compare`, `rebuild` and `verify --explain-split` group all differences by these causes."),
+                codes: &[$(CodeExplanation { code: $code, meaning: $meaning, cause: None, fix: $fix, manual_section: None }),+],
             };
 
             /// The code, in lower case with hyphens.

@@ -59,7 +59,7 @@ fn diagnose_with(images: [(&Value, &[Vec<u8>]); 2], memory: usize, piece: usize)
     let diff_ids = images.map(|(_, layers)| layers.iter().map(|layer| Digest::of(layer)).collect::<Vec<_>>());
     let built =
         [0, 1].map(|side| BuiltImage { config: images[side].0, diff_ids: &diff_ids[side], manifest: None });
-    let mut diagnosis = Diagnosis::new(built, 1);
+    let mut diagnosis = DifferenceDiagnosis::new(built, 1);
     for pair in diagnosis.layer_pairs() {
         let mut comparison = diagnosis.compare_layers(&pair);
         let mut next = Some(PathSelection::with_max_bytes(memory));

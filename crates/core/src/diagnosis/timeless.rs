@@ -39,13 +39,13 @@ pub(super) struct TimelessHasher {
     hash: Context,
     /// The header that is being read.
     header: Vec<u8>,
-    state: State,
+    state: ParserState,
 }
 
 #[derive(Debug, Clone, Copy)]
-enum State {
+enum ParserState {
     /// Reads a header with this length.
-    Header(Header, usize),
+    Header(RecordHeader, usize),
     /// Passes this many bytes. The next member of the archive follows.
     Data(u64),
     /// Passes the data of a zip entry, up to its descriptor. `recent` has the last 16 bytes.
@@ -57,7 +57,7 @@ enum State {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Header {
+enum RecordHeader {
     /// The start of a file, with a time of four bytes at its end.
     EndingInTime,
     ArMember,
@@ -82,11 +82,11 @@ impl TimelessHasher {
                 if PYC_MAGIC_NUMBERS.contains(&u16::from_le_bytes([low, high]))
                     && path.rsplit('.').next() == Some("pyc") =>
             {
-                (TimedFormat::Pyc, State::Header(Header::EndingInTime, 12))
+                (TimedFormat::Pyc, ParserState::Header(RecordHeader::EndingInTime, 12))
             }
-            [0x1f, 0x8b, 8, ..] => (TimedFormat::Gzip, State::Header(Header::EndingInTime, 8)),
-            _ if head.starts_with(AR_MAGIC) => (TimedFormat::Ar, State::Data(AR_MAGIC.len() as u64)),
-            _ if head.starts_with(ZIP_ENTRY) => (TimedFormat::Zip, State::Data(0)),
+            [0x1f, 0x8b, 8, ..] => (TimedFormat::Gzip, ParserState::Header(RecordHeader::EndingInTime, 8)),
+            _ if head.starts_with(AR_MAGIC) => (TimedFormat::Ar, ParserState::Data(AR_MAGIC.len() as u64)),
+            _ if head.starts_with(ZIP_ENTRY) => (TimedFormat::Zip, ParserState::Data(0)),
             _ => return None,
         };
         Some(Self { format, hash: Context::new(&SHA256), header: Vec::new(), state })
@@ -107,7 +107,7 @@ impl TimelessHasher {
     /// Reads bytes up to the next change of the state, and returns how many.
     fn read_part(&mut self, bytes: &[u8]) -> usize {
         let used = match &mut self.state {
-            &mut State::Header(kind, length) => {
+            &mut ParserState::Header(kind, length) => {
                 let used = bytes.len().min(length - self.header.len());
                 self.header.extend_from_slice(&bytes[..used]);
                 if self.header.len() == length {
@@ -117,29 +117,29 @@ impl TimelessHasher {
                 }
                 return used;
             }
-            State::Data(left) => {
+            ParserState::Data(left) => {
                 let used = usize::try_from(*left).unwrap_or(usize::MAX).min(bytes.len());
                 *left -= used as u64;
                 if *left == 0 {
                     self.state = match self.format {
-                        TimedFormat::Ar => State::Header(Header::ArMember, 60),
-                        _ => State::Header(Header::ZipSignature { spare: 0 }, 4),
+                        TimedFormat::Ar => ParserState::Header(RecordHeader::ArMember, 60),
+                        _ => ParserState::Header(RecordHeader::ZipSignature { spare: 0 }, 4),
                     };
                 }
                 used
             }
-            State::UpToDescriptor { recent, length } => {
+            ParserState::UpToDescriptor { recent, length } => {
                 let end = bytes.iter().position(|byte| {
                     *recent = *recent >> 8 | u128::from(*byte) << 120;
                     *length += 1;
-                    is_descriptor(*recent, *length)
+                    is_zip_data_descriptor(*recent, *length)
                 });
                 if end.is_some() {
-                    self.state = State::Header(Header::ZipSignature { spare: 2 }, 4);
+                    self.state = ParserState::Header(RecordHeader::ZipSignature { spare: 2 }, 4);
                 }
                 end.map_or(bytes.len(), |last| last + 1)
             }
-            State::Rest => bytes.len(),
+            ParserState::Rest => bytes.len(),
         };
         self.hash.update(&bytes[..used]);
         used
@@ -147,7 +147,7 @@ impl TimelessHasher {
 }
 
 /// Whether the last 16 of `length` bytes are a descriptor with the size of the bytes before it.
-fn is_descriptor(recent: u128, length: u64) -> bool {
+fn is_zip_data_descriptor(recent: u128, length: u64) -> bool {
     let bytes = recent.to_le_bytes();
     bytes[0] == b'P'
         && bytes.starts_with(ZIP_DESCRIPTOR)
@@ -155,48 +155,59 @@ fn is_descriptor(recent: u128, length: u64) -> bool {
 }
 
 /// Clears the times in a complete header, and returns what follows it.
-fn clear_times(kind: Header, header: &mut [u8]) -> State {
+fn clear_times(kind: RecordHeader, header: &mut [u8]) -> ParserState {
     let length_at = |header: &[u8], at: usize| usize::from(u16::from_le_bytes([header[at], header[at + 1]]));
     match kind {
-        Header::EndingInTime => {
+        RecordHeader::EndingInTime => {
             header.iter_mut().rev().take(4).for_each(|byte| *byte = 0);
-            State::Rest
+            ParserState::Rest
         }
-        Header::ArMember => {
+        RecordHeader::ArMember => {
             let is_time = header[16..28].iter().all(|byte| byte.is_ascii_digit() || *byte == b' ');
             let size = std::str::from_utf8(&header[48..58])
                 .ok()
                 .and_then(|size| size.trim_end().parse::<u64>().ok());
-            let Some(size) = size.filter(|_| is_time && header.ends_with(b"`\n")) else { return State::Rest };
+            let Some(size) = size.filter(|_| is_time && header.ends_with(b"`\n")) else {
+                return ParserState::Rest;
+            };
             header[16..28].fill(b' ');
-            State::Data(size + size % 2)
+            ParserState::Data(size + size % 2)
         }
-        Header::ZipSignature { .. } if header == ZIP_ENTRY => State::Header(Header::ZipEntry, 26),
-        Header::ZipSignature { .. } if header == ZIP_DIRECTORY_ENTRY => {
-            State::Header(Header::ZipDirectoryEntry, 42)
+        RecordHeader::ZipSignature { .. } if header == ZIP_ENTRY => {
+            ParserState::Header(RecordHeader::ZipEntry, 26)
         }
-        Header::ZipSignature { spare: 0 } => State::Rest,
-        Header::ZipSignature { spare } => State::Header(Header::ZipSignature { spare: spare - 1 }, 4),
-        Header::ZipEntry => {
+        RecordHeader::ZipSignature { .. } if header == ZIP_DIRECTORY_ENTRY => {
+            ParserState::Header(RecordHeader::ZipDirectoryEntry, 42)
+        }
+        RecordHeader::ZipSignature { spare: 0 } => ParserState::Rest,
+        RecordHeader::ZipSignature { spare } => {
+            ParserState::Header(RecordHeader::ZipSignature { spare: spare - 1 }, 4)
+        }
+        RecordHeader::ZipEntry => {
             header[6..10].fill(0);
             let has_size = read_number(&header[2..4]) & ZIP_HAS_DESCRIPTOR == 0;
             let (name_length, data) = (length_at(header, 22), has_size.then(|| read_number(&header[14..18])));
-            State::Header(Header::ZipNames { name_length, data }, name_length + length_at(header, 24))
+            ParserState::Header(
+                RecordHeader::ZipNames { name_length, data },
+                name_length + length_at(header, 24),
+            )
         }
-        Header::ZipDirectoryEntry => {
+        RecordHeader::ZipDirectoryEntry => {
             header[8..12].fill(0);
             let (name_length, comment) = (length_at(header, 24), Some(read_number(&header[28..30])));
-            State::Header(
-                Header::ZipNames { name_length, data: comment },
+            ParserState::Header(
+                RecordHeader::ZipNames { name_length, data: comment },
                 name_length + length_at(header, 26),
             )
         }
-        Header::ZipNames { name_length, data } => {
+        RecordHeader::ZipNames { name_length, data } => {
             let large_size = clear_extra_times(&mut header[name_length..]);
             match data {
-                Some(size) if size == u64::from(u32::MAX) => large_size.map_or(State::Rest, State::Data),
-                Some(size) => State::Data(size),
-                None => State::UpToDescriptor { recent: 0, length: 0 },
+                Some(size) if size == u64::from(u32::MAX) => {
+                    large_size.map_or(ParserState::Rest, ParserState::Data)
+                }
+                Some(size) => ParserState::Data(size),
+                None => ParserState::UpToDescriptor { recent: 0, length: 0 },
             }
         }
     }
@@ -258,7 +269,9 @@ pub(super) fn hash_text_without_dates(content: &[u8]) -> Option<Digest> {
         let end = colon + 6;
         let is_at_end = |form: &&[u8]| {
             let start = end.checked_sub(form.len()).filter(|start| *start >= hashed);
-            start.and_then(|start| content.get(start..end)).is_some_and(|text| has_form(text, form))
+            start
+                .and_then(|start| content.get(start..end))
+                .is_some_and(|text| matches_digit_pattern(text, form))
         };
         let Some(form) = DATE_FORMS.into_iter().find(is_at_end) else { continue };
         hash.update(&content[hashed..end - form.len()]);
@@ -274,7 +287,7 @@ pub(super) fn hash_text_without_dates(content: &[u8]) -> Option<Digest> {
     })
 }
 
-fn has_form(text: &[u8], form: &[u8]) -> bool {
+fn matches_digit_pattern(text: &[u8], form: &[u8]) -> bool {
     text.iter().zip(form).rev().all(|(byte, expected)| match expected {
         b'9' => byte.is_ascii_digit(),
         b'_' => byte.is_ascii_digit() || *byte == b' ',

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 pub use crate::compat::oci_difference::{Contents, Files, archives};
 pub use crate::compat::renamed::oci::difference::*;
-pub use crate::reason::Cause;
+pub use crate::reason::DifferenceCauseCode;
 
 /// The maximum number of different fields that are reported.
 const MAX_FIELDS: usize = 20;
@@ -17,7 +17,7 @@ const MAX_SHOWN_CHARS: usize = 200;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BuildDifference {
     /// The kind of difference.
-    pub cause: Cause,
+    pub cause: DifferenceCauseCode,
     /// The field, layer or file that differs.
     pub at: String,
     /// The value in this image.
@@ -43,7 +43,7 @@ pub fn diff_json_fields(document_name: &str, ours: &Value, theirs: &Value) -> Ve
         let is_time = at.ends_with("/created") || at.ends_with("/org.opencontainers.image.created");
         if found.len() < MAX_FIELDS {
             found.push(BuildDifference {
-                cause: if is_time { Cause::Timestamps } else { Cause::Fields },
+                cause: if is_time { DifferenceCauseCode::Timestamps } else { DifferenceCauseCode::Fields },
                 at: cut_long_value(at),
                 ours: cut_long_value(&ours.to_string()),
                 theirs: cut_long_value(&theirs.to_string()),
@@ -100,9 +100,9 @@ mod tests {
         assert_eq!(
             found,
             [
-                owned(Cause::Fields, ["config/config/Env/1", "\"B=2\"", "\"B=3\""]),
-                owned(Cause::Fields, ["config/config/a~1b", "1", "null"]),
-                owned(Cause::Timestamps, ["config/created", "\"1\"", "\"2\""]),
+                owned(DifferenceCauseCode::Fields, ["config/config/Env/1", "\"B=2\"", "\"B=3\""]),
+                owned(DifferenceCauseCode::Fields, ["config/config/a~1b", "1", "null"]),
+                owned(DifferenceCauseCode::Timestamps, ["config/created", "\"1\"", "\"2\""]),
             ]
         );
         let long = json!((0..100).collect::<Vec<_>>());

@@ -11,7 +11,7 @@ use super::{
     Reference, TagOrDigest, media_type,
 };
 pub use crate::compat::renamed::oci::release::*;
-pub use crate::reason::Fault;
+pub use crate::reason::ImageFaultCode;
 
 /// The label or manifest annotation that names the source commit (image-spec, `annotations.md`).
 const REVISION_ANNOTATION: &str = "org.opencontainers.image.revision";
@@ -22,7 +22,7 @@ const MAX_INDEX_NESTING: usize = 4;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AssemblyRefusal {
     /// The kind, with its code and hint.
-    pub fault: Fault,
+    pub fault: ImageFaultCode,
     /// The reason in words.
     pub detail: String,
 }
@@ -97,11 +97,14 @@ pub fn is_artifact_entry(child: &Descriptor, manifest: &[u8]) -> bool {
 /// The refusal of an index that lists no image.
 #[doc(hidden)]
 pub fn empty_index_refusal(location: &ImageLocation) -> AssemblyRefusal {
-    AssemblyRefusal { fault: Fault::NotAnImage, detail: format!("`{location}` is an index without images") }
+    AssemblyRefusal {
+        fault: ImageFaultCode::NotAnImage,
+        detail: format!("`{location}` is an index without images"),
+    }
 }
 
 fn refuse_source<T>(
-    fault: Fault,
+    fault: ImageFaultCode,
     location: &ImageLocation,
     reason: impl std::fmt::Display,
 ) -> Result<T, AssemblyRefusal> {
@@ -110,7 +113,10 @@ fn refuse_source<T>(
 
 /// The refusal of an image that lacks a part.
 pub fn missing_part_refusal(location: &ImageLocation, part: Digest) -> AssemblyRefusal {
-    AssemblyRefusal { fault: Fault::Malformed, detail: format!("`{location}` names {part}, which is absent") }
+    AssemblyRefusal {
+        fault: ImageFaultCode::Malformed,
+        detail: format!("`{location}` names {part}, which is absent"),
+    }
 }
 
 /// Compares a fetched manifest or index with its descriptor.
@@ -122,14 +128,14 @@ pub fn check_stated_type_and_size(
 ) -> Result<(), AssemblyRefusal> {
     if let Some(claimed) = stated.media_type.as_deref().filter(|claimed| *claimed != media_type) {
         return refuse_source(
-            Fault::DescriptorMismatch,
+            ImageFaultCode::DescriptorMismatch,
             location,
             format_args!("is of type `{media_type}`, but its descriptor has `{claimed}`"),
         );
     }
     match stated.size.filter(|claimed| *claimed != size as u64) {
         Some(claimed) => refuse_source(
-            Fault::DescriptorMismatch,
+            ImageFaultCode::DescriptorMismatch,
             location,
             format_args!("has {size} bytes, but its descriptor has {claimed}"),
         ),
@@ -157,7 +163,7 @@ pub fn classify_index_entries(
     let index = match ImageIndex::parse(bytes) {
         Ok(index) => index,
         Err(error) => {
-            return refuse_source(Fault::Malformed, location, format_args!("is malformed: {error}"));
+            return refuse_source(ImageFaultCode::Malformed, location, format_args!("is malformed: {error}"));
         }
     };
     let mut entries = IndexEntries { images: Vec::new(), indexes: Vec::new(), artifacts: Vec::new() };
@@ -174,12 +180,12 @@ pub fn classify_index_entries(
         } else if !is_index {
             let why =
                 format_args!("is an index that contains {} of type `{}`", child.digest, child.media_type);
-            return refuse_source(Fault::NotAnImage, location, why);
+            return refuse_source(ImageFaultCode::NotAnImage, location, why);
         } else if nesting < MAX_INDEX_NESTING {
             entries.indexes.push(child);
         } else {
             return refuse_source(
-                Fault::Nested,
+                ImageFaultCode::Nested,
                 location,
                 format_args!("contains the index {}, which is nested too deeply", child.digest),
             );
@@ -202,15 +208,15 @@ pub fn parse_image_manifest(location: &ImageLocation, bytes: Vec<u8>) -> Result<
     let manifest = match Manifest::parse(bytes) {
         Ok(manifest) => manifest,
         Err(error) => {
-            return refuse_source(Fault::Malformed, location, format_args!("is malformed: {error}"));
+            return refuse_source(ImageFaultCode::Malformed, location, format_args!("is malformed: {error}"));
         }
     };
     if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
-        return refuse_source(Fault::NotAnImage, location, "is an artifact, not an image");
+        return refuse_source(ImageFaultCode::NotAnImage, location, "is an artifact, not an image");
     }
     if let Some(layer) = manifest.layers.iter().find(|layer| layer.has_urls) {
         return refuse_source(
-            Fault::Malformed,
+            ImageFaultCode::Malformed,
             location,
             format_args!("has the layer {} with `urls`", layer.digest),
         );
@@ -234,7 +240,7 @@ impl SourceImage {
             Ok(config) => config,
             Err(error) => {
                 return refuse_source(
-                    Fault::Malformed,
+                    ImageFaultCode::Malformed,
                     location,
                     format_args!("has a malformed configuration: {error}"),
                 );
@@ -274,7 +280,7 @@ impl SourceImage {
         match programs.first_key_value() {
             Some((other, program)) if machine.is_none_or(|machine| !programs.contains_key(&machine)) => {
                 refuse_source(
-                    Fault::Programs,
+                    ImageFaultCode::Programs,
                     &self.place,
                     format_args!("is an image for {}, but its `{program}` is for {other}", self.platform),
                 )
@@ -300,7 +306,7 @@ fn resolve_image_platform(
         tag.and_then(|tag| NixSystem::from_tag_suffix(tag.as_str())).map(|system| system.platform());
     if let Some(suffix) = tag_platform.as_ref().filter(|suffix| !config.matches_platform(suffix)) {
         return refuse_source(
-            Fault::SuffixMismatch,
+            ImageFaultCode::SuffixMismatch,
             location,
             format_args!("is named for {suffix}, but is an image for {}", config.platform),
         );
@@ -312,7 +318,7 @@ fn resolve_image_platform(
         if !config.matches_platform(claimed) || named_platform.as_ref().is_some_and(|named| named != claimed)
         {
             return refuse_source(
-                Fault::PlatformMismatch,
+                ImageFaultCode::PlatformMismatch,
                 location,
                 format_args!("is handed over for {claimed}, but is an image for {actual}"),
             );
@@ -325,7 +331,7 @@ fn resolve_image_platform(
 fn require_known_platform(location: &ImageLocation, platform: Platform) -> Result<Platform, AssemblyRefusal> {
     if NixSystem::for_platform(&platform).is_none() {
         return refuse_source(
-            Fault::PlatformUnknown,
+            ImageFaultCode::PlatformUnknown,
             location,
             format_args!("is an image for {platform}, which no Nix system builds for"),
         );
@@ -346,7 +352,7 @@ pub fn assemble_release_index(
     for image in images {
         if let Some(other) = by_digest.insert(image.descriptor.digest, image) {
             return refuse_source(
-                Fault::DuplicateDigest,
+                ImageFaultCode::DuplicateDigest,
                 &image.place,
                 format_args!("and `{}` are one image, {}", other.place, image.descriptor.digest),
             );
@@ -356,7 +362,7 @@ pub fn assemble_release_index(
     for image in images {
         if let Some(other) = by_platform.insert(&image.platform, image) {
             return refuse_source(
-                Fault::DuplicatePlatform,
+                ImageFaultCode::DuplicatePlatform,
                 &image.place,
                 describe_duplicate_platform(other, image),
             );
@@ -368,7 +374,7 @@ pub fn assemble_release_index(
     check_same_commit(images, expected.commit.as_deref())?;
     if let Some(absent) = annotations.platforms().find(|platform| !by_platform.contains_key(platform)) {
         return Err(AssemblyRefusal {
-            fault: Fault::AnnotationPlatform,
+            fault: ImageFaultCode::AnnotationPlatform,
             detail: format!("an annotation is for {absent}, and no image is"),
         });
     }
@@ -382,7 +388,7 @@ pub fn assemble_release_index(
         .collect();
     let index =
         ImageIndex::assemble(children, annotations.index().clone()).map_err(|error: IndexError| {
-            AssemblyRefusal { fault: Fault::Malformed, detail: error.to_string() }
+            AssemblyRefusal { fault: ImageFaultCode::Malformed, detail: error.to_string() }
         })?;
     let places = index
         .manifests
@@ -425,7 +431,7 @@ fn check_platform_set(
 ) -> Result<(), AssemblyRefusal> {
     if let Some(missing) = wanted.required.iter().find(|platform| !images.contains_key(platform)) {
         return Err(AssemblyRefusal {
-            fault: Fault::PlatformMissing,
+            fault: ImageFaultCode::PlatformMissing,
             detail: format!("there is no image for {missing}, which {} requires", wanted.by),
         });
     }
@@ -433,7 +439,7 @@ fn check_platform_set(
         |platform: &Platform| wanted.required.contains(platform) || wanted.optional.contains(platform);
     match images.iter().find(|(platform, _)| !is_allowed(platform)) {
         Some((extra, image)) => refuse_source(
-            Fault::PlatformExtra,
+            ImageFaultCode::PlatformExtra,
             &image.place,
             format_args!("is an image for {extra}, which {} does not allow", wanted.by),
         ),
@@ -448,11 +454,11 @@ fn check_same_commit(images: &[SourceImage], commit: Option<&str>) -> Result<(),
         for image in images {
             if image.revisions.is_empty() {
                 let why = format_args!("does not name its commit (`{REVISION_ANNOTATION}`)");
-                return refuse_source(Fault::RevisionMissing, &image.place, why);
+                return refuse_source(ImageFaultCode::RevisionMissing, &image.place, why);
             }
             if let Some(other) = image.revisions.iter().find(|revision| *revision != commit) {
                 let why = format_args!("was built from {}, not from {commit}", truncate(other));
-                return refuse_source(Fault::RevisionMismatch, &image.place, why);
+                return refuse_source(ImageFaultCode::RevisionMismatch, &image.place, why);
             }
         }
     }
@@ -460,7 +466,7 @@ fn check_same_commit(images: &[SourceImage], commit: Option<&str>) -> Result<(),
     let Some((first, revision)) = revisions.next() else { return Ok(()) };
     match revisions.find(|(_, other)| *other != revision) {
         Some((image, other)) => refuse_source(
-            Fault::RevisionsDiffer,
+            ImageFaultCode::RevisionsDiffer,
             &image.place,
             format_args!(
                 "was built from {}, and `{}` from {}",

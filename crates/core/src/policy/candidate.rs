@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::model::ImageRule;
 use crate::oci::{Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Platform, Repository, media_type};
 use crate::reason::Reason;
-use crate::text::shortened;
+use crate::text::truncate_explanation;
 
 /// A problem of the image itself, which further votes cannot fix.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub(super) struct PlatformImage {
 
 impl Refusal {
     pub(super) fn with_truncated_detail(self) -> Self {
-        Self { detail: shortened(self.detail), ..self }
+        Self { detail: truncate_explanation(self.detail), ..self }
     }
 }
 

@@ -15,7 +15,7 @@ use super::vote::{NotAVote, ProvenanceVote, Vote, VoteGroup};
 use crate::attestation::{Attestation, BundleRejection, CommitHash, Provenance, StatementClaim};
 use crate::oci::{Digest, NixSystem, Platform, Repository};
 use crate::reason::Reason;
-use crate::text::shortened;
+use crate::text::truncate_explanation;
 
 /// Shown if votes are about the same image with another manifest digest.
 #[doc(hidden)]
@@ -79,7 +79,8 @@ impl<'a> CollectedVotes<'a> {
         let version = self.required_version?;
         let stated_version = git_ref.and_then(|git_ref| self.rule.git_tags.parse_version(git_ref));
         let detail = || format!("it names {}, but the release is {version}", git_ref.unwrap_or("no git ref"));
-        (stated_version.as_ref() != Some(version)).then(|| (Reason::VersionMissing, shortened(detail())))
+        (stated_version.as_ref() != Some(version))
+            .then(|| (Reason::VersionMissing, truncate_explanation(detail())))
     }
 
     fn is_in_index(&self, manifest: Digest) -> bool {
@@ -339,7 +340,7 @@ impl<'a> CollectedVotes<'a> {
         reason: Reason,
         detail: String,
     ) {
-        let detail = shortened(detail);
+        let detail = truncate_explanation(detail);
         match (builder, manifest) {
             (Some(builder), Some(manifest)) if self.is_in_index(manifest) => {
                 let new = (reason, detail);

@@ -138,7 +138,7 @@ fn is_tag_refusal_tolerated(
     tag: &Tag,
     options: &TagMoveOptions,
 ) -> bool {
-    reason.is_no_failure() || !options.are_tags_named && !approval.highest_version_tags().contains(tag)
+    reason.only_skips_tag() || !options.are_tags_named && !approval.highest_version_tags().contains(tag)
 }
 
 /// Where to search for a newer release before a tag is written. `None` if no search is needed.

@@ -15,7 +15,7 @@ use crate::attestation::source::normalize_source;
 use crate::attestation::{Attestation, BuildContent, CommitHash, StatementClaim};
 use crate::oci::{Digest, NixSystem};
 use crate::reason::Reason;
-use crate::text::shortened;
+use crate::text::truncate_explanation;
 
 /// A git ref to rebuild. No field comes from a vote or a registry.
 #[derive(Debug, Clone, Copy)]
@@ -275,5 +275,7 @@ impl<'a> RebuildPlanner<'a> {
 }
 
 fn report_contradiction(builder: &str, detail: &str) -> RebuildAction {
-    RebuildAction::Contradiction(shortened(format!("the vote of {builder} is not rebuilt: {detail}")))
+    RebuildAction::Contradiction(truncate_explanation(format!(
+        "the vote of {builder} is not rebuilt: {detail}"
+    )))
 }

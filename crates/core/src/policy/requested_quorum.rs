@@ -35,16 +35,18 @@ impl RequestedQuorum<'_> {
         let Some((quorum, rule)) = strictest.max_by_key(|(quorum, _)| **quorum) else {
             let known = rules.iter().flat_map(|rule| rule.environments.keys().map(String::as_str));
             let known: Vec<&str> = known.collect();
-            return Err(Error::request(format!("the policy has no environment `{name}` for `{repository}`"))
-                .hint(if known.is_empty() {
-                    "the policy has no environments for this image".to_owned()
-                } else {
-                    format!("use one of: {}", known.join(", "))
-                }));
+            return Err(Error::invalid_request(format!(
+                "the policy has no environment `{name}` for `{repository}`"
+            ))
+            .hint(if known.is_empty() {
+                "the policy has no environments for this image".to_owned()
+            } else {
+                format!("use one of: {}", known.join(", "))
+            }));
         };
         let policy_quorum = rule.required_quorum(purpose).quorum;
         if *quorum < policy_quorum {
-            return Err(Error::request(format!(
+            return Err(Error::invalid_request(format!(
                 "`--environment {name}` requires {quorum} operators for `{repository}`, but the policy requires {policy_quorum}"
             ))
             .hint("the option can raise the quorum, never lower it"));

@@ -262,7 +262,9 @@ impl TagPattern {
     /// Whether both patterns match some tag, and neither is more specific.
     pub(super) fn conflicts_with(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Glob(one), Self::Glob(two)) => one.meets(two) && one.covers(two) == two.covers(one),
+            (Self::Glob(one), Self::Glob(two)) => {
+                one.overlaps(two) && one.is_superset_of(two) == two.is_superset_of(one)
+            }
             _ => self == other,
         }
     }
@@ -270,8 +272,8 @@ impl TagPattern {
     /// Whether the pattern matches every tag that the other one matches.
     pub(super) fn is_superset_of(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Glob(wide), Self::Glob(narrow)) => wide.covers(narrow),
-            (Self::Glob(wide), Self::Named(template)) => wide.covers(&template.to_glob()),
+            (Self::Glob(wide), Self::Glob(narrow)) => wide.is_superset_of(narrow),
+            (Self::Glob(wide), Self::Named(template)) => wide.is_superset_of(&template.to_glob()),
             (Self::Named(one), Self::Named(other)) => one == other,
             _ => false,
         }

@@ -15,7 +15,7 @@ use crate::attestation::{
 pub use crate::compat::renamed::policy::vote::*;
 use crate::oci::{Digest, NixSystem, Repository};
 use crate::reason::Reason;
-use crate::text::shortened;
+use crate::text::truncate_explanation;
 
 /// A sequence that is a Unix time may be this much later than the verified time.
 const MAX_SEQUENCE_AHEAD: SignedDuration = SignedDuration::from_mins(10);
@@ -265,7 +265,7 @@ where
             .and_then(|()| check_ref_and_required_fields(fields, rule))
             .and_then(|()| check_age_and_sequence(attestation.earliest_time(), fields, rule, now, purpose))
             .err()
-            .map(|(reason, detail)| (reason, shortened(detail)));
+            .map(|(reason, detail)| (reason, truncate_explanation(detail)));
         let note = match (signer, credential.claims) {
             (Signer::Certificate(_), CommitClaimSource::Workflow) => Some(COMMIT_NOT_IN_CERTIFICATE),
             _ => None,

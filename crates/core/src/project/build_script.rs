@@ -1,6 +1,6 @@
 //! The script that builds a Dockerfile, in the CI jobs and on the second builder.
 
-use super::{Derived, DockerfileBuild, NewBuild, NewFile};
+use super::{BuildMethod, DerivedSetting, DockerfileBuild, GeneratedFile};
 
 /// The path of the script, from the top of the checkout.
 pub(super) const BUILD_SCRIPT: &str = "build-image";
@@ -23,19 +23,21 @@ const OWN_SCRIPTS: [&str; 5] = [BUILD_SCRIPT, "build-image.sh", "build-go", "bui
 
 impl DockerfileBuild {
     /// The script that builds this Dockerfile with BuildKit.
-    pub fn render_script(&self) -> NewFile {
+    pub fn render_script(&self) -> GeneratedFile {
         let target = self.target.iter().map(|target| format!(" --opt target={target}"));
         let arguments = self.arguments.iter().map(|argument| format!(" --opt build-arg:{argument}"));
         let options: String = target.chain(arguments).collect();
         let text = TEMPLATE
             .replacen(DEFAULT_PATHS, &format!("\ndockerfile={}\ncontext={}\n", self.file, self.context), 1)
             .replacen(DEFAULT_OPTIONS, &format!("\nset --{options}\n"), 1);
-        NewFile { path: BUILD_SCRIPT, text }
+        GeneratedFile { path: BUILD_SCRIPT, text }
     }
 }
 
 /// The script of a project that writes an image to `$RESULT`. `read_file` returns the text of a file in the checkout.
-pub(super) fn find_own_script(read_file: impl Fn(&str) -> Option<String>) -> Option<Derived<NewBuild>> {
+pub(super) fn find_own_script(
+    read_file: impl Fn(&str) -> Option<String>,
+) -> Option<DerivedSetting<BuildMethod>> {
     OWN_SCRIPTS.into_iter().find_map(|name| {
         let text = read_file(name)?;
         let runs_build =
@@ -56,12 +58,12 @@ fn uses_given_result(script: &str) -> bool {
 }
 
 /// The build that runs a script of the project with the interpreter in its first line.
-pub(super) fn run_own_script(name: &str, text: &str) -> Derived<NewBuild> {
+pub(super) fn run_own_script(name: &str, text: &str) -> DerivedSetting<BuildMethod> {
     let interpreter = text.lines().next().and_then(|line| line.strip_prefix("#!")).unwrap_or("sh");
     let has_word = |wanted: &str| interpreter.split(['/', ' ']).any(|word| word == wanted);
     let shell = ["bash", "sh"].into_iter().find(|shell| has_word(shell));
     let command = shell.map_or_else(|| format!("./{name}"), |shell| format!("{shell} ./{name}"));
-    Derived::new(NewBuild::Command(command), format!("from the script {name}"))
+    DerivedSetting::new(BuildMethod::Command(command), format!("from the script {name}"))
 }
 
 #[cfg(test)]

@@ -5,12 +5,12 @@ use std::str::FromStr;
 use url::Url;
 
 use crate::attestation::to_source_uri;
-use crate::text::is_hidden;
+use crate::text::is_hidden_char;
 
 /// A repository on a forge, such as `https://github.com/Acme/app`. It has no characters that need escaping in
 /// TOML, YAML or a shell.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Home {
+pub struct ForgeRepository {
     url: String,
     host: String,
     path: String,
@@ -18,7 +18,7 @@ pub struct Home {
 
 /// Why a repository URL cannot be used in generated files.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum HomeError {
+pub enum ForgeRepositoryError {
     /// The text is not the URL of a remote repository.
     #[error("`{0}` is not the URL of a repository, as in `https://github.com/acme/app`")]
     Url(String),
@@ -30,14 +30,14 @@ pub enum HomeError {
     SshPort(String),
 }
 
-impl Home {
+impl ForgeRepository {
     /// The URL, without user, password and `.git`.
     pub fn url(&self) -> &str {
         &self.url
     }
 
     /// The source URI for policies and statements, with the prefix `git+`.
-    pub fn source(&self) -> String {
+    pub fn source_uri(&self) -> String {
         format!("git+{}", self.url)
     }
 
@@ -52,36 +52,37 @@ impl Home {
     }
 }
 
-impl FromStr for Home {
-    type Err = HomeError;
+impl FromStr for ForgeRepository {
+    type Err = ForgeRepositoryError;
 
-    fn from_str(given: &str) -> Result<Self, HomeError> {
+    fn from_str(given: &str) -> Result<Self, ForgeRepositoryError> {
         let given = given.trim();
-        let shown = || given.chars().take(200).collect();
-        let part = |part: &str| {
-            !part.is_empty() && part.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
+        let truncated = || given.chars().take(200).collect();
+        let is_valid_part = |is_valid_part: &str| {
+            !is_valid_part.is_empty()
+                && is_valid_part.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b))
         };
         // A URL parser silently drops line breaks, so refuse hidden characters.
-        let source = to_source_uri(given).filter(|_| !given.contains(is_hidden));
-        if let (None, Some(likely)) = (&source, without_ssh_port(given)) {
-            return Err(HomeError::SshPort(likely.url));
+        let source = to_source_uri(given).filter(|_| !given.contains(is_hidden_char));
+        if let (None, Some(likely)) = (&source, guess_from_ssh_url(given)) {
+            return Err(ForgeRepositoryError::SshPort(likely.url));
         }
         let url = source.as_deref().and_then(|source| source.strip_prefix("git+"));
-        let place = url.and_then(|url| Some((url, url.split_once("://")?.1.split_once('/')?)));
-        let (url, (host, path)) = place.ok_or_else(|| HomeError::Url(shown()))?;
-        if !host.split(':').all(part) || !path.split('/').all(part) {
-            return Err(HomeError::Name(shown()));
+        let parts = url.and_then(|url| Some((url, url.split_once("://")?.1.split_once('/')?)));
+        let (url, (host, path)) = parts.ok_or_else(|| ForgeRepositoryError::Url(truncated()))?;
+        if !host.split(':').all(is_valid_part) || !path.split('/').all(is_valid_part) {
+            return Err(ForgeRepositoryError::Name(truncated()));
         }
         if !path.contains('/') {
-            return Err(HomeError::Url(shown()));
+            return Err(ForgeRepositoryError::Url(truncated()));
         }
         Ok(Self { url: url.to_owned(), host: host.to_owned(), path: path.to_owned() })
     }
 }
 
 /// The repository of an SSH URL with a port, if the web server has the default port.
-fn without_ssh_port(given: &str) -> Option<Home> {
-    let url = Url::parse(given).ok().filter(|_| !given.contains(is_hidden))?;
+fn guess_from_ssh_url(given: &str) -> Option<ForgeRepository> {
+    let url = Url::parse(given).ok().filter(|_| !given.contains(is_hidden_char))?;
     url.port().filter(|port| url.scheme() == "ssh" && *port != 22)?;
     format!("https://{}{}", url.host_str()?, url.path()).parse().ok()
 }
@@ -93,8 +94,8 @@ mod tests {
     #[test]
     fn only_plain_remote_urls_are_accepted() {
         for remote in ["git@github.com:Acme/my.app.git", "https://user:secret@GitHub.com/Acme/my.app"] {
-            let home: Home = remote.parse().unwrap();
-            assert_eq!(home.source(), "git+https://github.com/Acme/my.app");
+            let home: ForgeRepository = remote.parse().unwrap();
+            assert_eq!(home.source_uri(), "git+https://github.com/Acme/my.app");
             assert_eq!((home.host(), home.path()), ("github.com", "Acme/my.app"));
         }
         for hostile in [
@@ -115,7 +116,7 @@ mod tests {
             "https://github.com/acme/ä",
             "https://github.com/acme/a\u{202e}b",
         ] {
-            assert!(hostile.parse::<Home>().is_err(), "{hostile:?}");
+            assert!(hostile.parse::<ForgeRepository>().is_err(), "{hostile:?}");
         }
     }
 }

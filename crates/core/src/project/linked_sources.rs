@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::Home;
+use super::ForgeRepository;
 use crate::attestation::to_source_uri;
 
 /// The submodules and LFS files of a project, according to the files at the top of its checkout.
@@ -19,7 +19,7 @@ pub struct LinkedSources {
 
 impl LinkedSources {
     /// Reads the settings of git. `read_file` returns the text of a file in the checkout.
-    pub fn find(home: &Home, read_file: impl Fn(&str) -> Option<String>) -> Self {
+    pub fn find(home: &ForgeRepository, read_file: impl Fn(&str) -> Option<String>) -> Self {
         let [modules, lfs_settings, attributes] =
             [".gitmodules", ".lfsconfig", ".gitattributes"].map(|path| read_file(path).unwrap_or_default());
         let hosts = list_urls(&modules).chain(list_urls(&lfs_settings)).filter_map(extract_host);

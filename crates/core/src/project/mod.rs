@@ -17,34 +17,37 @@ mod workflow;
 #[doc(hidden)]
 pub use build_script::{BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION};
 #[doc(hidden)]
-pub use derived::{Derived, NewBuild, ReleaseJobs};
+pub use derived::{BuildMethod, DerivedSetting, ReleaseJobs};
 #[doc(hidden)]
-pub use existing::{DockerfileBuild, FileLine, Latest, OldBuild, OldJobs, PushingLine};
-pub use flake::image_package;
+pub use existing::{
+    DockerfileBuild, ExistingBuild, ExistingCiJobs, FileLine, LatestTagState, PushingLineKind,
+};
+pub use flake::find_image_package;
 #[doc(hidden)]
 pub use flake::{FlakeImage, find_flake_images};
-pub use home::{Home, HomeError};
+pub use home::{ForgeRepository, ForgeRepositoryError};
 #[doc(hidden)]
 pub use linked_sources::LinkedSources;
-pub use pieces::{Package, PackageError, Pieces, PiecesError};
+pub use pieces::{FlakePackage, FlakePackageError, WorkflowSource, WorkflowSourceError};
 #[doc(hidden)]
-pub use release_tags::ReleaseTags;
+pub use release_tags::GitTagFormat;
 
 use std::str::FromStr;
 
 use crate::attestation::PublicKey;
+pub use crate::compat::renamed::project::root::*;
 use crate::oci::{Digest, NixSystem, Reference, Repository, Tag};
 
 /// The path of the policy, from the top of the checkout.
-pub const POLICY: &str = "quorate.toml";
+pub const POLICY_PATH: &str = "quorate.toml";
 
 /// The trusted root of a private Sigstore, from the top of the checkout.
 #[doc(hidden)]
-pub const TRUSTED_ROOT: &str = "trusted_root.json";
+pub const TRUSTED_ROOT_PATH: &str = "trusted_root.json";
 
 /// The services of a private Sigstore, from the top of the checkout.
 #[doc(hidden)]
-pub const SIGNING_CONFIG: &str = "signing_config.json";
+pub const SIGNING_CONFIG_PATH: &str = "signing_config.json";
 
 /// The CI secret with the private key of the jobs.
 #[doc(hidden)]
@@ -56,7 +59,7 @@ pub const REGISTRY_TOKEN_SECRET: &str = "REGISTRY_TOKEN";
 
 /// The label of the runner whose jobs have the secrets, on Forgejo and Gitea.
 #[doc(hidden)]
-pub const SIGNING_RUNNER: &str = "quorate";
+pub const SIGNING_RUNNER_LABEL: &str = "quorate";
 
 /// The comment below a `san` with `*`. Older webhooks refuse the setting, so `init` does not make it.
 const MONITOR_COMMENT: &str = "# `quorate monitor` cannot search the public Rekor v1 for a `san` with `*`. To monitor this builder, \
@@ -78,22 +81,22 @@ pub enum Forge {
 /// The name of a forge is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a supported forge; use github, gitlab, forgejo or gitea")]
-pub struct ForgeError(String);
+pub struct UnknownForgeError(String);
 
 /// The settings of a new project, which starts with a quorum of one.
 #[derive(Debug, Clone)]
-pub struct Project {
+pub struct ProjectSettings {
     forge: Forge,
-    home: Home,
+    repository: ForgeRepository,
     image: Repository,
     systems: Vec<NixSystem>,
-    package: Package,
+    package: FlakePackage,
     /// The source of the workflows and actions. If `None`, the project gets copies.
-    pieces: Option<Pieces>,
+    workflow_source: Option<WorkflowSource>,
     /// The source of quorate that jobs with copies can compile.
-    source: Option<Pieces>,
-    extras: Extras,
-    tags: ReleaseTags,
+    program_source: Option<WorkflowSource>,
+    extras: OptionalProjectSettings,
+    git_tags: GitTagFormat,
     /// The text before the version in the tags of the image.
     image_tag_prefix: String,
 }
@@ -105,18 +108,18 @@ pub struct RequiredSettings {
     /// The service that runs the CI jobs.
     pub forge: Forge,
     /// The source repository.
-    pub home: Home,
+    pub home: ForgeRepository,
     /// The repository of the image.
     pub image: Repository,
     /// The systems of each release.
     pub systems: Vec<NixSystem>,
     /// The flake package, or the target of a build command.
-    pub package: Package,
+    pub package: FlakePackage,
 }
 
 /// The optional settings of a project.
 #[derive(Debug, Clone, Default)]
-pub struct Extras {
+pub struct OptionalProjectSettings {
     /// The public key of the jobs, if they do not use keyless signing.
     pub key: Option<PublicKey>,
     /// The container image that the jobs of GitLab run in.
@@ -125,9 +128,9 @@ pub struct Extras {
     pub build: Option<String>,
     /// The image that `latest` names, if it is from before the project used quorate.
     pub adopt: Option<Digest>,
-    /// Whether the project has the file [`TRUSTED_ROOT`].
+    /// Whether the project has the file [`TRUSTED_ROOT_PATH`].
     pub trusted_root: bool,
-    /// Whether the project has the file [`SIGNING_CONFIG`].
+    /// Whether the project has the file [`SIGNING_CONFIG_PATH`].
     pub signing_config: bool,
 }
 
@@ -164,7 +167,7 @@ pub enum ProjectError {
 
 /// A file to be written.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NewFile {
+pub struct GeneratedFile {
     /// The path from the top of the checkout.
     pub path: &'static str,
     /// The contents of the file.
@@ -173,8 +176,8 @@ pub struct NewFile {
 
 impl Forge {
     /// The forge of a well-known host.
-    pub fn of(home: &Home) -> Option<Self> {
-        match home.host() {
+    pub fn from_known_host(repository: &ForgeRepository) -> Option<Self> {
+        match repository.host() {
             "github.com" => Some(Self::GitHub),
             "gitlab.com" => Some(Self::GitLab),
             "codeberg.org" => Some(Self::Forgejo),
@@ -183,7 +186,7 @@ impl Forge {
     }
 
     /// The path of the release workflow, from the top of the checkout.
-    pub fn workflow(self) -> &'static str {
+    pub fn release_workflow_path(self) -> &'static str {
         match self {
             Self::GitHub => ".github/workflows/release-images.yml",
             Self::GitLab => ".gitlab/release-images.yml",
@@ -193,29 +196,30 @@ impl Forge {
     }
 
     /// Whether the public Sigstore instance accepts the identity tokens of the forge's jobs.
-    pub fn signs_without_a_key(self, home: &Home) -> bool {
-        self == Self::GitHub || self == Self::GitLab && home.host() == "gitlab.com"
+    pub fn supports_keyless_signing(self, repository: &ForgeRepository) -> bool {
+        self == Self::GitHub || self == Self::GitLab && repository.host() == "gitlab.com"
     }
 
     /// The project's repository in the forge's own registry, if it can be derived.
-    pub fn image(self, home: &Home) -> Option<String> {
+    pub fn default_image_repository(self, repository: &ForgeRepository) -> Option<String> {
         let host = match self {
-            Self::GitHub => workflow::GHCR,
-            Self::GitLab if home.host() == "gitlab.com" => workflow::GITLAB,
+            Self::GitHub => workflow::GITHUB_REGISTRY,
+            Self::GitLab if repository.host() == "gitlab.com" => workflow::GITLAB_REGISTRY,
             Self::GitLab => return None,
-            Self::Forgejo | Self::Gitea => home.host(),
+            Self::Forgejo | Self::Gitea => repository.host(),
         };
-        Some(format!("{host}/{}", home.path().to_ascii_lowercase()))
+        Some(format!("{host}/{}", repository.path().to_ascii_lowercase()))
     }
 
-    /// Whether jobs of the project can use the workflows and actions at `pieces`.
+    /// Whether jobs of the project can use the workflows and actions at `workflow_source`.
     #[doc(hidden)]
-    pub fn reaches(self, home: &Home, pieces: &Pieces) -> bool {
-        matches!(self, Self::Forgejo | Self::Gitea) || pieces.home().host() == home.host()
+    pub fn can_use_workflows(self, repository: &ForgeRepository, workflow_source: &WorkflowSource) -> bool {
+        matches!(self, Self::Forgejo | Self::Gitea)
+            || workflow_source.repository().host() == repository.host()
     }
 
     /// The name of the forge, which is also the name of its builder in the policy.
-    fn builder(self) -> &'static str {
+    fn builder_name(self) -> &'static str {
         match self {
             Self::GitHub => "github",
             Self::GitLab => "gitlab",
@@ -226,50 +230,56 @@ impl Forge {
 }
 
 impl FromStr for Forge {
-    type Err = ForgeError;
+    type Err = UnknownForgeError;
 
-    fn from_str(text: &str) -> Result<Self, ForgeError> {
+    fn from_str(text: &str) -> Result<Self, UnknownForgeError> {
         [Self::GitHub, Self::GitLab, Self::Forgejo, Self::Gitea]
             .into_iter()
-            .find(|forge| forge.builder() == text)
-            .ok_or_else(|| ForgeError(text.chars().take(100).collect()))
+            .find(|forge| forge.builder_name() == text)
+            .ok_or_else(|| UnknownForgeError(text.chars().take(100).collect()))
     }
 }
 
-impl Project {
+impl ProjectSettings {
     /// Validates the settings of a project.
     ///
     /// # Errors
     /// See [`ProjectError`].
     pub fn new(
         forge: Forge,
-        home: Home,
+        repository: ForgeRepository,
         image: Repository,
         systems: Vec<NixSystem>,
-        package: Package,
-        pieces: Pieces,
-        extras: Extras,
+        package: FlakePackage,
+        workflow_source: WorkflowSource,
+        extras: OptionalProjectSettings,
     ) -> Result<Self, ProjectError> {
-        Self::from_settings(RequiredSettings { forge, home, image, systems, package }, Some(pieces), extras)
+        Self::from_settings(
+            RequiredSettings { forge, home: repository, image, systems, package },
+            Some(workflow_source),
+            extras,
+        )
     }
 
     /// Like [`Self::new`]. Without `pieces`, the project gets copies of the workflows and actions.
     #[doc(hidden)]
     pub fn from_settings(
         RequiredSettings { forge, home, image, systems, package }: RequiredSettings,
-        pieces: Option<Pieces>,
-        extras: Extras,
+        pieces: Option<WorkflowSource>,
+        extras: OptionalProjectSettings,
     ) -> Result<Self, ProjectError> {
         if forge == Forge::GitHub {
             if home.host() != "github.com" {
                 return Err(ProjectError::OwnGitHub(home.host().to_owned()));
             }
-            if let Some(system) = systems.iter().find(|system| workflow::hosted(**system).is_none()) {
+            if let Some(system) =
+                systems.iter().find(|system| workflow::find_github_runner(**system).is_none())
+            {
                 return Err(ProjectError::Runner(system.platform().to_string()));
             }
         }
-        if let Some(pieces) = pieces.as_ref().filter(|pieces| !forge.reaches(&home, pieces)) {
-            let (home, pieces) = (home.host().to_owned(), pieces.home().host().to_owned());
+        if let Some(pieces) = pieces.as_ref().filter(|pieces| !forge.can_use_workflows(&home, pieces)) {
+            let (home, pieces) = (home.host().to_owned(), pieces.repository().host().to_owned());
             return Err(ProjectError::Elsewhere { home, pieces });
         }
         // GitLab takes the login from a file, which can name a helper.
@@ -277,31 +287,31 @@ impl Project {
         if is_ecr && forge != Forge::GitLab {
             return Err(ProjectError::ShortLogin(image.host().to_owned()));
         }
-        if extras.key.is_none() && !forge.signs_without_a_key(&home) {
+        if extras.key.is_none() && !forge.supports_keyless_signing(&home) {
             return Err(ProjectError::NoKey(home.host().to_owned()));
         }
         if extras.job_image.is_none() && forge == Forge::GitLab {
             return Err(ProjectError::NoJobImage);
         }
-        let tags = ReleaseTags::default();
+        let tags = GitTagFormat::default();
         Ok(Self {
             forge,
-            home,
+            repository: home,
             image,
             systems,
             package,
-            pieces,
-            source: None,
+            workflow_source: pieces,
+            program_source: None,
             extras,
-            tags,
+            git_tags: tags,
             image_tag_prefix: String::new(),
         })
     }
 
     /// Sets the form of the git tags that start a release.
     #[doc(hidden)]
-    pub fn with_tags(self, tags: ReleaseTags) -> Self {
-        Self { tags, ..self }
+    pub fn with_git_tags(self, git_tags: GitTagFormat) -> Self {
+        Self { git_tags, ..self }
     }
 
     /// Sets the text before the version in the tags of the image. It is ignored if it is not the start of a tag.
@@ -320,20 +330,20 @@ impl Project {
     /// The label of the runner that builds for a system, on GitLab, Forgejo and Gitea.
     #[doc(hidden)]
     pub fn runner_label(&self, system: NixSystem) -> String {
-        if self.forge == Forge::GitLab || self.build().is_none() {
+        if self.forge == Forge::GitLab || self.build_command().is_none() {
             format!("nix-{system}")
         } else {
             format!("linux-{}", system.tag_suffix())
         }
     }
 
-    /// Whether the jobs use the file [`TRUSTED_ROOT`].
+    /// Whether the jobs use the file [`TRUSTED_ROOT_PATH`].
     #[doc(hidden)]
     pub fn has_trusted_root(&self) -> bool {
         self.extras.trusted_root
     }
 
-    /// Whether the jobs use the file [`SIGNING_CONFIG`].
+    /// Whether the jobs use the file [`SIGNING_CONFIG_PATH`].
     #[doc(hidden)]
     pub fn has_signing_config(&self) -> bool {
         self.extras.signing_config
@@ -341,22 +351,24 @@ impl Project {
 
     /// Sets the source that GitLab jobs compile if they can neither find nor download `quorate`.
     #[doc(hidden)]
-    pub fn with_source(self, source: Option<Pieces>) -> Self {
-        Self { source, ..self }
+    pub fn with_program_source(self, program_source: Option<WorkflowSource>) -> Self {
+        Self { program_source, ..self }
     }
 
     /// The value of `uses` for a GitHub action of quorate.
     #[doc(hidden)]
-    pub fn action(&self, name: &str) -> String {
-        match &self.pieces {
-            Some(pieces) => format!("{}/.github/actions/{name}@{}", pieces.home().path(), pieces.commit()),
+    pub fn action_reference(&self, name: &str) -> String {
+        match &self.workflow_source {
+            Some(pieces) => {
+                format!("{}/.github/actions/{name}@{}", pieces.repository().path(), pieces.commit())
+            }
             None => format!("./.github/quorate/{name}"),
         }
     }
 
     /// The target of the votes.
     #[doc(hidden)]
-    pub fn target(&self) -> &str {
+    pub fn vote_target(&self) -> &str {
         self.package.as_str()
     }
 
@@ -368,8 +380,8 @@ impl Project {
 
     /// The form of the git tags that start a release.
     #[doc(hidden)]
-    pub fn tags(&self) -> &ReleaseTags {
-        &self.tags
+    pub fn git_tags(&self) -> &GitTagFormat {
+        &self.git_tags
     }
 
     /// The service that runs the CI jobs.
@@ -389,8 +401,8 @@ impl Project {
     }
 
     /// The source repository.
-    pub fn home(&self) -> &Home {
-        &self.home
+    pub fn repository(&self) -> &ForgeRepository {
+        &self.repository
     }
 
     /// The repository of the image.
@@ -407,34 +419,37 @@ impl Project {
 
     /// The build command, or `None` for a flake.
     #[doc(hidden)]
-    pub fn build(&self) -> Option<&str> {
+    pub fn build_command(&self) -> Option<&str> {
         self.extras.build.as_deref()
     }
 
     /// Whether the project has copies of the workflows and actions.
     #[doc(hidden)]
-    pub fn has_own_pieces(&self) -> bool {
-        self.pieces.is_none()
+    pub fn has_workflow_copies(&self) -> bool {
+        self.workflow_source.is_none()
     }
 
     /// The secrets that the jobs need, with descriptions.
-    pub fn secrets(&self) -> Vec<&'static str> {
-        workflow::secrets(self)
+    pub fn required_secrets(&self) -> Vec<&'static str> {
+        workflow::list_required_secrets(self)
     }
 
     /// The policy and the release workflow.
-    pub fn files(&self) -> [NewFile; 2] {
+    pub fn generate_files(&self) -> [GeneratedFile; 2] {
         [
-            NewFile { path: POLICY, text: self.policy() },
-            NewFile { path: self.forge.workflow(), text: workflow::text(self) },
+            GeneratedFile { path: POLICY_PATH, text: self.generate_policy() },
+            GeneratedFile {
+                path: self.forge.release_workflow_path(),
+                text: workflow::generate_release_workflow(self),
+            },
         ]
     }
 
-    fn policy(&self) -> String {
+    fn generate_policy(&self) -> String {
         let platforms: Vec<String> =
             self.systems.iter().map(|system| format!("\"{}\"", system.platform())).collect();
         format!(
-            r#"# The released images and their builders. `quorate policy check {POLICY}` explains this policy.
+            r#"# The released images and their builders. `quorate policy check {POLICY_PATH}` explains this policy.
 version = 1
 
 [[image]]
@@ -469,27 +484,27 @@ operator = "{operator}"
 {identity}"#,
             image = self.image,
             prefix = self.image_tag_prefix,
-            pattern = self.tags.tag("*"),
-            git_tags = self.tags.line(),
-            example = self.tags.tag("1.4.2"),
-            refs = self.tags.refs(),
+            pattern = self.git_tags.format_tag("*"),
+            git_tags = self.git_tags.policy_line(),
+            example = self.git_tags.format_tag("1.4.2"),
+            refs = self.git_tags.refs_pattern(),
             platforms = platforms.join(", "),
-            source = self.home.source(),
+            source = self.repository.source_uri(),
             target = self.package.as_str(),
             agree = if self.extras.build.is_none() {
                 ""
             } else {
                 "agree = \"image\" # builders must agree on the image; their archives may differ\n"
             },
-            builder = self.forge.builder(),
-            operator = self.operator(),
-            identity = self.identity(),
+            builder = self.forge.builder_name(),
+            operator = self.operator_name(),
+            identity = self.builder_identity_lines(),
         )
     }
 
     /// The operator of the builder.
-    fn operator(&self) -> &str {
-        match self.home.host() {
+    fn operator_name(&self) -> &str {
+        match self.repository.host() {
             "github.com" => "GitHub",
             "gitlab.com" => "GitLab",
             host => host,
@@ -497,11 +512,11 @@ operator = "{operator}"
     }
 
     /// The lines of the policy with the builder's key or certificate identity.
-    fn identity(&self) -> String {
+    fn builder_identity_lines(&self) -> String {
         if let Some(key) = &self.extras.key {
             return format!("key = \"\"\"\n{}\"\"\"\n", key.to_pem());
         }
-        let (url, path) = (self.home.url(), self.home.path());
+        let (url, path) = (self.repository.url(), self.repository.path());
         if self.forge == Forge::GitHub {
             // The certificate names the called workflow. All projects that call it have the same `san`; `sources` tells
             // them apart.
@@ -510,18 +525,27 @@ operator = "{operator}"
                  san = \"{signer}\"\n{monitor}\
                  # Account names can change owners. To pin the account, use the `id` of https://api.github.com/users/{owner}:\n\
                  # require = {{ source_repository_owner_identifier = \"ID\" }}\n",
-                signer = match &self.pieces {
+                signer = match &self.workflow_source {
                     Some(pieces) => {
-                        format!("{}/{}@{}", pieces.home().url(), workflow::IMAGES, pieces.commit())
+                        format!(
+                            "{}/{}@{}",
+                            pieces.repository().url(),
+                            workflow::IMAGES_WORKFLOW_PATH,
+                            pieces.commit()
+                        )
                     }
-                    None => format!("{url}/{}@{}", workflow::OWN_IMAGES, self.tags.refs()),
+                    None => format!(
+                        "{url}/{}@{}",
+                        workflow::COPIED_IMAGES_WORKFLOW_PATH,
+                        self.git_tags.refs_pattern()
+                    ),
                 },
-                monitor = if self.pieces.is_none() { MONITOR_COMMENT } else { "" },
+                monitor = if self.workflow_source.is_none() { MONITOR_COMMENT } else { "" },
                 owner = path.split('/').next().unwrap_or(path),
             )
         } else {
             // The only other forge with keyless signing is gitlab.com.
-            let refs = self.tags.refs();
+            let refs = self.git_tags.refs_pattern();
             format!(
                 "issuer = \"https://gitlab.com\"\nsan = \"{url}//.gitlab-ci.yml@{refs}\"\n{MONITOR_COMMENT}"
             )

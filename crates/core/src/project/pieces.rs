@@ -2,29 +2,29 @@
 
 use std::str::FromStr;
 
-use super::{Home, HomeError};
+use super::{ForgeRepository, ForgeRepositoryError};
 use crate::attestation::{CommitHash, predicate::CommitHashError};
 use crate::oci::Repository;
 
 /// A package of a flake, `packages.<system>.<package>`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Package(String);
+pub struct FlakePackage(String);
 
 /// The name of a package is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not the name of a package: letters, digits, `_` and `-`, as in `app-image`")]
-pub struct PackageError(String);
+pub struct FlakePackageError(String);
 
 /// The repository of quorate from which jobs take workflows and actions, at one commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pieces {
-    home: Home,
+pub struct WorkflowSource {
+    repository: ForgeRepository,
     commit: CommitHash,
 }
 
 /// Why a value of `--pieces` is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum PiecesError {
+pub enum WorkflowSourceError {
     /// `@COMMIT` is missing.
     #[error("`{0}` names no commit: write it out, as in `github.com/OWNER/quorate@COMMIT`")]
     NoCommit(String),
@@ -33,10 +33,10 @@ pub enum PiecesError {
     Commit(#[from] CommitHashError),
     /// The repository URL is invalid.
     #[error(transparent)]
-    Home(#[from] HomeError),
+    Home(#[from] ForgeRepositoryError),
 }
 
-impl Package {
+impl FlakePackage {
     /// The name of the package.
     pub fn as_str(&self) -> &str {
         &self.0
@@ -44,31 +44,34 @@ impl Package {
 
     /// A name for the result of a build command, from the last part of the image's repository.
     #[doc(hidden)]
-    pub fn name_after(image: &Repository) -> Self {
+    pub fn from_image_name(image: &Repository) -> Self {
         let name = image.path().rsplit('/').next().unwrap_or_default();
         let name: String = name.replace('.', "-").chars().take(90).collect();
         name.parse().unwrap_or_else(|_| Self(format!("image-{name}")))
     }
 }
 
-impl FromStr for Package {
-    type Err = PackageError;
+impl FromStr for FlakePackage {
+    type Err = FlakePackageError;
 
-    fn from_str(text: &str) -> Result<Self, PackageError> {
-        let first = |b: u8| b.is_ascii_alphabetic() || b == b'_';
-        let rest = |b: u8| first(b) || b.is_ascii_digit() || b == b'-';
-        if text.bytes().next().is_some_and(first) && text.bytes().all(rest) && text.len() <= 100 {
+    fn from_str(text: &str) -> Result<Self, FlakePackageError> {
+        let is_valid_first = |b: u8| b.is_ascii_alphabetic() || b == b'_';
+        let is_valid_rest = |b: u8| is_valid_first(b) || b.is_ascii_digit() || b == b'-';
+        if text.bytes().next().is_some_and(is_valid_first)
+            && text.bytes().all(is_valid_rest)
+            && text.len() <= 100
+        {
             Ok(Self(text.to_owned()))
         } else {
-            Err(PackageError(text.chars().take(100).collect()))
+            Err(FlakePackageError(text.chars().take(100).collect()))
         }
     }
 }
 
-impl Pieces {
+impl WorkflowSource {
     /// The repository with the workflows and actions.
-    pub fn home(&self) -> &Home {
-        &self.home
+    pub fn repository(&self) -> &ForgeRepository {
+        &self.repository
     }
 
     /// The pinned commit.
@@ -77,16 +80,16 @@ impl Pieces {
     }
 }
 
-impl FromStr for Pieces {
-    type Err = PiecesError;
+impl FromStr for WorkflowSource {
+    type Err = WorkflowSourceError;
 
-    fn from_str(text: &str) -> Result<Self, PiecesError> {
-        let (place, commit) = text
+    fn from_str(text: &str) -> Result<Self, WorkflowSourceError> {
+        let (location, commit) = text
             .trim()
             .rsplit_once('@')
-            .ok_or_else(|| PiecesError::NoCommit(text.chars().take(200).collect()))?;
-        let url = if place.contains("://") { place.to_owned() } else { format!("https://{place}") };
-        Ok(Self { commit: commit.parse()?, home: url.parse()? })
+            .ok_or_else(|| WorkflowSourceError::NoCommit(text.chars().take(200).collect()))?;
+        let url = if location.contains("://") { location.to_owned() } else { format!("https://{location}") };
+        Ok(Self { commit: commit.parse()?, repository: url.parse()? })
     }
 }
 
@@ -101,12 +104,15 @@ mod tests {
             format!("github.com/OWNER/quorate@{commit}"),
             format!("https://github.com/OWNER/quorate@{commit}"),
         ] {
-            let pieces: Pieces = text.parse().unwrap();
-            assert_eq!(pieces.home().url(), "https://github.com/OWNER/quorate");
+            let pieces: WorkflowSource = text.parse().unwrap();
+            assert_eq!(pieces.repository().url(), "https://github.com/OWNER/quorate");
         }
         for text in ["github.com/OWNER/quorate", "github.com/OWNER/quorate@main", "quorate@", "@", ""] {
-            assert!(text.parse::<Pieces>().is_err(), "{text:?}");
+            assert!(text.parse::<WorkflowSource>().is_err(), "{text:?}");
         }
-        assert!(format!("OWNER/quorate@{commit}").parse::<Pieces>().is_err(), "the host is written out");
+        assert!(
+            format!("OWNER/quorate@{commit}").parse::<WorkflowSource>().is_err(),
+            "the host is written out"
+        );
     }
 }

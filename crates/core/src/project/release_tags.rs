@@ -8,37 +8,37 @@ const MAX_COMPARED_TAGS: usize = 10;
 /// How the git tags of releases are written: the text before the version, which is `v` in `v1.4.2`.
 #[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReleaseTags {
+pub struct GitTagFormat {
     prefix: String,
     /// Whether a policy must state this, because it would read no version from such tags.
     is_unusual: bool,
     /// The highest version in the existing git tags.
-    highest: Option<ReleaseVersion>,
+    highest_version: Option<ReleaseVersion>,
 }
 
-impl Default for ReleaseTags {
+impl Default for GitTagFormat {
     fn default() -> Self {
-        Self { prefix: "v".to_owned(), is_unusual: false, highest: None }
+        Self { prefix: "v".to_owned(), is_unusual: false, highest_version: None }
     }
 }
 
-impl ReleaseTags {
+impl GitTagFormat {
     /// The form of the newest git tag with a version. `tags` has the newest tag first.
     ///
     /// A recent `v1.4.2` or `1.4.2` has priority, because charts and libraries of a project have tags with a prefix.
-    pub fn of<'a>(tags: impl IntoIterator<Item = &'a str>) -> Self {
+    pub fn from_existing_tags<'a>(tags: impl IntoIterator<Item = &'a str>) -> Self {
         let tags: Vec<&str> = tags.into_iter().collect();
         let recent: Vec<Self> =
-            tags.iter().copied().filter_map(Self::of_tag).take(MAX_COMPARED_TAGS).collect();
+            tags.iter().copied().filter_map(Self::from_tag).take(MAX_COMPARED_TAGS).collect();
         let usual = recent.iter().find(|form| matches!(form.prefix.as_str(), "" | "v"));
         let form = usual.or(recent.first()).cloned().unwrap_or_default();
         let versions = tags.iter().filter_map(|tag| tag.strip_prefix(form.prefix.as_str()));
-        let highest =
+        let highest_version =
             versions.filter(|version| version.contains('.')).filter_map(ReleaseVersion::parse).max();
-        Self { highest, ..form }
+        Self { highest_version, ..form }
     }
 
-    fn of_tag(tag: &str) -> Option<Self> {
+    fn from_tag(tag: &str) -> Option<Self> {
         let (at, _) = ReleaseVersion::find_in_name(tag)?;
         let (prefix, version) = tag.split_at_checked(at)?;
         // `build-17` and `nightly-20260316` are not releases.
@@ -46,44 +46,48 @@ impl ReleaseTags {
         // The prefix goes into TOML, YAML and patterns.
         let is_plain = prefix.bytes().all(|b| b.is_ascii_alphanumeric() || b"._/@-".contains(&b));
         let is_unusual = GitTagTemplate::default().parse_version(&format!("refs/tags/{tag}")).is_none();
-        (has_two_numbers && is_plain).then(|| Self { prefix: prefix.to_owned(), is_unusual, highest: None })
+        (has_two_numbers && is_plain).then(|| Self {
+            prefix: prefix.to_owned(),
+            is_unusual,
+            highest_version: None,
+        })
     }
 
     /// The existing git tag with the highest version.
     pub fn highest_tag(&self) -> Option<String> {
-        self.highest.as_ref().map(|version| self.tag(&version.to_string()))
+        self.highest_version.as_ref().map(|version| self.format_tag(&version.to_string()))
     }
 
     /// The git tag of a version.
-    pub fn tag(&self, version: &str) -> String {
+    pub fn format_tag(&self, version: &str) -> String {
         format!("{}{version}", self.prefix)
     }
 
     /// A git tag for the next release. Its version is higher than all existing versions.
     pub fn next_tag(&self) -> String {
-        let highest = self.highest.as_ref().map(ToString::to_string).unwrap_or_default();
+        let highest = self.highest_version.as_ref().map(ToString::to_string).unwrap_or_default();
         if let Some((release, _prerelease)) = highest.split_once('-') {
-            return self.tag(release);
+            return self.format_tag(release);
         }
         let next = highest.rsplit_once('.').and_then(|(line, last)| {
             let (number, width) = (last.parse::<u64>().ok()?.checked_add(1)?, last.len());
             Some(format!("{line}.{number:0width$}"))
         });
-        self.tag(next.as_deref().unwrap_or("1.0.0"))
+        self.format_tag(next.as_deref().unwrap_or("1.0.0"))
     }
 
     /// The pattern of a workflow that starts with such a tag.
-    pub fn pattern(&self) -> String {
+    pub fn workflow_pattern(&self) -> String {
         if self.prefix == "v" { "v*".to_owned() } else { format!("{}[0-9]*", self.prefix) }
     }
 
     /// The pattern of a policy for the git refs.
-    pub fn refs(&self) -> String {
+    pub fn refs_pattern(&self) -> String {
         format!("refs/tags/{}*", self.prefix)
     }
 
     /// The `git_tags` line of the policy. Empty if the default is sufficient.
-    pub fn line(&self) -> String {
+    pub fn policy_line(&self) -> String {
         if self.is_unusual { format!("git_tags = \"{}{{version}}\"\n", self.prefix) } else { String::new() }
     }
 }
@@ -100,7 +104,7 @@ mod tests {
             (&["0.6.0-rc.1", "0.5.0"], "0.6.0"),
             (&["2026.03"], "2026.04"),
         ] {
-            assert_eq!(ReleaseTags::of(tags.iter().copied()).next_tag(), next, "{tags:?}");
+            assert_eq!(GitTagFormat::from_existing_tags(tags.iter().copied()).next_tag(), next, "{tags:?}");
         }
     }
 
@@ -123,9 +127,9 @@ mod tests {
             ),
             (&["${{ x }}-1.4.2", "it's-1.0.0", "ü1.0.0", "a\"1.0.0", "*1.0.0"], "v1.0.0", "v*", ""),
         ] {
-            let found = ReleaseTags::of(tags.iter().copied());
+            let found = GitTagFormat::from_existing_tags(tags.iter().copied());
             assert_eq!(
-                (&*found.tag("1.0.0"), &*found.pattern(), &*found.line()),
+                (&*found.format_tag("1.0.0"), &*found.workflow_pattern(), &*found.policy_line()),
                 (tag, pattern, line),
                 "{tags:?}"
             );

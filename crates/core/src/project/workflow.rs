@@ -1,7 +1,7 @@
 //! Generates the release workflows, which docs/github-actions.md and docs/other-ci.md describe.
 
 use super::template::{TemplateValues, quote_yaml};
-use super::{Forge, Project};
+use super::{Forge, ProjectSettings};
 use crate::oci::NixSystem;
 
 const GITHUB_TEMPLATE: &str = include_str!("templates/github.yml");
@@ -9,38 +9,44 @@ const GITLAB_TEMPLATE: &str = include_str!("templates/gitlab.yml");
 const FORGEJO_TEMPLATE: &str = include_str!("templates/forgejo.yml");
 
 /// The registries of github.com and gitlab.com.
-pub(super) const GHCR: &str = "ghcr.io";
-pub(super) const GITLAB: &str = "registry.gitlab.com";
+pub(super) const GITHUB_REGISTRY: &str = "ghcr.io";
+pub(super) const GITLAB_REGISTRY: &str = "registry.gitlab.com";
 
 /// The workflow of quorate that builds and signs on GitHub, and its copy in a project.
-pub(super) const IMAGES: &str = ".github/workflows/images.yml";
-pub(super) const OWN_IMAGES: &str = ".github/workflows/quorate-images.yml";
+pub(super) const IMAGES_WORKFLOW_PATH: &str = ".github/workflows/images.yml";
+pub(super) const COPIED_IMAGES_WORKFLOW_PATH: &str = ".github/workflows/quorate-images.yml";
 
 /// The default systems of `images.yml`.
 pub(super) const DEFAULT_SYSTEMS: [&str; 2] = ["x86_64-linux", "aarch64-linux"];
 
-pub(super) fn text(project: &Project) -> String {
+pub(super) fn generate_release_workflow(project: &ProjectSettings) -> String {
     match project.forge {
-        Forge::GitHub => render_github(project),
-        Forge::GitLab => render_gitlab(project),
-        Forge::Forgejo | Forge::Gitea => render_forgejo(project),
+        Forge::GitHub => generate_github_workflow(project),
+        Forge::GitLab => generate_gitlab_pipeline(project),
+        Forge::Forgejo | Forge::Gitea => generate_forgejo_workflow(project),
     }
 }
 
 /// The secrets that the jobs need, with descriptions. The registries of GitHub and GitLab accept the job's
 /// own login.
-pub(super) fn secrets(project: &Project) -> Vec<&'static str> {
+pub(super) fn list_required_secrets(project: &ProjectSettings) -> Vec<&'static str> {
     let key = project.extras.key.as_ref().map(|_| match project.forge {
         Forge::GitLab => "BUILDER_KEY (the private key; its environment scope must be `quorate`)",
         _ => "BUILDER_KEY (the private key)",
     });
     let login: &[&str] = match project.forge {
-        Forge::GitHub if project.image.host() != GHCR => &["REGISTRY_USERNAME", "REGISTRY_PASSWORD"],
-        Forge::GitLab if project.home.host() == "gitlab.com" && project.image.host() != GITLAB => &[
-            "DOCKER_AUTH_CONFIG (a login that may write the image; its environment scope must be `quorate`)",
-        ],
+        Forge::GitHub if project.image.host() != GITHUB_REGISTRY => {
+            &["REGISTRY_USERNAME", "REGISTRY_PASSWORD"]
+        }
+        Forge::GitLab
+            if project.repository.host() == "gitlab.com" && project.image.host() != GITLAB_REGISTRY =>
+        {
+            &[
+                "DOCKER_AUTH_CONFIG (a login that may write the image; its environment scope must be `quorate`)",
+            ]
+        }
         // The host of a self-hosted GitLab's own registry is unknown.
-        Forge::GitLab if project.home.host() != "gitlab.com" => &[
+        Forge::GitLab if project.repository.host() != "gitlab.com" => &[
             "DOCKER_AUTH_CONFIG (only for a registry outside GitLab; its environment scope must be `quorate`)",
         ],
         Forge::GitHub | Forge::GitLab => &[],
@@ -53,12 +59,12 @@ pub(super) fn secrets(project: &Project) -> Vec<&'static str> {
 }
 
 /// Whether the image is outside the registry of a Forgejo or Gitea, so that the users of the forge cannot log in.
-fn has_external_registry(project: &Project) -> bool {
-    project.image.host() != project.home.host()
+fn has_external_registry(project: &ProjectSettings) -> bool {
+    project.image.host() != project.repository.host()
 }
 
 /// The runner of GitHub that builds for a system.
-pub(super) fn hosted(system: NixSystem) -> Option<&'static str> {
+pub(super) fn find_github_runner(system: NixSystem) -> Option<&'static str> {
     match system.as_str() {
         "x86_64-linux" => Some("ubuntu-24.04"),
         "aarch64-linux" => Some("ubuntu-24.04-arm"),
@@ -67,8 +73,8 @@ pub(super) fn hosted(system: NixSystem) -> Option<&'static str> {
 }
 
 /// The values that all templates use.
-fn collect_common_values(project: &Project) -> TemplateValues {
-    let (extras, pattern) = (&project.extras, project.tags.pattern());
+fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
+    let (extras, pattern) = (&project.extras, project.git_tags.workflow_pattern());
     // Only `v*` needs no quotes.
     let trigger = if pattern == "v*" { pattern.clone() } else { quote_yaml(&pattern) };
     TemplateValues::default()
@@ -76,8 +82,8 @@ fn collect_common_values(project: &Project) -> TemplateValues {
         .with_plain("trigger", &trigger)
         .with_plain("example_tag", &project.image_tag("1.4.1"))
         .with_quoted("package", project.package.as_str())
-        .with_quoted("build", project.build())
-        .with_quoted("builder", project.forge.builder())
+        .with_quoted("build", project.build_command())
+        .with_quoted("builder", project.forge.builder_name())
         .with_quoted("adopt", extras.adopt.map(|digest| digest.to_string()).as_deref())
         .with_condition("has_key", project.has_key())
         .with_condition("has_trusted_root", extras.trusted_root)
@@ -85,19 +91,20 @@ fn collect_common_values(project: &Project) -> TemplateValues {
         .with_condition("has_sigstore", extras.trusted_root || extras.signing_config)
 }
 
-fn render_github(project: &Project) -> String {
+fn generate_github_workflow(project: &ProjectSettings) -> String {
     let path = project.image.path();
     let (namespace, name) = path.rsplit_once('/').unwrap_or(("", path));
-    let registry = Some(project.image.host()).filter(|host| *host != GHCR);
+    let registry = Some(project.image.host()).filter(|host| *host != GITHUB_REGISTRY);
     let has_default_systems = project.systems.iter().map(NixSystem::as_str).eq(DEFAULT_SYSTEMS);
     let runners = project.systems.iter().filter_map(|system| {
-        Some(format!(r#"{{"system": "{}", "runs-on": "{}"}}"#, system.as_str(), hosted(*system)?))
+        Some(format!(r#"{{"system": "{}", "runs-on": "{}"}}"#, system.as_str(), find_github_runner(*system)?))
     });
     let runners = format!("[{}]", runners.collect::<Vec<_>>().join(", "));
-    let [images_workflow, release_workflow] = match &project.pieces {
-        Some(pieces) => [IMAGES, ".github/workflows/release.yml"]
-            .map(|file| format!("{}/{file}@{}", pieces.home().path(), pieces.commit())),
-        None => [OWN_IMAGES, ".github/workflows/quorate-release.yml"].map(|file| format!("./{file}")),
+    let [images_workflow, release_workflow] = match &project.workflow_source {
+        Some(pieces) => [IMAGES_WORKFLOW_PATH, ".github/workflows/release.yml"]
+            .map(|file| format!("{}/{file}@{}", pieces.repository().path(), pieces.commit())),
+        None => [COPIED_IMAGES_WORKFLOW_PATH, ".github/workflows/quorate-release.yml"]
+            .map(|file| format!("./{file}")),
     };
     collect_common_values(project)
         .with_plain("images_workflow", &images_workflow)
@@ -106,20 +113,23 @@ fn render_github(project: &Project) -> String {
         .with_quoted("namespace", namespace)
         .with_quoted("registry", registry)
         .with_quoted("runners", (!has_default_systems).then_some(runners.as_str()))
-        .with_condition("has_secrets", project.has_key() || registry.is_some() || project.build().is_some())
+        .with_condition(
+            "has_secrets",
+            project.has_key() || registry.is_some() || project.build_command().is_some(),
+        )
         .fill_template(GITHUB_TEMPLATE, &[])
 }
 
-fn render_gitlab(project: &Project) -> String {
+fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
     let systems: Vec<&str> = project.systems.iter().map(NixSystem::as_str).collect();
-    let source = project
-        .source
-        .as_ref()
-        .map(|source| format!("{}/{}@{}", source.home().host(), source.home().path(), source.commit()));
-    let (include_kind, component) = match &project.pieces {
-        Some(pieces) => {
-            ("component", format!("$CI_SERVER_FQDN/{}/quorate@{}", pieces.home().path(), pieces.commit()))
-        }
+    let source = project.program_source.as_ref().map(|source| {
+        format!("{}/{}@{}", source.repository().host(), source.repository().path(), source.commit())
+    });
+    let (include_kind, component) = match &project.workflow_source {
+        Some(pieces) => (
+            "component",
+            format!("$CI_SERVER_FQDN/{}/quorate@{}", pieces.repository().path(), pieces.commit()),
+        ),
         None => ("local", ".gitlab/quorate.yml".to_owned()),
     };
     collect_common_values(project)
@@ -134,14 +144,14 @@ fn render_gitlab(project: &Project) -> String {
 
 /// The workflow for Forgejo and Gitea. Each system has two jobs: one runs the code of the commit, and the other has the
 /// secrets.
-fn render_forgejo(project: &Project) -> String {
-    let locate_action = |name: &str| match &project.pieces {
-        Some(pieces) => format!("{}/.forgejo/actions/{name}@{}", pieces.home().url(), pieces.commit()),
+fn generate_forgejo_workflow(project: &ProjectSettings) -> String {
+    let locate_action = |name: &str| match &project.workflow_source {
+        Some(pieces) => format!("{}/.forgejo/actions/{name}@{}", pieces.repository().url(), pieces.commit()),
         None => format!("./.forgejo/quorate/{name}"),
     };
     let suffixes: Vec<&str> = project.systems.iter().map(NixSystem::tag_suffix).collect();
     let image_jobs: Vec<String> = suffixes.iter().map(|suffix| format!("image-{suffix}")).collect();
-    let flake_output = project.build().is_none().then(|| format!(".#{}", project.package.as_str()));
+    let flake_output = project.build_command().is_none().then(|| format!(".#{}", project.package.as_str()));
     let build_programs = if flake_output.is_some() { "nix" } else { "the programs that `build` runs" };
     let user = if has_external_registry(project) { "secrets.REGISTRY_USERNAME" } else { "github.actor" };
     let values = collect_common_values(project)

@@ -2,7 +2,7 @@
 
 /// A reason code with its explanation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Explanation {
+pub struct CodeExplanation {
     /// The code, in lower case with hyphens.
     pub code: &'static str,
     /// What the code states.
@@ -12,18 +12,18 @@ pub struct Explanation {
     /// What to do next.
     pub fix: &'static str,
     /// The section of the manual with more, as a path below `docs/`.
-    pub manual: Option<&'static str>,
+    pub manual_section: Option<&'static str>,
 }
 
 /// The codes of one command or subject. A code can have another meaning in another topic.
 #[derive(Debug)]
-pub struct Topic {
+pub struct CodeTopic {
     /// The command or the subject.
     pub title: &'static str,
     /// What all codes of the topic have in common.
-    pub about: Option<&'static str>,
+    pub introduction: Option<&'static str>,
     /// The codes, in the order of the table.
-    pub codes: &'static [Explanation],
+    pub codes: &'static [CodeExplanation],
 }
 
 /// Defines an enum for each part of the table, and `list_topics`.
@@ -56,15 +56,15 @@ macro_rules! codes {
 
                 /// The explanations of all codes.
                 #[doc(hidden)]
-                pub const TOPICS: &'static [Topic] = &[$(Topic {
+                pub const TOPICS: &'static [CodeTopic] = &[$(CodeTopic {
                     title: $title,
-                    about: codes!(@optional $($about)?),
-                    codes: &[$(Explanation {
+                    introduction: codes!(@optional $($about)?),
+                    codes: &[$(CodeExplanation {
                         code: $code,
                         meaning: $meaning,
                         cause: codes!(@optional $($cause)?),
                         fix: $fix,
-                        manual: codes!(@optional $($manual)?),
+                        manual_section: codes!(@optional $($manual)?),
                     }),+],
                 }),+];
 
@@ -92,7 +92,7 @@ macro_rules! codes {
         )+
 
         /// All topics, in the order of the table.
-        pub(super) fn list_topics() -> impl Iterator<Item = &'static Topic> {
+        pub(super) fn list_topics() -> impl Iterator<Item = &'static CodeTopic> {
             [$($enum::TOPICS),+].into_iter().flatten()
         }
     };

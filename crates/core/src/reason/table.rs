@@ -1,7 +1,7 @@
 //! Every reason code, with its meaning, cause and fix. `quorate explain` prints this table, and the manual is generated
 //! from it.
 
-use super::explanation::{Explanation, Topic, codes};
+use super::explanation::{CodeExplanation, CodeTopic, codes};
 
 codes! {
     /// Why a vote was rejected, or a release or a tag was refused.
@@ -419,7 +419,7 @@ codes! {
     }
 
     /// Why images do not make a release.
-    enum Fault {
+    enum ImageFaultCode {
         topic "assemble",
             about: "Nothing was written (exit code 1)."
         {
@@ -485,7 +485,7 @@ codes! {
         }
     }
 
-    /// Why `push` refuses an image, in addition to a [`Fault`].
+    /// Why `push` refuses an image, in addition to a [`ImageFaultCode`].
     enum PushCode {
         topic "push",
             about: "The image has no tag yet (exit code 1). `suffix-mismatch`, `platform-mismatch` and `platform-unknown` \
@@ -500,7 +500,7 @@ codes! {
     }
 
     /// Why `attest` does not vote for an image.
-    enum Mismatch {
+    enum BuildMismatchCode {
         topic "attest",
             about: "Nothing was signed (exit code 1). With `--record-dissent`, a dissent is signed instead, except for \
                 `equivocation`."
@@ -810,7 +810,7 @@ codes! {
 
     /// The kinds of differences between two builds, the most severe first. If a severe difference exists, a milder one does
     /// not explain it.
-    enum Cause {
+    enum DifferenceCauseCode {
         topic "Differences between builds",
             about: "`compare`, and `verify --explain-split`, name the most severe difference."
         {
@@ -854,7 +854,7 @@ codes! {
     }
 
     /// A limit of the check that the verdict does not show.
-    enum Note {
+    enum VerdictNoteCode {
         topic "Notes on a verdict",
             about: "A note names a limit of the check. It does not change the result."
         {

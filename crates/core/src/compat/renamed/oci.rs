@@ -22,7 +22,9 @@ pub(crate) mod choice {
 }
 
 pub(crate) mod difference {
-    pub use crate::oci::difference::{BuildDifference as Difference, diff_json_fields as fields};
+    pub use crate::oci::difference::{
+        BuildDifference as Difference, DifferenceCauseCode as Cause, diff_json_fields as fields,
+    };
 }
 
 pub(crate) mod handover {
@@ -77,10 +79,10 @@ pub(crate) mod reference {
 
 pub(crate) mod release {
     pub use crate::oci::release::{
-        AssemblyRefusal as Refusal, FlattenedIndex as Flattened, ReleaseRequirements as Expected,
-        RequiredPlatforms as Platforms, SourceImage as Image, assemble_release_index as assemble,
-        check_stated_type_and_size as as_stated, flatten_index as flatten, missing_part_refusal as absent,
-        parse_image_manifest as manifest,
+        AssemblyRefusal as Refusal, FlattenedIndex as Flattened, ImageFaultCode as Fault,
+        ReleaseRequirements as Expected, RequiredPlatforms as Platforms, SourceImage as Image,
+        assemble_release_index as assemble, check_stated_type_and_size as as_stated,
+        flatten_index as flatten, missing_part_refusal as absent, parse_image_manifest as manifest,
     };
 }
 

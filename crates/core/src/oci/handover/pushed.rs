@@ -7,7 +7,7 @@ use super::HandoverFileError;
 use super::descriptor::{NOT_PUSHED_MESSAGE, is_metadata_without_image};
 use crate::oci::json::{self, JsonShape};
 use crate::oci::{Digest, Reference, Repository};
-use crate::text::unmarked;
+use crate::text::decode_byte_order_mark;
 
 /// An image that the build tool has pushed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl PushedImageId {
     /// # Errors
     /// When the file has neither format, or names no image.
     pub fn parse(bytes: Vec<u8>) -> Result<Self, HandoverFileError> {
-        let bytes = unmarked(bytes);
+        let bytes = decode_byte_order_mark(bytes);
         if let Some(id) = std::str::from_utf8(&bytes).ok().and_then(|text| text.trim().parse().ok()) {
             return Ok(Self::Config(id));
         }

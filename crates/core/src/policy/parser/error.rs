@@ -1,6 +1,6 @@
 //! The errors of the policy file, and the checks that all its tables share.
 
-use crate::text::is_hidden;
+use crate::text::is_hidden_char;
 
 /// Why a policy is refused.
 #[derive(Debug, thiserror::Error)]
@@ -62,7 +62,7 @@ pub(super) fn check_vote_values(table: &str, field: &str, values: &[String]) -> 
 
 /// Checks a text for output: it must be printable, not empty, and have at most `max_bytes`.
 pub(crate) fn check_text(table: &str, field: &str, text: &str, max_bytes: usize) -> Result<(), PolicyError> {
-    if text.trim() != text || text.is_empty() || text.len() > max_bytes || text.chars().any(is_hidden) {
+    if text.trim() != text || text.is_empty() || text.len() > max_bytes || text.chars().any(is_hidden_char) {
         return Err(table_error(
             table,
             format!("`{field}` must have 1 to {max_bytes} printable characters, without spaces at the ends"),

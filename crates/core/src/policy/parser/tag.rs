@@ -98,7 +98,7 @@ fn describe_unreachable_rule(rules: &[TagRule], targets: &[String], refs: &[Stri
         }
         let can_match_ref = |git_ref: &String| {
             let known = Glob::new(git_ref);
-            let has_overlap = feed.refs.is_empty() || feed.refs.iter().any(|own| own.meets(&known));
+            let has_overlap = feed.refs.is_empty() || feed.refs.iter().any(|own| own.overlaps(&known));
             // The versions that a pattern will match are not known yet.
             if known.is_exact() { feed.accepts_ref(Some(git_ref)) } else { has_overlap }
         };

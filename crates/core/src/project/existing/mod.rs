@@ -16,23 +16,23 @@ mod yaml;
 use std::collections::BTreeMap;
 
 pub use file_line::FileLine;
-pub(super) use job::{ImageJob, ImagePush, PushedTag};
-pub use old_build::{DockerfileBuild, OldBuild};
+pub(super) use job::{CiImageJob, ImagePush, PushedTagKind};
+pub use old_build::{DockerfileBuild, ExistingBuild};
 
 use self::variables::{JobVariables, SAMPLE_VERSION};
 use self::workflows::WorkflowReader;
 use self::yaml::YamlNode;
-use super::{Home, ReleaseTags};
+use super::{ForgeRepository, GitTagFormat};
 use crate::oci::Digest;
 
 /// The image that `latest` names.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Latest {
+pub enum LatestTagState {
     /// There is no such tag.
     Absent,
     /// The tag names this digest.
-    Names(Digest),
+    PointsTo(Digest),
     /// The registry was not asked, or did not answer.
     #[default]
     Unknown,
@@ -41,7 +41,7 @@ pub enum Latest {
 /// Why a line of an old job must be removed or checked. The most certain reason comes first.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum PushingLine {
+pub enum PushingLineKind {
     /// The line pushes `latest` or a version.
     ReleaseTag,
     /// The line has docker/metadata-action, which adds `latest` to the tags of a version.
@@ -55,35 +55,40 @@ pub enum PushingLine {
 /// The CI jobs of a project that push images.
 #[doc(hidden)]
 #[derive(Debug, Clone, Default)]
-pub struct OldJobs {
-    pub(super) jobs: Vec<ImageJob>,
+pub struct ExistingCiJobs {
+    pub(super) jobs: Vec<CiImageJob>,
     /// The text of each file, with `\n` as line end.
     texts: BTreeMap<String, String>,
     /// The files that could not be searched, each with the reason.
-    pub unreadable: Vec<(String, String)>,
+    pub unreadable_files: Vec<(String, String)>,
 }
 
-impl OldJobs {
+impl ExistingCiJobs {
     /// Searches CI files, each given by its path and its text.
-    pub fn find(mut texts: BTreeMap<String, String>, home: &Home, tags: &ReleaseTags) -> Self {
+    pub fn from_ci_files(
+        mut texts: BTreeMap<String, String>,
+        home: &ForgeRepository,
+        tags: &GitTagFormat,
+    ) -> Self {
         for text in texts.values_mut() {
             *text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
         }
-        let (mut documents, mut unreadable) = (BTreeMap::new(), Vec::new());
+        let (mut documents, mut unreadable_files) = (BTreeMap::new(), Vec::new());
         for (path, text) in &texts {
             match YamlNode::parse(text) {
                 Ok(document) => documents.extend([(path.as_str(), document)]),
-                Err(why) => unreadable.push((path.clone(), format!("it is not valid YAML: {why}"))),
+                Err(why) => unreadable_files.push((path.clone(), format!("it is not valid YAML: {why}"))),
             }
         }
-        let git_tag = tags.tag(SAMPLE_VERSION);
-        let reader = WorkflowReader { documents: &documents, home, git_tag, empty: JobVariables::default() };
+        let git_tag = tags.format_tag(SAMPLE_VERSION);
+        let reader =
+            WorkflowReader { documents: &documents, home, git_tag, empty_variables: JobVariables::default() };
         let mut jobs = Vec::new();
         for (path, document) in &documents {
             let found = reader.find_pushing_jobs(path, document).into_iter();
-            jobs.extend(found.map(|job| ImageJob { workflow: (*path).to_owned(), ..job }));
+            jobs.extend(found.map(|job| CiImageJob { workflow: (*path).to_owned(), ..job }));
         }
-        Self { jobs, texts, unreadable }
+        Self { jobs, texts, unreadable_files }
     }
 
     /// Whether no job pushes images.
@@ -97,7 +102,7 @@ impl OldJobs {
     }
 
     /// The text of a line, without its indentation.
-    pub fn quote_line(&self, line: &FileLine) -> String {
+    pub fn line_text(&self, line: &FileLine) -> String {
         let text = self.texts.get(&line.path).and_then(|text| text.lines().nth(line.number.checked_sub(1)?));
         text.unwrap_or_default().trim().chars().take(200).collect()
     }

@@ -3,7 +3,7 @@
 /// How a CI job builds an image.
 #[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum OldBuild {
+pub enum ExistingBuild {
     /// docker, buildah or kaniko.
     Dockerfile(DockerfileBuild),
     /// Nix, with an output of the flake. It may be another package than an image.

@@ -1,6 +1,6 @@
 //! Splits a shell script into commands and words, without running anything.
 
-use super::variables::measure_reference;
+use super::variables::variable_reference_length;
 
 /// Options of container tools whose value is the next word.
 const OPTIONS_WITH_VALUE: &str = "-t --tag --tags -f --file --dockerfile --context --target --platform --platforms --arch \
@@ -17,22 +17,22 @@ pub(super) struct ShellWord {
 
 /// Collects the commands of a script.
 #[derive(Default)]
-struct ScriptReader {
+struct ShellScriptSplitter {
     commands: Vec<Vec<ShellWord>>,
     words: Vec<ShellWord>,
-    word: Option<ShellWord>,
+    current_word: Option<ShellWord>,
     line: usize,
 }
 
 /// The commands of a script that begins on `line`. Comments and here-documents are left out.
 pub(super) fn split_commands(script: &str, line: usize) -> Vec<Vec<ShellWord>> {
-    let mut reader = ScriptReader { line, ..ScriptReader::default() };
-    let (mut rest, mut quote, mut document_end) = (script, None, None);
+    let mut reader = ShellScriptSplitter { line, ..ShellScriptSplitter::default() };
+    let (mut rest, mut quote, mut heredoc_end) = (script, None, None);
     while let Some(next) = rest.chars().next() {
         let mut length = next.len_utf8();
         match (next, quote) {
             ('$', _) if quote != Some('\'') || rest.starts_with("${{") => {
-                length = measure_reference(rest);
+                length = variable_reference_length(rest);
                 reader.push_text(&rest[..length]);
             }
             ('\\', None | Some('"')) => {
@@ -46,15 +46,15 @@ pub(super) fn split_commands(script: &str, line: usize) -> Vec<Vec<ShellWord>> {
                 reader.push_text("");
             }
             (_, Some(open)) if next == open => quote = None,
-            ('#', None) if reader.word.is_none() => length = rest.find('\n').unwrap_or(rest.len()),
+            ('#', None) if reader.current_word.is_none() => length = rest.find('\n').unwrap_or(rest.len()),
             ('<', None) if rest.starts_with("<<") => {
                 length = if rest.starts_with("<<<") { 3 } else { 2 };
                 let mut words = rest[2..].split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-                document_end = words.find(|word| !word.is_empty()).filter(|_| length == 2);
+                heredoc_end = words.find(|word| !word.is_empty()).filter(|_| length == 2);
             }
             ('\n', None) => {
                 reader.end_command();
-                if let Some(end) = document_end.take() {
+                if let Some(end) = heredoc_end.take() {
                     let lines = rest.split_inclusive('\n').take_while(|line| line.trim() != end);
                     length = lines.map(str::len).sum();
                 }
@@ -70,13 +70,16 @@ pub(super) fn split_commands(script: &str, line: usize) -> Vec<Vec<ShellWord>> {
     reader.commands
 }
 
-impl ScriptReader {
+impl ShellScriptSplitter {
     fn push_text(&mut self, text: &str) {
-        self.word.get_or_insert(ShellWord { line: self.line, text: String::new() }).text.push_str(text);
+        self.current_word
+            .get_or_insert(ShellWord { line: self.line, text: String::new() })
+            .text
+            .push_str(text);
     }
 
     fn end_word(&mut self) {
-        self.words.extend(self.word.take());
+        self.words.extend(self.current_word.take());
     }
 
     fn end_command(&mut self) {
@@ -117,23 +120,23 @@ impl ToolArguments {
     }
 
     /// The values of the options with one of these names.
-    pub(super) fn values(&self, names: &[&str]) -> Vec<ShellWord> {
+    pub(super) fn option_values(&self, names: &[&str]) -> Vec<ShellWord> {
         let options = self.options.iter().filter(|(name, _)| names.contains(&name.as_str()));
         options.map(|(_, value)| value.clone()).collect()
     }
 
     /// Whether one of these switches is given, and not as `--name=false`.
     pub(super) fn has_switch(&self, names: &[&str]) -> bool {
-        self.values(names).iter().any(|value| value.text != "false")
+        self.option_values(names).iter().any(|value| value.text != "false")
     }
 
     /// Removes the first of these subcommands that the operands begin with, and returns whether there was one.
     pub(super) fn take_subcommand(&mut self, subcommands: &[&str]) -> bool {
-        let begins = |subcommand: &&&str| {
+        let is_prefix = |subcommand: &&&str| {
             let given = self.operands.iter().map(|word| word.text.as_str());
             given.take(subcommand.split(' ').count()).eq(subcommand.split(' '))
         };
-        let length = subcommands.iter().find(begins).map_or(0, |found| found.split(' ').count());
+        let length = subcommands.iter().find(is_prefix).map_or(0, |found| found.split(' ').count());
         self.operands.drain(..length);
         length > 0
     }

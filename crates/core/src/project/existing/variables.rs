@@ -1,6 +1,6 @@
 //! The possible values of the variables and expressions in a CI job.
 //!
-//! Conditions are not evaluated, so a text can have several values. [`UNKNOWN`] replaces each part that only a run of the
+//! Conditions are not evaluated, so a text can have several values. [`UNKNOWN_TEXT`] replaces each part that only a run of the
 //! job would show.
 
 use std::cell::Cell;
@@ -10,7 +10,7 @@ use std::rc::Rc;
 use crate::glob::Glob;
 
 /// Stands for any text in a value.
-pub(super) const UNKNOWN: &str = "\u{fffd}";
+pub(super) const UNKNOWN_TEXT: &str = "\u{fffd}";
 /// The version in values. No real project has it.
 pub(super) const SAMPLE_VERSION: &str = "9797.9898.9999";
 /// The commit in values.
@@ -36,7 +36,7 @@ pub(super) struct JobVariables {
 
 impl JobVariables {
     /// Counts work against [`MAX_SEARCHED_BYTES`], and returns whether it may be done.
-    pub(super) fn may_search(&self, bytes: usize) -> bool {
+    pub(super) fn spend_search_budget(&self, bytes: usize) -> bool {
         self.searched_bytes.set(self.searched_bytes.get().saturating_add(bytes));
         self.searched_bytes.get() <= MAX_SEARCHED_BYTES
     }
@@ -49,17 +49,19 @@ impl JobVariables {
     }
 
     /// Adds possible values of a variable.
-    pub(super) fn add(&mut self, name: &str, mut values: Vec<String>) {
+    pub(super) fn add_values(&mut self, name: &str, mut values: Vec<String>) {
         let earlier = self.values.get(name).map(|earlier| earlier.to_vec()).unwrap_or_default();
-        self.may_search(earlier.iter().map(String::len).sum());
+        self.spend_search_budget(earlier.iter().map(String::len).sum());
         values.splice(..0, earlier);
         self.set(name, values);
     }
 
     /// The values of a variable.
     pub(super) fn get(&self, name: &str) -> Vec<String> {
-        let known =
-            self.values.get(name).filter(|values| self.may_search(values.iter().map(String::len).sum()));
+        let known = self
+            .values
+            .get(name)
+            .filter(|values| self.spend_search_budget(values.iter().map(String::len).sum()));
         known.map_or_else(unknown_value, |values| values.to_vec())
     }
 
@@ -68,13 +70,13 @@ impl JobVariables {
         let (mut values, mut rest) = (vec![String::new()], text);
         while let Some(start) = rest.find('$') {
             let (before, reference) = rest.split_at(start);
-            let (reference, after) = reference.split_at(measure_reference(reference));
+            let (reference, after) = reference.split_at(variable_reference_length(reference));
             let parts = self.evaluate_reference(reference);
             let joined = values
                 .iter()
                 .flat_map(|value| parts.iter().map(move |part| format!("{value}{before}{part}")));
             values = limit_values(joined.take(MAX_VALUES + 1).collect());
-            if !self.may_search(values.iter().map(String::len).sum()) {
+            if !self.spend_search_budget(values.iter().map(String::len).sum()) {
                 return unknown_value();
             }
             rest = after;
@@ -84,7 +86,7 @@ impl JobVariables {
 
     /// The members of a list with commas, spaces or the brackets of JSON, in all its values.
     pub(super) fn expand_list(&self, text: &str) -> Vec<String> {
-        self.expand(text).iter().flat_map(|value| split_members(value)).collect()
+        self.expand(text).iter().flat_map(|value| split_list_members(value)).collect()
     }
 
     fn evaluate_reference(&self, reference: &str) -> Vec<String> {
@@ -123,13 +125,14 @@ impl JobVariables {
 
     /// A variable of the shell with an operator, such as `GITHUB_REF#refs/tags/`.
     fn evaluate_parameter(&self, parameter: &str) -> Vec<String> {
-        let (name, operator) = parameter.split_at(measure_name(parameter));
+        let (name, operator) = parameter.split_at(variable_name_length(parameter));
         let mut values = self.get(name);
         if let Some(default) = operator.strip_prefix(":-") {
             values.extend(self.expand(default));
             return values;
         }
-        let apply = |value: &String| apply_operator(value, operator).unwrap_or_else(|| UNKNOWN.to_owned());
+        let apply =
+            |value: &String| apply_shell_operator(value, operator).unwrap_or_else(|| UNKNOWN_TEXT.to_owned());
         values.iter().map(apply).collect()
     }
 
@@ -150,15 +153,15 @@ impl JobVariables {
 }
 
 fn unknown_value() -> Vec<String> {
-    vec![UNKNOWN.to_owned()]
+    vec![UNKNOWN_TEXT.to_owned()]
 }
 
-/// Removes repeated values, and replaces values beyond the limits with [`UNKNOWN`].
+/// Removes repeated values, and replaces values beyond the limits with [`UNKNOWN_TEXT`].
 fn limit_values(values: Vec<String>) -> Vec<String> {
     let mut kept = Vec::new();
     for value in values.into_iter().take(4 * MAX_VALUES) {
         let fits = value.len() <= MAX_VALUE_BYTES && kept.len() < MAX_VALUES;
-        let value = if fits { value } else { UNKNOWN.to_owned() };
+        let value = if fits { value } else { UNKNOWN_TEXT.to_owned() };
         if !kept.contains(&value) {
             kept.push(value);
         }
@@ -167,23 +170,23 @@ fn limit_values(values: Vec<String>) -> Vec<String> {
 }
 
 /// The members of a list with commas, spaces or the brackets of JSON.
-pub(super) fn split_members(list: &str) -> Vec<String> {
+pub(super) fn split_list_members(list: &str) -> Vec<String> {
     let members = list.split(|c: char| c.is_whitespace() || ",[]\"'".contains(c));
     members.filter(|member| !member.is_empty()).map(str::to_owned).collect()
 }
 
 /// The length of the name of a variable at the start of a text.
-pub(super) fn measure_name(text: &str) -> usize {
+pub(super) fn variable_name_length(text: &str) -> usize {
     text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(text.len())
 }
 
 /// The length of `$NAME`, `${…}` or `$(…)` at the start of a text that begins with `$`.
-pub(super) fn measure_reference(text: &str) -> usize {
+pub(super) fn variable_reference_length(text: &str) -> usize {
     let rest = text.strip_prefix('$').unwrap_or(text);
     let (open, close) = match rest.chars().next() {
         Some('{') => ('{', '}'),
         Some('(') => ('(', ')'),
-        _ => return text.len() - rest.len() + measure_name(rest),
+        _ => return text.len() - rest.len() + variable_name_length(rest),
     };
     let mut depth = 0_usize;
     let end = text.find(|c: char| {
@@ -195,7 +198,7 @@ pub(super) fn measure_reference(text: &str) -> usize {
 }
 
 /// Applies an operator of the shell's `${NAME…}`. `None` if the result is unknown.
-fn apply_operator(value: &str, operator: &str) -> Option<String> {
+fn apply_shell_operator(value: &str, operator: &str) -> Option<String> {
     let pattern = Glob::new(operator.trim_start_matches(['#', '%']).trim_matches(['"', '\'']));
     let cuts = value.char_indices().map(|(at, _)| at).chain([value.len()]).take(MAX_EXPRESSION_BYTES);
     let parts = cuts.map(|at| value.split_at(at));

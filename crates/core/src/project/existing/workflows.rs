@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::job::{ImageJob, ImagePush, JobReader, PushedTag};
+use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind};
 use super::shell::ShellWord;
 use super::variables::{JobVariables, SAMPLE_COMMIT};
 use super::yaml::YamlNode;
-use crate::project::{Forge, Home};
+use crate::project::{Forge, ForgeRepository};
 
 /// Further jobs of a file, and deeper calls of workflows or `extends`, are not searched.
 const MAX_JOBS: usize = 100;
@@ -17,11 +17,11 @@ const ARM_WORDS: [&str; 4] = ["arm64", "aarch64", "/arm", "qemu"];
 /// The CI files of a project.
 pub(super) struct WorkflowReader<'a> {
     pub(super) documents: &'a BTreeMap<&'a str, YamlNode>,
-    pub(super) home: &'a Home,
+    pub(super) home: &'a ForgeRepository,
     /// A git tag of a release.
     pub(super) git_tag: String,
     /// No variables, and the limit of the search.
-    pub(super) empty: JobVariables,
+    pub(super) empty_variables: JobVariables,
 }
 
 /// A job of a workflow, before it is known whether it belongs to a release.
@@ -29,12 +29,12 @@ struct WorkflowJob {
     name: String,
     needs: Vec<String>,
     planned_pushes: Vec<ImagePush>,
-    job: ImageJob,
+    job: CiImageJob,
 }
 
 impl WorkflowReader<'_> {
     /// The jobs that push images when the events of a file start it.
-    pub(super) fn find_pushing_jobs(&self, path: &str, document: &YamlNode) -> Vec<ImageJob> {
+    pub(super) fn find_pushing_jobs(&self, path: &str, document: &YamlNode) -> Vec<CiImageJob> {
         if !path.contains("/workflows/") {
             return select_pushing_jobs(self.read_gitlab_pipeline(path, document));
         }
@@ -42,9 +42,11 @@ impl WorkflowReader<'_> {
         let mut events: Vec<&str> = on.entries().iter().map(|(event, _)| event.text()).collect();
         events.extend(on.items().iter().map(YamlNode::text).filter(|event| !event.is_empty()));
         let is_called =
-            || self.documents.values().any(|other| other.get("jobs").mentions(&[&format!("./{path}")]));
-        let is_for_reviews = |event: &&str| event.starts_with("pull_request") || *event == "merge_group";
-        if events.iter().all(|event| is_for_reviews(event) || *event == "workflow_call" && is_called()) {
+            || self.documents.values().any(|other| other.get("jobs").mentions_any(&[&format!("./{path}")]));
+        let is_for_pull_requests =
+            |event: &&str| event.starts_with("pull_request") || *event == "merge_group";
+        if events.iter().all(|event| is_for_pull_requests(event) || *event == "workflow_call" && is_called())
+        {
             return Vec::new();
         }
         let push = on.get("push");
@@ -52,20 +54,21 @@ impl WorkflowReader<'_> {
         let runs_for_git_tags = events.contains(&"release")
             || events.contains(&"create")
             || events.contains(&"push") && (push.get("tags").exists() || !has_branch_filter);
-        let mut variables = self.predefine_variables(runs_for_git_tags);
+        let mut variables = self.predefined_variables(runs_for_git_tags);
         set_input_defaults(&mut variables, &on.get("workflow_dispatch"));
         set_input_defaults(&mut variables, &on.get("workflow_call"));
         select_pushing_jobs(self.read_workflow(path, document, variables, runs_for_git_tags, 0))
     }
 
     /// The variables that the forges set.
-    fn predefine_variables(&self, is_git_tag: bool) -> JobVariables {
+    fn predefined_variables(&self, is_git_tag: bool) -> JobVariables {
         let path = self.home.path();
         let (owner, name) = path.rsplit_once('/').unwrap_or(("", path));
         let (kind, ref_name) = if is_git_tag { ("tags", self.git_tag.as_str()) } else { ("heads", "main") };
         let git_ref = format!("refs/{kind}/{ref_name}");
-        let gitlab_image = Forge::GitLab.image(self.home).unwrap_or_else(|| "\u{fffd}/app".to_owned());
-        let mut variables = self.empty.clone();
+        let gitlab_image =
+            Forge::GitLab.default_image_repository(self.home).unwrap_or_else(|| "\u{fffd}/app".to_owned());
+        let mut variables = self.empty_variables.clone();
         for (names, value) in [
             ("github.repository gitea.repository forge.repository GITHUB_REPOSITORY CI_PROJECT_PATH", path),
             (
@@ -99,11 +102,13 @@ impl WorkflowReader<'_> {
         set_variables(&mut variables, "", &document.get("env"));
         let mut found = Vec::new();
         for (name, job) in document.get("jobs").entries().into_iter().take(MAX_JOBS) {
-            if is_only_for_reviews(job) || !variables.may_search(job.expanded_bytes().max(10_000)) {
+            if is_only_for_pull_requests(job)
+                || !variables.spend_search_budget(job.expanded_bytes().max(10_000))
+            {
                 continue;
             }
-            let mut reader = JobReader::new(path, variables.clone(), runs_for_git_tags);
-            set_matrix(&mut reader.variables, "matrix.", &job.get("strategy").get("matrix"));
+            let mut reader = CiJobReader::new(path, variables.clone(), runs_for_git_tags);
+            set_matrix_variables(&mut reader.variables, "matrix.", &job.get("strategy").get("matrix"));
             set_variables(&mut reader.variables, "", &job.get("env"));
             let called = job.get("uses");
             if let Some((path, called)) = self.documents.get_key_value(called.text().trim_start_matches("./"))
@@ -140,25 +145,31 @@ impl WorkflowReader<'_> {
                 layers.iter().map(|layer| layer.get(key)).rfind(YamlNode::exists).unwrap_or_default()
             };
             let (only, rules) = (get("only"), get("rules"));
-            let is_for_reviews =
+            let is_for_merge_requests =
                 only.exists() && only.items().iter().all(|item| item.text() == "merge_requests");
-            if is_for_reviews || !self.empty.may_search(layers.iter().map(YamlNode::expanded_bytes).sum()) {
+            if is_for_merge_requests
+                || !self
+                    .empty_variables
+                    .spend_search_budget(layers.iter().map(YamlNode::expanded_bytes).sum())
+            {
                 continue;
             }
-            let runs_for_git_tags = only.mentions(&["tags"])
-                || rules.mentions(&["ci_commit_tag"])
+            let runs_for_git_tags = only.mentions_any(&["tags"])
+                || rules.mentions_any(&["ci_commit_tag"])
                 || !only.exists() && !rules.exists();
             let mut reader =
-                JobReader::new(path, self.predefine_variables(runs_for_git_tags), runs_for_git_tags);
+                CiJobReader::new(path, self.predefined_variables(runs_for_git_tags), runs_for_git_tags);
             for layer in std::iter::once(document).chain(&layers) {
                 set_variables(&mut reader.variables, "", &layer.get("variables"));
             }
             for combination in get("parallel").get("matrix").items() {
-                set_matrix(&mut reader.variables, "", combination);
+                set_matrix_variables(&mut reader.variables, "", combination);
             }
-            reader.runner = collect_labels(&get("tags"));
-            if reader.runner.is_empty() && self.home.host() == "gitlab.com" {
-                reader.runner.push(ShellWord { line: name.line, text: "saas-linux-small-amd64".to_owned() });
+            reader.runner_labels = collect_runner_labels(&get("tags"));
+            if reader.runner_labels.is_empty() && self.home.host() == "gitlab.com" {
+                reader
+                    .runner_labels
+                    .push(ShellWord { line: name.line, text: "saas-linux-small-amd64".to_owned() });
             }
             for scripts in ["before_script", "script", "after_script"].map(get) {
                 for script in scripts.scalars() {
@@ -171,13 +182,13 @@ impl WorkflowReader<'_> {
     }
 }
 
-fn read_steps(reader: &mut JobReader<'_>, name: &str, job: &YamlNode) {
-    reader.runner = collect_labels(&job.get("runs-on"));
+fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode) {
+    reader.runner_labels = collect_runner_labels(&job.get("runs-on"));
     reader.has_login = job.get("permissions").get("packages").text() == "write";
     if job.get("uses").exists() {
         reader.read_action(job);
     }
-    for step in job.get("steps").items().iter().filter(|step| !is_only_for_reviews(step)) {
+    for step in job.get("steps").items().iter().filter(|step| !is_only_for_pull_requests(step)) {
         set_variables(&mut reader.variables, "", &step.get("env"));
         let (script, title) = (step.get("run"), step.get("name"));
         if script.exists() {
@@ -190,13 +201,13 @@ fn read_steps(reader: &mut JobReader<'_>, name: &str, job: &YamlNode) {
     }
 }
 
-fn finish_job(mut reader: JobReader<'_>, name: &YamlNode, job: &YamlNode) -> WorkflowJob {
+fn finish_job(mut reader: CiJobReader<'_>, name: &YamlNode, job: &YamlNode) -> WorkflowJob {
     let mut platforms = reader.job.platforms.iter().filter_map(|(_, platform)| platform.as_ref());
     let builds_for_arm = platforms.any(|platform| platform.architecture().starts_with("arm"));
     if !builds_for_arm
-        && let Some(scalar) = job.scalars().into_iter().find(|scalar| scalar.mentions(&ARM_WORDS))
+        && let Some(scalar) = job.scalars().into_iter().find(|scalar| scalar.mentions_any(&ARM_WORDS))
     {
-        reader.hint_at_several_platforms(scalar.line);
+        reader.record_multi_platform_hint(scalar.line);
     }
     let needs = job.get("needs").scalars().iter().take(MAX_JOBS).map(|need| need.text().to_owned()).collect();
     let planned_pushes = std::mem::take(&mut reader.planned_pushes);
@@ -204,14 +215,14 @@ fn finish_job(mut reader: JobReader<'_>, name: &YamlNode, job: &YamlNode) -> Wor
 }
 
 /// Keeps the jobs that push. Other jobs only test, unless they build or name the images for a job that pushes.
-fn select_pushing_jobs(jobs: Vec<WorkflowJob>) -> Vec<ImageJob> {
+fn select_pushing_jobs(jobs: Vec<WorkflowJob>) -> Vec<CiImageJob> {
     let (mut pushing, others): (Vec<WorkflowJob>, Vec<WorkflowJob>) =
-        jobs.into_iter().partition(|found| !found.job.pushes.is_empty() || found.job.hidden_push.is_some());
+        jobs.into_iter().partition(|found| !found.job.pushes.is_empty() || found.job.probable_push.is_some());
     let has_builds = pushing.iter().any(|found| !found.job.builds.is_empty());
     for WorkflowJob { needs, planned_pushes, job, .. } in &mut pushing {
         // A job that pushes only by digest uses docker/metadata-action for labels.
         let uses_tags =
-            job.hidden_push.is_some() || job.pushes.iter().any(|push| push.tag != PushedTag::Absent);
+            job.probable_push.is_some() || job.pushes.iter().any(|push| push.tag != PushedTagKind::Absent);
         for needed in others.iter().filter(|other| needs.contains(&other.name)) {
             planned_pushes.extend(needed.planned_pushes.iter().cloned());
             if !has_builds {
@@ -227,12 +238,12 @@ fn select_pushing_jobs(jobs: Vec<WorkflowJob>) -> Vec<ImageJob> {
 }
 
 /// Whether a job or a step only runs for pull requests.
-fn is_only_for_reviews(node: &YamlNode) -> bool {
+fn is_only_for_pull_requests(node: &YamlNode) -> bool {
     let condition = node.get("if").text().replace(' ', "");
     condition.contains("event_name=='pull_request") && !condition.contains("||") && !condition.contains("!(")
 }
 
-fn collect_labels(labels: &YamlNode) -> Vec<ShellWord> {
+fn collect_runner_labels(labels: &YamlNode) -> Vec<ShellWord> {
     let labels = labels.scalars().into_iter().take(10);
     labels.map(|label| ShellWord { line: label.line, text: label.text().to_owned() }).collect()
 }
@@ -264,20 +275,22 @@ fn set_input_defaults(variables: &mut JobVariables, event: &YamlNode) {
 }
 
 /// Gives each variable of a matrix all its values.
-fn set_matrix(variables: &mut JobVariables, prefix: &str, matrix: &YamlNode) {
+fn set_matrix_variables(variables: &mut JobVariables, prefix: &str, matrix: &YamlNode) {
     for (key, values) in matrix.entries().into_iter().filter(|(key, _)| key.text() != "exclude") {
         let name = format!("{prefix}{}", key.text().chars().take(100).collect::<String>());
         for value in values.items() {
             if key.text() == "include" {
-                set_matrix(variables, prefix, value);
+                set_matrix_variables(variables, prefix, value);
             } else if value.entries().is_empty() {
                 // An expression gives a list in JSON.
-                let is_list = value.mentions(&["fromjson"]);
+                let is_list = value.mentions_any(&["fromjson"]);
                 let text = value.text();
-                variables
-                    .add(&name, if is_list { variables.expand_list(text) } else { variables.expand(text) });
+                variables.add_values(
+                    &name,
+                    if is_list { variables.expand_list(text) } else { variables.expand(text) },
+                );
             } else {
-                set_matrix(variables, &format!("{name}."), value);
+                set_matrix_variables(variables, &format!("{name}."), value);
             }
         }
     }

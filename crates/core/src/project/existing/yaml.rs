@@ -15,13 +15,13 @@ const MAX_EXPANDED_BYTES: usize = 2 << 20;
 pub(super) struct YamlNode {
     /// The line on which the content begins. The first line is 1.
     pub(super) line: usize,
-    content: Content,
+    content: YamlContent,
     depth: usize,
     expanded_bytes: usize,
 }
 
 #[derive(Debug, Clone, Default)]
-enum Content {
+enum YamlContent {
     #[default]
     Missing,
     Text(Rc<str>),
@@ -45,7 +45,7 @@ impl YamlNode {
                     // The span of a block begins at its first line with text.
                     let is_block = matches!(style, ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. });
                     let value = if is_block { value.trim_start_matches('\n') } else { &*value };
-                    let content = Content::Text(value.into());
+                    let content = YamlContent::Text(value.into());
                     (anchor_id, Self { line, content, depth: 0, expanded_bytes: value.len() + 1 })
                 }
                 Event::Alias { anchor_id, .. } => (0, anchors.get(&anchor_id).cloned().unwrap_or_default()),
@@ -55,8 +55,11 @@ impl YamlNode {
                 }
                 Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
                     let (anchor, line, children) = open.pop().unwrap_or_default();
-                    let wrap =
-                        if matches!(event, Event::MappingEnd { .. }) { Content::Map } else { Content::List };
+                    let wrap = if matches!(event, Event::MappingEnd { .. }) {
+                        YamlContent::Map
+                    } else {
+                        YamlContent::List
+                    };
                     (anchor, Self::from_children(line, children, wrap)?)
                 }
                 _ => continue,
@@ -76,7 +79,7 @@ impl YamlNode {
     fn from_children(
         line: usize,
         children: Vec<Self>,
-        wrap: fn(Rc<[Self]>) -> Content,
+        wrap: fn(Rc<[Self]>) -> YamlContent,
     ) -> Result<Self, String> {
         let depth = children.iter().map(|child| child.depth).max().unwrap_or(0) + 1;
         let expanded_bytes =
@@ -88,7 +91,7 @@ impl YamlNode {
     }
 
     pub(super) fn exists(&self) -> bool {
-        !matches!(self.content, Content::Missing)
+        !matches!(self.content, YamlContent::Missing)
     }
 
     /// The size of the node, with aliases replaced.
@@ -98,21 +101,21 @@ impl YamlNode {
 
     /// The text of a scalar. Empty for other nodes.
     pub(super) fn text(&self) -> &str {
-        if let Content::Text(text) = &self.content { text } else { "" }
+        if let YamlContent::Text(text) = &self.content { text } else { "" }
     }
 
     /// The items of a list. Any other node is a list of itself.
     pub(super) fn items(&self) -> &[Self] {
         match &self.content {
-            Content::Missing => &[],
-            Content::List(items) => items,
-            Content::Text(_) | Content::Map(_) => std::slice::from_ref(self),
+            YamlContent::Missing => &[],
+            YamlContent::List(items) => items,
+            YamlContent::Text(_) | YamlContent::Map(_) => std::slice::from_ref(self),
         }
     }
 
     /// The keys and values of a map. The entries that `<<` merges come first, so a later entry has priority.
     pub(super) fn entries(&self) -> Vec<(&Self, &Self)> {
-        let Content::Map(children) = &self.content else { return Vec::new() };
+        let YamlContent::Map(children) = &self.content else { return Vec::new() };
         let pairs = children.iter().step_by(2).zip(children.iter().skip(1).step_by(2));
         let (merges, own): (Vec<_>, Vec<_>) = pairs.partition(|(key, _)| key.text() == "<<");
         let merged =
@@ -129,9 +132,9 @@ impl YamlNode {
     /// All scalars in the node, including keys.
     pub(super) fn scalars(&self) -> Vec<&Self> {
         match &self.content {
-            Content::Missing => Vec::new(),
-            Content::Text(_) => vec![self],
-            Content::List(children) | Content::Map(children) => {
+            YamlContent::Missing => Vec::new(),
+            YamlContent::Text(_) => vec![self],
+            YamlContent::List(children) | YamlContent::Map(children) => {
                 children.iter().flat_map(Self::scalars).collect()
             }
         }
@@ -145,13 +148,13 @@ impl YamlNode {
     }
 
     /// Whether a scalar in the node contains one of the parts, in any case.
-    pub(super) fn mentions(&self, parts: &[&str]) -> bool {
-        self.scalars().iter().any(|scalar| contains_any(scalar.text(), parts))
+    pub(super) fn mentions_any(&self, parts: &[&str]) -> bool {
+        self.scalars().iter().any(|scalar| contains_any_ignoring_case(scalar.text(), parts))
     }
 }
 
 /// Whether a text contains one of the parts, which are in lower case.
-pub(super) fn contains_any(text: &str, parts: &[&str]) -> bool {
+pub(super) fn contains_any_ignoring_case(text: &str, parts: &[&str]) -> bool {
     let text = text.to_ascii_lowercase();
     parts.iter().any(|part| text.contains(part))
 }
