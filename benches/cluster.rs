@@ -18,7 +18,7 @@ use futures_util::{StreamExt as _, stream};
 use hyper::{Method, StatusCode};
 use quorate::attestation::SigstoreTrust;
 use quorate::edge::kept::Folder as VoteFolder;
-use quorate::edge::registry::{Options, Registry};
+use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate::edge::server::Asked as ServerRequest;
 use quorate::ops::admit::{Guard as AdmissionGuard, Rules as AdmissionRules};
 use quorate::webhook::Webhook as AdmissionWebhook;
@@ -92,7 +92,8 @@ fn known(env: &TestEnv, image: &str) {
         let trusts = [("default".to_owned(), trust)].into_iter().collect();
         let rules = AdmissionRules { policy, cluster: None, trusts, evidence_from: Vec::new() };
         let folder = VoteFolder::open(&env.path("known")).unwrap();
-        let guard = AdmissionGuard::new(rules, Registry::new(Options::default()).unwrap(), folder);
+        let guard =
+            AdmissionGuard::new(rules, Registry::new(RegistryClientOptions::default()).unwrap(), folder);
         let webhook = AdmissionWebhook::new(guard, Box::new(|line| drop(line.to_string())));
         let body = Bytes::from(review(image));
         let ask = async || {
@@ -150,7 +151,10 @@ fn a_day() {
     let before = memory();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
-        let registry = Registry::new(Options { deadline: Duration::from_secs(3_600), ..Options::default() });
+        let registry = Registry::new(RegistryClientOptions {
+            deadline: Duration::from_secs(3_600),
+            ..RegistryClientOptions::default()
+        });
         let registry = registry.unwrap();
         let image = async |number: u32| {
             let digest = voters.release(&registry, &systems, number, 1).await;
@@ -215,8 +219,11 @@ fn measure_start(peers: [&Path; 3]) {
     let first = start("first", "with an empty store");
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let images: Vec<String> = runtime.block_on(async {
-        let registry =
-            Registry::new(Options { deadline: Duration::from_secs(3_600), ..Options::default() }).unwrap();
+        let registry = Registry::new(RegistryClientOptions {
+            deadline: Duration::from_secs(3_600),
+            ..RegistryClientOptions::default()
+        })
+        .unwrap();
         let admit = async |number: u32| {
             let image =
                 format!("{}@{}", env.repository(), voters.release(&registry, &systems, number, 1).await);

@@ -11,7 +11,7 @@ mod voters;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use quorate::edge::registry::{Options, Registry};
+use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate::oci::NixSystem;
 use quorate_bed::client;
 use quorate_bed::image::{layered_archive, numbers_layer};
@@ -89,7 +89,11 @@ fn measured(env: &TestEnv, arguments: &dyn Fn(usize) -> Vec<String>) -> Cost {
 }
 
 fn registry() -> Registry {
-    Registry::new(Options { deadline: Duration::from_secs(3_600), ..Options::default() }).unwrap()
+    Registry::new(RegistryClientOptions {
+        deadline: Duration::from_secs(3_600),
+        ..RegistryClientOptions::default()
+    })
+    .unwrap()
 }
 
 /// Releases that so many builders voted on so often, judged in one command.

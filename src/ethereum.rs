@@ -15,7 +15,7 @@ use crate::anchor::contract::{
 };
 use crate::clock;
 use crate::error::Error;
-use crate::http::service::{Body, Service, Trouble};
+use crate::http::service::{RequestBody, ServiceClient, ServiceFailureKind};
 use crate::oci::Digest;
 use crate::policy::ContractRule;
 
@@ -33,7 +33,7 @@ const MAX_MESSAGE_CHARS: usize = 300;
 /// A recent block on which enough endpoints agree.
 pub struct Settled<'a> {
     contract: &'a ContractRule,
-    service: &'a Service,
+    service: &'a ServiceClient,
     block: EthereumBlock,
     endpoints: Vec<&'a Url>,
 }
@@ -44,7 +44,11 @@ impl<'a> Settled<'a> {
     ///
     /// # Errors
     /// When too few endpoints agree on a block.
-    pub async fn now(service: &'a Service, contract: &'a ContractRule, enough: bool) -> Result<Self, Error> {
+    pub async fn now(
+        service: &'a ServiceClient,
+        contract: &'a ContractRule,
+        enough: bool,
+    ) -> Result<Self, Error> {
         let (block, endpoints) = agreed(service, contract, enough).await?;
         Ok(Self { contract, service, block, endpoints })
     }
@@ -105,7 +109,7 @@ impl<'a> Settled<'a> {
 /// # Errors
 /// When no endpoint answers.
 pub async fn operators(
-    service: &Service,
+    service: &ServiceClient,
     contract: &ContractRule,
     keys: &[Vec<u8>],
 ) -> Result<Vec<(Vec<u8>, Digest)>, Error> {
@@ -137,7 +141,7 @@ pub async fn operators(
 
 /// The newest block that enough endpoints know, and the endpoints that agree on it.
 async fn agreed<'a>(
-    service: &Service,
+    service: &ServiceClient,
     contract: &'a ContractRule,
     enough: bool,
 ) -> Result<(EthereumBlock, Vec<&'a Url>), Error> {
@@ -196,7 +200,7 @@ fn combine_failures(message: String, failures: &[Error]) -> Error {
 /// The answers that arrive in time, and the reasons for missing ones. After `enough` answers, it only waits a
 /// little longer.
 async fn answers_in_time<T>(
-    service: &Service,
+    service: &ServiceClient,
     asked: impl Iterator<Item = impl Future<Output = Result<T, Error>>>,
     enough: usize,
 ) -> (Vec<T>, Vec<Error>) {
@@ -219,22 +223,25 @@ async fn answers_in_time<T>(
 }
 
 /// The timeout of a request to an endpoint.
-fn request_timeout(service: &Service) -> Duration {
+fn request_timeout(service: &ServiceClient) -> Duration {
     MAX_REQUEST_TIME.min(service.time_left() / TIME_SHARES)
 }
 
-async fn block(service: &Service, url: &Url, which: &str) -> Result<EthereumBlock, Error> {
+async fn block(service: &ServiceClient, url: &Url, which: &str) -> Result<EthereumBlock, Error> {
     let answer = ask(service, url, "eth_getBlockByNumber", &json!([which, false])).await?;
     EthereumBlock::parse(&answer)
-        .ok_or_else(|| Trouble::Malformed.with(format!("`{}` returned no block", host(url))))
+        .ok_or_else(|| ServiceFailureKind::Malformed.to_error(format!("`{}` returned no block", host(url))))
 }
 
-async fn ask(service: &Service, url: &Url, method: &str, parameters: &Value) -> Result<Value, Error> {
+async fn ask(service: &ServiceClient, url: &Url, method: &str, parameters: &Value) -> Result<Value, Error> {
     let body = json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": parameters });
-    let body =
-        Body { content_type: "application/json", accept: "application/json", bytes: body.to_string().into() };
-    let late = || Trouble::Timeout.with(format!("no answer from `{}` in time", host(url)));
-    let answer = tokio::time::timeout(request_timeout(service), service.post_unnamed(url, &body));
+    let body = RequestBody {
+        content_type: "application/json",
+        accept: "application/json",
+        bytes: body.to_string().into(),
+    };
+    let late = || ServiceFailureKind::Timeout.to_error(format!("no answer from `{}` in time", host(url)));
+    let answer = tokio::time::timeout(request_timeout(service), service.post_to_secret_url(url, &body));
     let answer = answer.await.map_err(|_| late())??;
     let mut read: Value = serde_json::from_slice(&answer.bytes).unwrap_or_default();
     let result = read.get_mut("result").map(Value::take).filter(|result| !result.is_null());
@@ -243,7 +250,7 @@ async fn ask(service: &Service, url: &Url, method: &str, parameters: &Value) -> 
         let message: String = message.chars().filter(|c| !c.is_control()).take(MAX_MESSAGE_CHARS).collect();
         let why = format!("`{}` did not answer {method}", host(url));
         if message.is_empty() {
-            Trouble::of(answer.status).with(why)
+            ServiceFailureKind::from_status(answer.status).to_error(why)
         } else {
             Error::undecided(format!("{why}: {message}"))
         }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use url::Url;
 
 use crate::error::Error;
-use crate::http::service::{Body, Service, refused};
+use crate::http::service::{RequestBody, ServiceClient, unexpected_response_error};
 use crate::process::{ProgramRun, new_command};
 
 /// A program that takes longer is killed.
@@ -18,9 +18,9 @@ const PROGRAM_TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// # Errors
 /// When the server cannot be reached or returns an error.
-pub async fn post(service: &Service, url: &Url, document: &Value) -> Result<(), Error> {
+pub async fn post(service: &ServiceClient, url: &Url, document: &Value) -> Result<(), Error> {
     let bytes = document.to_string().into_bytes();
-    let body = Body { content_type: "application/json", accept: "*/*", bytes };
+    let body = RequestBody { content_type: "application/json", accept: "*/*", bytes };
     let answer = service.post(url, &body).await?;
     if (200..300).contains(&answer.status) {
         return Ok(());
@@ -28,7 +28,7 @@ pub async fn post(service: &Service, url: &Url, document: &Value) -> Result<(), 
     // The path is not shown: it may contain the secret of a webhook URL.
     let mut shown = url.clone();
     shown.set_path("");
-    Err(refused(&shown, answer.status, &answer.bytes))
+    Err(unexpected_response_error(&shown, answer.status, &answer.bytes))
 }
 
 /// Runs a program with a JSON document on stdin. Its stdout is discarded.

@@ -122,6 +122,6 @@ impl Voters {
         );
         let (bundle, slot) = (bundle.to_json().unwrap(), builder.parse().unwrap());
         let (child, none) = (Descriptor { platform: None, ..child.clone() }, BTreeMap::new());
-        registry.attach(true, &self.repository, &child, &slot, bundle.as_bytes(), none).await.unwrap();
+        registry.attach_bundle(true, &self.repository, &child, &slot, bundle.as_bytes(), none).await.unwrap();
     }
 }

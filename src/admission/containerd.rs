@@ -66,10 +66,11 @@ pub(crate) async fn probe_configured_hosts(
     let probe = async |(host, image): (String, Reference)| {
         let folder =
             containerd.host_config_folders(&host).into_iter().find(|folder| Path::new(folder).is_dir())?;
-        let connection_error = match registry.digest_now(&image).await {
-            Err(error @ (registry::Error::Unreachable { .. } | registry::Error::Timeout { .. })) => {
-                Some(Error::from(error).to_string_with_causes())
-            }
+        let connection_error = match registry.fetch_current_digest(&image).await {
+            Err(
+                error @ (registry::RegistryError::Unreachable { .. }
+                | registry::RegistryError::Timeout { .. }),
+            ) => Some(Error::from(error).to_string_with_causes()),
             _ => None,
         };
         Some(ContainerdHostProbe { host, folder, connection_error })

@@ -15,7 +15,7 @@ use crate::files;
 use crate::kubernetes::check_namespace_name;
 use crate::oci::{Reference, Repository, TagOrDigest};
 use crate::policy::Policy;
-use crate::registry::{Options, Registry};
+use crate::registry::{Registry, RegistryClientOptions};
 
 /// The default port of the webhook's Pods.
 pub(crate) const DEFAULT_WEBHOOK_PORT: u16 = 8443;
@@ -157,7 +157,8 @@ impl WebhookInstallRequest<'_> {
         if let Some(path) = self.ca_file {
             refuse_private_key(path)?;
             // The webhook does the same check at startup.
-            let options = Options { ca_file: Some(path.to_owned()), ..Options::default() };
+            let options =
+                RegistryClientOptions { ca_file: Some(path.to_owned()), ..RegistryClientOptions::default() };
             Registry::new(options).map_err(|error| {
                 Error::invalid_request(format!(
                     "`{}` has no certificate that the webhook can use",

@@ -35,7 +35,7 @@ pub(super) async fn add_log_proofs(
         return;
     }
     // If a read fails, the proofs are read again when they are needed.
-    let attached = registry.proofs(repository, parts.digest()).await.ok().flatten();
+    let attached = registry.fetch_proofs(repository, parts.digest()).await.ok().flatten();
     let attached = attached.map(proofs_in).unwrap_or_default();
     for anchor in anchors {
         let mut text = attached.iter().find(|proof| proves(proof, anchor)).map(ToString::to_string);

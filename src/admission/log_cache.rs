@@ -211,7 +211,7 @@ mod tests {
     use super::*;
     use crate::oci::Digest;
     use crate::policy::Policy;
-    use crate::registry::Options;
+    use crate::registry::RegistryClientOptions;
 
     /// A verifier key (C2SP signed-note) of this name.
     fn verifier_key(name: &str, kind: u8) -> String {
@@ -245,7 +245,7 @@ mod tests {
             max_age_in_outage: Duration::from_secs(3_600),
             max_wait: READ_TIMEOUT,
         };
-        let registry = Registry::new(Options::default()).unwrap();
+        let registry = Registry::new(RegistryClientOptions::default()).unwrap();
         for (fault, is_served) in [
             (Fault::status(503), true),
             (Fault::new(FaultAction::Reset), true),

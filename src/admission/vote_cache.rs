@@ -267,7 +267,7 @@ impl VoteCache {
     /// Forgets logins and what is known of registries.
     pub(super) fn reset_registry_state(&self) {
         let mut registry = self.registry.write().unwrap_or_else(PoisonError::into_inner);
-        *registry = registry.renewed();
+        *registry = registry.for_new_run();
     }
 
     /// Why votes could not be kept since the last call.
@@ -480,7 +480,7 @@ impl VoteCache {
         generation: &RulesGeneration,
         image: &Reference,
     ) -> Result<Arc<CachedImage>, Error> {
-        let registry = self.registry().with_deadline(READ_TIMEOUT).share(MAX_CONCURRENT_READS);
+        let registry = self.registry().with_deadline(READ_TIMEOUT).with_memory_share(MAX_CONCURRENT_READS);
         let AdmissionRules { policy, trusts, evidence_from, .. } = &*generation.rules;
         let repository = &image.repository;
         let context = Context::new(&registry, policy, trusts, evidence_from);

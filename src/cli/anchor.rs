@@ -163,7 +163,7 @@ impl Command for Arguments {
                 let policy = rules.policy_at_hand(session)?;
                 let registry = begun(session, &policy, Access::Push)?;
                 for image in images {
-                    registry.announce(&image.repository, Access::Push)?;
+                    registry.announce_access(&image.repository, Access::Push)?;
                 }
                 let evidence_from = rules.evidence_from(&registry)?;
                 let trusts = rules.trust.load_for(&policy, &registry, session).await?;
@@ -220,7 +220,7 @@ async fn transaction(image: &Reference, rules: &Rules, session: &Session) -> Res
             .hint("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));
     }
     let registry = session.registry(timeouts::ANCHOR)?;
-    registry.announce(&image.repository, Access::Push)?;
+    registry.announce_access(&image.repository, Access::Push)?;
     let evidence_from = rules.evidence_from(&registry)?;
     let trusts = rules.trust.load_for(&policy, &registry, session).await?;
     let asked = (image, &evidence_from[..]);
@@ -253,7 +253,7 @@ fn begun(session: &Session, policy: &Policy, access: Access) -> Result<Registry,
     }
     let registry = session.registry(timeouts::ANCHOR)?;
     for anchor in policy.release_logs() {
-        registry.announce(&anchor.reference().repository, access)?;
+        registry.announce_access(&anchor.reference().repository, access)?;
     }
     Ok(registry)
 }

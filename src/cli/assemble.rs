@@ -263,11 +263,11 @@ impl Command for Arguments {
         let registry = session.registry(if reads_layers { timeouts::TRANSFER } else { timeouts::CHECK })?;
         for store in stores() {
             if let ImageStore::Repository(repository) = store {
-                registry.announce(&repository, Access::Pull)?;
+                registry.announce_access(&repository, Access::Pull)?;
             }
         }
         if let ImageStore::Repository(repository) = &self.target.store {
-            registry.announce(repository, if self.dry_run { Access::Pull } else { Access::Push })?;
+            registry.announce_access(repository, if self.dry_run { Access::Pull } else { Access::Push })?;
         }
         let differ = self.names_no_image() && self.platforms.is_empty() && !have_one_set_of_platforms(&rules);
         let result = run(&registry, request).await.map_err(|error| match error.kind() {

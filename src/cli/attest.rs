@@ -18,7 +18,7 @@ use crate::attestation::{AcceptedSigner, NamedTrusts, PublicKey};
 use crate::ci;
 use crate::error::Error;
 use crate::files;
-use crate::http::service::Service;
+use crate::http::service::ServiceClient;
 use crate::oci::{Reference, Repository, Slot};
 use crate::ops::attest::{Request, Signed, attach_signed, run, signs_for_contracts, slot_of};
 use crate::ops::sign::Signing;
@@ -158,7 +158,7 @@ impl Command for Arguments {
                 reuse_from: (!self.no_reuse).then(Vec::new),
             };
             self.announce(&registry, store)?;
-            let service = Service::with_client(registry.http());
+            let service = ServiceClient::with_client(registry.http());
             let signing = Signing { hand, services: &services, service: &service, trust: &trust };
             let reports = run(&registry, &signing, &request, |text| session.warn(text)).await?;
             if !reports.iter().any(|report| matches!(report, Report::Differs(_) | Report::Unfinished(_))) {
@@ -255,9 +255,9 @@ impl Arguments {
     /// Requests access to the repositories.
     fn announce(&self, registry: &Registry, store: &Repository) -> Result<(), Error> {
         if *store != self.image.repository {
-            registry.announce(&self.image.repository, Access::Pull)?;
+            registry.announce_access(&self.image.repository, Access::Pull)?;
         }
-        registry.announce(store, if self.no_attach { Access::Pull } else { Access::Push })?;
+        registry.announce_access(store, if self.no_attach { Access::Pull } else { Access::Push })?;
         Ok(())
     }
 }

@@ -258,7 +258,7 @@ impl Arguments {
         for repository in
             repositories.into_iter().filter(|repository| policy.find_image_rule(repository).is_some())
         {
-            registry.announce(repository, Access::Pull)?;
+            registry.announce_access(repository, Access::Pull)?;
         }
         let trusts = self.approval.rules.trust.load_for(policy, &registry, session).await?;
         let request = |image: &Reference| {

@@ -63,7 +63,7 @@ impl Command for Arguments {
 
 fn announce(registry: &Registry, source: &Source) -> Result<(), Error> {
     if let Source::Place(ImageLocation::Registry(reference)) = source {
-        registry.announce(&reference.repository, Access::Pull)?;
+        registry.announce_access(&reference.repository, Access::Pull)?;
     }
     Ok(())
 }

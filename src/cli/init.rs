@@ -16,7 +16,7 @@ use crate::ci::pieces::{copies, installed_from, released_archives};
 use crate::credentials::Secret;
 use crate::error::Error;
 use crate::files::new_files::write;
-use crate::http::service::Service;
+use crate::http::service::ServiceClient;
 use crate::oci::{NixSystem, Platform, Reference, Repository};
 use crate::ops::init::{self, BuilderKey, Checkout, ForgeApi, PrivateSigstore, checkout, free, home, plan};
 use crate::project::{
@@ -399,7 +399,7 @@ impl Arguments {
             Error::invalid_request("the variable of `--forge-login-env` is not set")
                 .hint("export a variable with `user:password`, and give the option its name")
         })?;
-        let service = Service::with_client(session.registry(FORGE_TIMEOUT_SECONDS)?.http());
+        let service = ServiceClient::with_client(session.registry(FORGE_TIMEOUT_SECONDS)?.http());
         ForgeApi::log_in(service, project.repository(), &login).await.map(Some)
     }
 }

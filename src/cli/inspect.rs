@@ -50,7 +50,7 @@ impl Command for Arguments {
             Some(policy) => Some(self.trust.load_for(policy, &registry, session).await?),
             None => None,
         };
-        registry.announce(&self.image.repository, Access::Pull)?;
+        registry.announce_access(&self.image.repository, Access::Pull)?;
         let found = run(&registry, &Request { image: self.image.clone(), policy, trusts }).await?;
         let note = "the votes are not verified; add `--policy FILE` to verify them";
         Ok(Finished::success(found).with_notes((!verified).then(|| note.to_owned())))

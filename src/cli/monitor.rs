@@ -21,7 +21,7 @@ use super::typed::{List, NAMES, PATHS, list_of, members, named, parse_path, time
 use crate::attestation::MonitoredLog;
 use crate::error::Error;
 use crate::files;
-use crate::http::service::Service;
+use crate::http::service::ServiceClient;
 use crate::monitor::{MonitorState, SignatureRecord, gossip};
 use crate::oci::Repository;
 use crate::ops::monitor::{Request, run};
@@ -137,7 +137,7 @@ impl Arguments {
             progress: Some(self.state.clone()),
         };
         let (mut state, round) = run(&registry, &policy, &trusts, &also, &request).await;
-        let told = self.tell(&Service::with_client(registry.http()), &mut state, &round).await;
+        let told = self.tell(&ServiceClient::with_client(registry.http()), &mut state, &round).await;
         let metrics = report::metrics(&round);
         // If no log could be read, the next run is a first run too.
         let kept = if state.trees.is_empty() {
@@ -155,7 +155,12 @@ impl Arguments {
     }
 
     /// Sends notifications about new findings. After an error, the next run sends them again.
-    async fn tell(&self, service: &Service, state: &mut MonitorState, round: &Round) -> Result<(), Error> {
+    async fn tell(
+        &self,
+        service: &ServiceClient,
+        state: &mut MonitorState,
+        round: &Round,
+    ) -> Result<(), Error> {
         let found = round.names();
         state.told.retain(|name| found.contains(name));
         if self.service.notifies() && !found.is_subset(&state.told) {

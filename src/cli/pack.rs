@@ -71,7 +71,7 @@ impl Command for Arguments {
         let empty = self.page.as_deref().map(empty_page).transpose()?;
         let registry = session.registry(timeouts::CHECK)?;
         let repository = &self.image.repository;
-        registry.announce(repository, if self.attach { Access::Push } else { Access::Pull })?;
+        registry.announce_access(repository, if self.attach { Access::Push } else { Access::Pull })?;
         let request = Request {
             image: self.image.clone(),
             evidence_from: self.approval.rules.evidence_from(&registry)?,

@@ -129,7 +129,7 @@ impl Command for Arguments {
             }
             Action::Withdraw { image, reason } => {
                 let registry = session.registry(timeouts::CHECK)?;
-                registry.announce(&image.repository, Access::Pull)?;
+                registry.announce_access(&image.repository, Access::Pull)?;
                 let (digest, configs) = withdraw::run(&registry, image).await?;
                 let version = match &image.target {
                     TagOrDigest::Tag(tag) => ReleaseVersion::from_tag(tag).map(|_| tag.clone()),

@@ -22,7 +22,7 @@ use super::typed::{List, members, named, parse_keys, time, web_address};
 use crate::attestation::{SigstoreTrust, VerifierId};
 use crate::ci::git;
 use crate::error::Error;
-use crate::http::service::Service;
+use crate::http::service::ServiceClient;
 use crate::interrupt::Interrupt;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{Digest, Reference, Repository, Tag};
@@ -155,15 +155,15 @@ impl Command for Arguments {
         let access = if self.dry_run { Access::Pull } else { Access::Push };
         let place = self.to.as_ref().unwrap_or(&self.image.repository);
         if *place != self.image.repository {
-            registry.announce(&self.image.repository, Access::Pull)?;
+            registry.announce_access(&self.image.repository, Access::Pull)?;
         }
-        registry.announce(place, access)?;
+        registry.announce_access(place, access)?;
         let evidence_from = self.approval.rules.evidence_from(&registry)?;
         let raised = self.approval.raised(&policy, place, &VerdictPurpose::Promote(members(&self.tags)))?;
         let (old, untag) = (self.old()?, self.untag(&policy)?);
         let options = &self.approval.rules.trust;
         let trusts = options.load_for(&policy, &registry, session).await?;
-        let service = Service::with_client(registry.http());
+        let service = ServiceClient::with_client(registry.http());
         let given;
         let mut warning = None;
         let recording = if self.record {
@@ -254,7 +254,7 @@ impl Arguments {
         &self,
         policy: &Policy,
         services: &'a Services,
-        service: &'a Service,
+        service: &'a ServiceClient,
         trust: &'a SigstoreTrust,
     ) -> Result<Recording<'a>, Error> {
         let (key, passphrase) = (self.key.as_ref(), &self.key_passphrase_env);

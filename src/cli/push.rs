@@ -174,7 +174,7 @@ impl Command for Arguments {
         let registry = session.registry(timeouts::TRANSFER)?;
         if !self.dry_run {
             for (repository, _) in &request.targets {
-                registry.announce(repository, Access::Push)?;
+                registry.announce_access(repository, Access::Push)?;
             }
         }
         let result = run(&registry, &request).await?;

@@ -33,7 +33,7 @@ impl Command for Arguments {
 
     async fn run(&self, session: &Session) -> Result<Finished, Error> {
         let registry = session.registry(timeouts::CHECK)?;
-        registry.announce(&self.image.repository, Access::Pull)?;
+        registry.announce_access(&self.image.repository, Access::Pull)?;
         let found = resolve(&registry, &self.image).await?;
         let manifest = Descriptor::from_content(&found.media_type, &found.bytes);
         Ok(Finished::success(ResolveReport { repository: self.image.repository.clone(), manifest }))

@@ -116,7 +116,7 @@ impl Rules {
         let places = members(&self.evidence_from);
         check_evidence_from(&places)?;
         for place in &places {
-            registry.announce(place, Access::Pull)?;
+            registry.announce_access(place, Access::Pull)?;
         }
         Ok(places)
     }

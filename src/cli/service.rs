@@ -17,7 +17,7 @@ use super::signing::secure;
 use super::typed::time;
 use crate::admission::server::{HttpServer, RequestHandler, ServerResponse};
 use crate::error::{Error, ErrorKind};
-use crate::http::service::Service;
+use crate::http::service::ServiceClient;
 use crate::notify;
 use crate::report::ServiceEnded;
 use crate::report::monitor::METRICS;
@@ -97,7 +97,7 @@ impl ServiceArguments {
         self.notify_url.is_some() || self.notify_program.is_some()
     }
 
-    pub(super) async fn notify(&self, service: &Service, document: &Value) -> Result<(), Error> {
+    pub(super) async fn notify(&self, service: &ServiceClient, document: &Value) -> Result<(), Error> {
         if let Some(url) = &self.notify_url {
             notify::post(service, url, document).await?;
         }

@@ -9,7 +9,7 @@ use clap::{Args, ValueEnum, value_parser};
 
 use super::typed::{List, PATHS, list_of, members};
 use crate::ci;
-use crate::credentials::{Credentials, Source};
+use crate::credentials::{CredentialSource, Credentials};
 use crate::error::Error;
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use crate::interrupt::Interrupt;
@@ -59,7 +59,7 @@ pub(super) struct GlobalOptions {
     /// Use `gcp` for gcloud, and `op://VAULT/ITEM` or `op://USER,op://PASSWORD` for 1Password. By default, quorate uses
     /// the logins of `docker login` and `podman login`, and `GITHUB_TOKEN` for ghcr.io.
     #[arg(long, global = true, value_name = "[HOST=]MODE", env = "QUORATE_CREDS")]
-    pub(super) creds: Vec<Source>,
+    pub(super) creds: Vec<CredentialSource>,
     /// Whether to write step outputs, a summary and annotations for the CI job
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN", env = "QUORATE_CI")]
     pub(super) ci: ci::Setting,
@@ -138,7 +138,7 @@ impl Session {
         ca_file: Option<PathBuf>,
     ) -> Result<Registry, Error> {
         for variable in &members(&self.options.creds_env) {
-            let source = Source::variable(variable).map_err(|why| {
+            let source = CredentialSource::from_variable(variable).map_err(|why| {
                 Error::invalid_request(format!("`--creds-env`: {why}"))
                     .hint("export the variable with `user:password`, or `:TOKEN` for an identity token")
             })?;

@@ -105,7 +105,7 @@ impl Command for Arguments {
         let trust = &self.approval.rules.trust;
         let trusts = if matches!(source, Source::Registry | Source::AttachedPack) {
             for image in &self.images {
-                registry.announce(&image.repository, Access::Pull)?;
+                registry.announce_access(&image.repository, Access::Pull)?;
             }
             trust.load_for(&policy, &registry, session).await?
         } else {

@@ -39,7 +39,7 @@ pub mod clock {
 
 /// Logins for registries.
 pub mod credentials {
-    pub use crate::credentials::{Credentials, Secret, Source};
+    pub use crate::credentials::{CredentialSource as Source, Credentials, Secret};
 }
 
 /// The files that commands read and write.
@@ -133,17 +133,21 @@ pub mod output {
 
 /// The registry client.
 pub mod registry {
-    pub use crate::credentials::{Credentials, Secret, Source};
+    pub use crate::credentials::{CredentialSource as Source, Credentials, Secret};
     pub use crate::registry::{
-        Access, Asked, Attached, Collected, Error, Held, Options, Place, RawManifest, Referrers, Registry,
-        Reply, Skipped, Untagged,
+        Access, BundleAttachment as Attached, BundleLocation as Place, CollectedBundles as Collected,
+        ErrorResponse as Reply, HeldManifests as Held, RawManifest, Referrers, Registry,
+        RegistryClientOptions as Options, RegistryError as Error, RequestLine as Asked,
+        SkippedManifest as Skipped, UntagResult as Untagged,
     };
 
     /// Writes tags.
     pub mod tag_writer {
         pub use crate::compat::wrappers::write_candidates;
         pub use crate::registry::tag_writer::{
-            CandidateTag, Restore, Restored, is_of_evidence, remove_candidate, write_approved,
+            CandidateTag, RollbackResult as Restored, TagRollback as Restore,
+            is_attachment_tag as is_of_evidence, remove_candidate_tag as remove_candidate,
+            write_approved_tag as write_approved,
         };
     }
 }
@@ -186,7 +190,10 @@ pub mod sigstore {
 
     /// HTTP requests to a service.
     pub mod service {
-        pub use crate::http::service::{Answer, Body, Service, Trouble, below, refused};
+        pub use crate::http::service::{
+            RequestBody as Body, ServiceClient as Service, ServiceFailureKind as Trouble,
+            ServiceResponse as Answer, join_url as below, unexpected_response_error as refused,
+        };
     }
 
     /// Private keys.

@@ -1,10 +1,10 @@
 //! Released constructors that take a [`Registry`], and only use its HTTP client.
 
-use crate::http::service::Service;
+use crate::http::service::ServiceClient;
 use crate::registry::Registry;
 use crate::sigstore::trust::Roots;
 
-impl Service {
+impl ServiceClient {
     /// Uses the connections and the deadline of `registry`.
     pub fn new(registry: &Registry) -> Self {
         Self::with_client(registry.http())

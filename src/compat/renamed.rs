@@ -4,4 +4,10 @@
 
 #[cfg(feature = "cli")]
 mod admission;
+#[cfg(feature = "cli")]
+mod credentials;
+#[cfg(feature = "cli")]
+mod http;
+#[cfg(feature = "cli")]
+mod registry;
 pub(crate) mod report;

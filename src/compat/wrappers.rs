@@ -10,14 +10,14 @@ use crate::admission::admit::AdmissionGuard;
 use crate::admission::{self, AdmissionWebhook};
 use crate::diagnosis::PathSelection;
 use crate::error::Error;
-use crate::http::service::Service;
+use crate::http::service::ServiceClient;
 use crate::image::contents::{list_built_layer, list_stored_layer};
 use crate::image::outgoing::Outgoing;
 use crate::interrupt::Interrupt;
 use crate::oci::difference::Files;
 use crate::oci::{Digest, ImageStore, Repository};
 use crate::registry::Registry;
-use crate::registry::tag_writer::{CandidateTag, name_candidates};
+use crate::registry::tag_writer::{CandidateTag, write_candidate_tags};
 use crate::sigstore::log::{By, Log, Logged, log_envelope, log_message};
 use crate::sigstore::oidc::{AUDIENCE, Token, Tokens};
 use crate::terminal::Printer;
@@ -32,7 +32,7 @@ use crate::terminal::Printer;
 /// # Errors
 /// When the log is unreachable, refuses the entry, or returns an invalid response.
 pub async fn submit(
-    service: &Service,
+    service: &ServiceClient,
     log: &Log,
     by: By<'_>,
     envelope: &DsseEnvelope,
@@ -45,7 +45,7 @@ pub async fn submit(
 /// # Errors
 /// See [`submit`].
 pub async fn hashedrekord(
-    service: &Service,
+    service: &ServiceClient,
     base: &Url,
     by: By<'_>,
     message: &[u8],
@@ -72,7 +72,7 @@ pub async fn write_candidates(
     media_type: &str,
     bytes: &[u8],
 ) -> Vec<Result<(), Error>> {
-    name_candidates(registry, repository, tags, media_type, bytes).await.results
+    write_candidate_tags(registry, repository, tags, media_type, bytes).await.results
 }
 
 impl Tokens {
@@ -80,7 +80,7 @@ impl Tokens {
     ///
     /// # Errors
     /// When there is no token, or it has expired or has another audience.
-    pub async fn get(&self, service: &Service) -> Result<Token, Error> {
+    pub async fn get(&self, service: &ServiceClient) -> Result<Token, Error> {
         self.get_for(service, AUDIENCE).await
     }
 }

@@ -16,7 +16,7 @@ const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Config {
+struct RawDockerConfig {
     #[serde(default)]
     auths: Option<BTreeMap<String, Value>>,
     #[serde(default)]
@@ -27,7 +27,7 @@ struct Config {
 
 /// An entry of `auths`. Each field may be missing or empty.
 #[derive(Deserialize)]
-struct AuthEntry {
+struct RawAuthEntry {
     auth: Option<String>,
     username: Option<String>,
     password: Option<String>,
@@ -36,13 +36,16 @@ struct AuthEntry {
 
 /// The login for `repository`, and the key of its entry. Entries without a usable login are skipped; the
 /// error lists them if no other entry matches.
-pub(super) async fn login(bytes: &[u8], repository: &Repository) -> Result<Option<(String, Login)>, String> {
+pub(super) async fn find_login_in_config(
+    bytes: &[u8],
+    repository: &Repository,
+) -> Result<Option<(String, Login)>, String> {
     let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
     if bytes.trim_ascii().is_empty() {
         return Ok(None);
     }
     // The parser's message could contain a secret from the file.
-    let config: Config = serde_json::from_slice(bytes).map_err(|error| {
+    let config: RawDockerConfig = serde_json::from_slice(bytes).map_err(|error| {
         let (line, column) = (error.line(), error.column());
         format!("it is not a docker or podman configuration file (line {line}, column {column})")
     })?;
@@ -55,28 +58,28 @@ pub(super) async fn login(bytes: &[u8], repository: &Repository) -> Result<Optio
     let auths = config.auths.unwrap_or_default();
     let mut problems = Vec::new();
     // A credential store knows a login by the key of its empty entry.
-    let mut stored = None;
+    let mut store_key = None;
     for name in key_candidates(&repository.to_string()) {
-        for (key, helper) in helpers.iter().filter(|(key, _)| normalized(key) == name) {
-            match program::credential_helper(helper, key).await {
+        for (key, helper) in helpers.iter().filter(|(key, _)| normalize_auth_key(key) == name) {
+            match program::run_credential_helper(helper, key).await {
                 Ok(login) => return Ok(Some((key.clone(), login))),
                 Err(why) => problems.push(why),
             }
         }
-        for (key, entry) in auths.iter().filter(|(key, _)| normalized(key) == name) {
-            match from_entry(entry) {
+        for (key, entry) in auths.iter().filter(|(key, _)| normalize_auth_key(key) == name) {
+            match parse_auth_entry(entry) {
                 Ok(Some(login)) => return Ok(Some((key.clone(), login))),
-                Ok(None) => stored = stored.or(Some(key.clone())),
+                Ok(None) => store_key = store_key.or(Some(key.clone())),
                 Err(()) => problems.push(format!("the entry `{key}` cannot be read")),
             }
         }
     }
     if let Some(store) = config.creds_store.filter(|store| !store.is_empty()) {
-        let key = stored.unwrap_or_else(|| match repository.host() {
+        let key = store_key.unwrap_or_else(|| match repository.host() {
             "docker.io" => "https://index.docker.io/v1/".to_owned(),
             host => host.to_owned(),
         });
-        match program::credential_helper(&store, &key).await {
+        match program::run_credential_helper(&store, &key).await {
             Ok(login) => return Ok(Some((key, login))),
             Err(why) => problems.push(why),
         }
@@ -86,44 +89,46 @@ pub(super) async fn login(bytes: &[u8], repository: &Repository) -> Result<Optio
 
 /// The entries of `auths`. Empty if the bytes are not a configuration.
 fn parse_entries(bytes: &[u8]) -> BTreeMap<String, Value> {
-    let config = serde_json::from_slice::<Config>(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes));
+    let config =
+        serde_json::from_slice::<RawDockerConfig>(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes));
     config.ok().and_then(|config| config.auths).unwrap_or_default()
 }
 
 /// A configuration with only the entries that contain a login. `None` if there is no such entry.
 pub(super) fn extract_logins(bytes: &[u8]) -> Option<Secret> {
     let mut entries = parse_entries(bytes);
-    entries.retain(|_, entry| matches!(from_entry(entry), Ok(Some(_))));
+    entries.retain(|_, entry| matches!(parse_auth_entry(entry), Ok(Some(_))));
     (!entries.is_empty()).then(|| Secret::new(serde_json::json!({ "auths": entries }).to_string()))
 }
 
 /// The passwords and tokens of a configuration.
 pub(super) fn list_secrets(bytes: &[u8]) -> Vec<Secret> {
-    let logins = parse_entries(bytes).into_values().filter_map(|entry| from_entry(&entry).ok().flatten());
+    let logins =
+        parse_entries(bytes).into_values().filter_map(|entry| parse_auth_entry(&entry).ok().flatten());
     logins.filter_map(Login::into_secret).collect()
 }
 
 /// The login of an entry, if it has one. As in docker, `auth` has precedence over `username` and `password`.
-fn from_entry(entry: &Value) -> Result<Option<Login>, ()> {
-    let Some(entry) = Option::<AuthEntry>::deserialize(entry).map_err(drop)? else {
+fn parse_auth_entry(entry: &Value) -> Result<Option<Login>, ()> {
+    let Some(entry) = Option::<RawAuthEntry>::deserialize(entry).map_err(drop)? else {
         return Ok(None);
     };
-    let given = |text: Option<String>| text.filter(|text| !text.trim().is_empty());
-    if let Some(token) = given(entry.identitytoken) {
+    let non_empty = |text: Option<String>| text.filter(|text| !text.trim().is_empty());
+    if let Some(token) = non_empty(entry.identitytoken) {
         return Ok(Some(Login::identity(Secret::new(token))));
     }
-    if let Some(auth) = given(entry.auth) {
-        let (user, password) = decoded(&auth).ok_or(())?;
+    if let Some(auth) = non_empty(entry.auth) {
+        let (user, password) = decode_auth_field(&auth).ok_or(())?;
         if !user.is_empty() || !password.is_empty() {
             return Ok(Some(Login::password(&user, Secret::new(password))));
         }
     }
-    let both = given(entry.username).zip(given(entry.password));
+    let both = non_empty(entry.username).zip(non_empty(entry.password));
     Ok(both.map(|(user, password)| Login::password(&user, Secret::new(password))))
 }
 
 /// The user and password of an `auth` field. `base64` wraps long lines, and some tools omit the padding.
-fn decoded(auth: &str) -> Option<(String, String)> {
+fn decode_auth_field(auth: &str) -> Option<(String, String)> {
     let text: String = auth.split_whitespace().collect();
     let padding = GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
     let text = String::from_utf8(GeneralPurpose::new(&STANDARD, padding).decode(text).ok()?).ok()?;
@@ -137,7 +142,7 @@ fn key_candidates(repository: &str) -> impl Iterator<Item = &str> {
 }
 
 /// A key without scheme and API version. All names of Docker Hub become `docker.io`.
-fn normalized(key: &str) -> String {
+fn normalize_auth_key(key: &str) -> String {
     let key = key.strip_prefix("https://").or_else(|| key.strip_prefix("http://")).unwrap_or(key);
     let key = key.trim_end_matches('/');
     let key = key.strip_suffix("/v1").or_else(|| key.strip_suffix("/v2")).unwrap_or(key);
@@ -156,8 +161,8 @@ mod tests {
 
     use super::*;
 
-    fn entry(entry: &Value) -> Result<Option<(String, String)>, ()> {
-        from_entry(entry).map(|login| {
+    fn parse_user_and_password(entry: &Value) -> Result<Option<(String, String)>, ()> {
+        parse_auth_entry(entry).map(|login| {
             login.map(|login| match login {
                 Login::Password { user, password } => (user, password.expose().to_owned()),
                 Login::Identity(token) => ("<token>".to_owned(), token.expose().to_owned()),
@@ -187,13 +192,17 @@ mod tests {
             (json!({"auth": encode("u:p"), "username": "old", "password": "old"}), "u", "p"),
             (json!({"auth": encode("u:"), "identitytoken": "t\n"}), "<token>", "t"),
         ] {
-            assert_eq!(entry(&written), Ok(Some((user.to_owned(), password.to_owned()))), "{written}");
+            assert_eq!(
+                parse_user_and_password(&written),
+                Ok(Some((user.to_owned(), password.to_owned()))),
+                "{written}"
+            );
         }
         for nothing in [json!({}), json!(null), json!({"auth": ""}), json!({"auth": encode(":")})] {
-            assert_eq!(entry(&nothing), Ok(None), "{nothing}");
+            assert_eq!(parse_user_and_password(&nothing), Ok(None), "{nothing}");
         }
         for bad in [json!({"auth": "!!!"}), json!({"auth": encode("u")}), json!({"auth": 1}), json!("u:p")] {
-            assert_eq!(entry(&bad), Err(()), "{bad}");
+            assert_eq!(parse_user_and_password(&bad), Err(()), "{bad}");
         }
     }
 }

@@ -3,8 +3,8 @@
 //! Files of docker and podman are read when a registry first requires a login. A run that only uses public
 //! registries starts no credential helper.
 
+mod config_location;
 mod file;
-mod place;
 pub(crate) mod program;
 pub(crate) mod pull_login;
 mod secret;
@@ -15,11 +15,11 @@ use std::path::PathBuf;
 
 use crate::oci::Repository;
 
-use place::ConfigPlace;
+use config_location::AuthConfigLocation;
 
 pub(crate) use secret::Login;
 pub use secret::Secret;
-pub use source::Source;
+pub use source::CredentialSource;
 
 /// The result of a search for credentials.
 #[derive(Debug, Clone)]
@@ -44,9 +44,9 @@ pub(crate) struct FoundLogin {
 /// `host` (containers-auth.json(5)).
 #[derive(Debug, Clone, Default)]
 pub struct Credentials {
-    named: Vec<Source>,
-    places: Vec<ConfigPlace>,
-    fallback: BTreeMap<String, Login>,
+    named_sources: Vec<CredentialSource>,
+    config_locations: Vec<AuthConfigLocation>,
+    fallback_logins: BTreeMap<String, Login>,
 }
 
 impl Credentials {
@@ -60,7 +60,8 @@ impl Credentials {
     /// `REGISTRY_AUTH_FILE` replaces docker's `config.json` and podman's `auth.json`. `DOCKER_AUTH_CONFIG`
     /// comes next. `GITHUB_TOKEN` is used for ghcr.io if there is no other login.
     pub fn from_environment() -> Self {
-        let mut credentials = Self { places: ConfigPlace::all(), ..Self::default() };
+        let mut credentials =
+            Self { config_locations: AuthConfigLocation::for_this_process(), ..Self::default() };
         if let Ok(token) = std::env::var("GITHUB_TOKEN")
             && !token.is_empty()
         {
@@ -75,68 +76,71 @@ impl Credentials {
     /// Adds a docker or podman configuration file after the existing ones.
     #[must_use]
     pub fn with_file(mut self, path: impl Into<PathBuf>) -> Self {
-        self.places.push(ConfigPlace::DefaultFile(path.into()));
+        self.config_locations.push(AuthConfigLocation::DefaultFile(path.into()));
         self
     }
 
     /// Adds a source that has precedence over every file.
     #[must_use]
-    pub fn with_source(mut self, source: Source) -> Self {
-        self.named.push(source);
+    pub fn with_source(mut self, source: CredentialSource) -> Self {
+        self.named_sources.push(source);
         self
     }
 
     /// Sets a login for `host` that is used if no other source has one.
     #[must_use]
     pub fn with_fallback(mut self, host: &str, user: &str, password: Secret) -> Self {
-        self.fallback.insert(host.to_owned(), Login::password(user, password));
+        self.fallback_logins.insert(host.to_owned(), Login::password(user, password));
         self
     }
 
     /// The files that may contain logins.
-    pub(crate) fn files(&self) -> Vec<PathBuf> {
-        let file = |place: &ConfigPlace| match place {
-            ConfigPlace::DefaultFile(path) | ConfigPlace::NamedFile(path) => Some(path.clone()),
-            ConfigPlace::Variable(_) => None,
+    pub(crate) fn config_files(&self) -> Vec<PathBuf> {
+        let file = |location: &AuthConfigLocation| match location {
+            AuthConfigLocation::DefaultFile(path) | AuthConfigLocation::NamedFile(path) => Some(path.clone()),
+            AuthConfigLocation::Variable(_) => None,
         };
-        self.places.iter().filter_map(file).collect()
+        self.config_locations.iter().filter_map(file).collect()
     }
 
-    /// Finds the login for a repository, and may run a credential helper. `only_registry`: the run uses no
+    /// Finds the login for a repository, and may run a credential helper. `is_only_registry`: the run uses no
     /// other registry.
-    pub(crate) async fn find(&self, repository: &Repository, only_registry: bool) -> FoundLogin {
+    pub(crate) async fn find_login(&self, repository: &Repository, is_only_registry: bool) -> FoundLogin {
         let host = repository.host();
-        if let Some(source) =
-            self.named.iter().max_by_key(|source| source.fits(host)).filter(|s| s.fits(host).is_some())
+        if let Some(source) = self
+            .named_sources
+            .iter()
+            .max_by_key(|source| source.match_host(host))
+            .filter(|s| s.match_host(host).is_some())
         {
             let key = format!("the login that was named for {host}");
-            return match source.ask(only_registry).await {
+            return match source.obtain_login(is_only_registry).await {
                 Ok(login) => FoundLogin { key, login, problem: None },
                 Err(why) => FoundLogin { key, login: Login::Anonymous, problem: Some(why) },
             };
         }
         let mut problems = Vec::new();
-        for place in &self.places {
-            let found = match place.read().await {
-                Ok(Some(bytes)) => file::login(&bytes, repository).await,
+        for location in &self.config_locations {
+            let found = match location.read().await {
+                Ok(Some(bytes)) => file::find_login_in_config(&bytes, repository).await,
                 Ok(None) => Ok(None),
                 Err(why) => Err(why),
             };
             match found {
                 Ok(Some((key, login))) => {
                     return FoundLogin {
-                        key: format!("the login for `{key}` of {place}"),
+                        key: format!("the login for `{key}` of {location}"),
                         login,
                         problem: None,
                     };
                 }
                 Ok(None) => {}
-                Err(why) => problems.push(format!("{place}: {why}")),
+                Err(why) => problems.push(format!("{location}: {why}")),
             }
         }
         FoundLogin {
             key: format!("the token of the environment for {host}"),
-            login: self.fallback.get(host).cloned().unwrap_or(Login::Anonymous),
+            login: self.fallback_logins.get(host).cloned().unwrap_or(Login::Anonymous),
             problem: (!problems.is_empty()).then(|| problems.join("; ")),
         }
     }
@@ -146,7 +150,7 @@ impl Credentials {
 mod tests {
     use super::*;
 
-    const FILE: &str = r#"{"auths":{
+    const DOCKER_CONFIG_JSON: &str = r#"{"auths":{
         "r.example":{"auth":"aG9zdDpwMA=="},
         "r.example/team":{"auth":"dGVhbTpwMQ=="},
         "r.example/team/app":{"auth":"YXBwOnAy"},
@@ -155,16 +159,16 @@ mod tests {
         "https://index.docker.io/v1/":{"auth":"aHViOnA0"}
       },"credHelpers":{"helped.example":"quorate-no-such-helper"}}"#;
 
-    async fn user(repository: &str) -> String {
+    async fn find_user(repository: &str) -> String {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("config.json");
-        std::fs::write(&path, FILE).unwrap();
+        std::fs::write(&path, DOCKER_CONFIG_JSON).unwrap();
         let found = Credentials::none()
             .with_file(dir.path().join("absent.json"))
             .with_file(path)
             .with_fallback("fall.example", "fallback", Secret::new("p9"))
-            .with_source(Source::login("given.example", "given", Secret::new("p8")))
-            .find(&repository.parse().unwrap(), true)
+            .with_source(CredentialSource::from_login("given.example", "given", Secret::new("p8")))
+            .find_login(&repository.parse().unwrap(), true)
             .await;
         let shown = format!("{found:?}");
         for secret in ["p0", "p1", "p2", "p3", "p4", "p8", "p9"] {
@@ -195,7 +199,7 @@ mod tests {
             ("broken.example/app", "the entry `broken.example` cannot be read"),
             ("helped.example/app", "`docker-credential-quorate-no-such-helper` could not be started"),
         ] {
-            assert_eq!(user(repository).await, expected, "{repository}");
+            assert_eq!(find_user(repository).await, expected, "{repository}");
         }
     }
 }

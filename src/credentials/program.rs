@@ -11,32 +11,32 @@ use super::secret::{Login, Secret};
 use crate::process::{ProgramError, ProgramRun, new_command};
 
 /// A program that takes longer is killed.
-const TIMEOUT: Duration = Duration::from_secs(20);
+const LOGIN_PROGRAM_TIMEOUT: Duration = Duration::from_secs(20);
 /// A program that prints more has failed.
-const MAX_OUTPUT: usize = 64 * 1024;
+const MAX_LOGIN_OUTPUT_BYTES: usize = 64 * 1024;
 
 /// Gets the login for `server` from a docker credential helper (docker-credential-helpers, "Development").
-pub(super) async fn credential_helper(helper: &str, server: &str) -> Result<Login, String> {
+pub(super) async fn run_credential_helper(helper: &str, server: &str) -> Result<Login, String> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
-    struct Stored {
+    struct RawHelperLogin {
         username: String,
         secret: String,
     }
     let program = format!("docker-credential-{helper}");
-    let by_hand =
+    let describe_problem =
         |what: &str| format!("`{program}` {what}; to see why, run it by hand: echo {server} | {program} get");
-    let none = || by_hand(&format!("has no login for {server}"));
+    let no_login = || describe_problem(&format!("has no login for {server}"));
     let output = run_login_program(&program, &["get"], server).await?;
     if !output.status.success() {
         // Helpers print this text if they have no login. Some also exit with an error then.
-        let stored = !output.stdout.windows(21).any(|words| words == b"credentials not found");
-        return Err(if stored { by_hand("failed") } else { none() });
+        let is_other_failure = !output.stdout.windows(21).any(|words| words == b"credentials not found");
+        return Err(if is_other_failure { describe_problem("failed") } else { no_login() });
     }
-    let stored: Stored =
-        serde_json::from_slice(&output.stdout).map_err(|_| by_hand("gave a malformed answer"))?;
+    let stored: RawHelperLogin =
+        serde_json::from_slice(&output.stdout).map_err(|_| describe_problem("gave a malformed answer"))?;
     if stored.secret.is_empty() {
-        return Err(none());
+        return Err(no_login());
     }
     let secret = Secret::new(stored.secret);
     Ok(match stored.username.as_str() {
@@ -46,15 +46,15 @@ pub(super) async fn credential_helper(helper: &str, server: &str) -> Result<Logi
 }
 
 /// Runs a program that must print exactly one line.
-pub(crate) async fn line(program: &str, arguments: &[&str]) -> Result<Secret, String> {
-    let shown = format!("{program} {}", arguments.join(" "));
+pub(crate) async fn read_secret_from_program(program: &str, arguments: &[&str]) -> Result<Secret, String> {
+    let command_line = format!("{program} {}", arguments.join(" "));
     let output = run_login_program(program, arguments, "").await?;
     if !output.status.success() {
-        return Err(format!("`{shown}` failed; run it by hand to see why"));
+        return Err(format!("`{command_line}` failed; run it by hand to see why"));
     }
     match std::str::from_utf8(&output.stdout).map(str::trim_end) {
         Ok(line) if !line.is_empty() && !line.contains('\n') => Ok(Secret::new(line)),
-        _ => Err(format!("`{shown}` did not print one line")),
+        _ => Err(format!("`{command_line}` did not print one line")),
     }
 }
 
@@ -62,8 +62,8 @@ pub(crate) async fn line(program: &str, arguments: &[&str]) -> Result<Secret, St
 async fn run_login_program(program: &str, arguments: &[&str], input: &str) -> Result<Output, String> {
     let mut command = new_command(program);
     command.args(arguments).stderr(Stdio::null());
-    let run = ProgramRun::new(&mut command, TIMEOUT).with_input(input.as_bytes());
-    run.capture_output(MAX_OUTPUT).await.map_err(|error| match error {
+    let run = ProgramRun::new(&mut command, LOGIN_PROGRAM_TIMEOUT).with_input(input.as_bytes());
+    run.capture_output(MAX_LOGIN_OUTPUT_BYTES).await.map_err(|error| match error {
         ProgramError::TooMuchOutput(_) => format!("`{program}` failed: it {error}"),
         ProgramError::NotStarted(_) => format!("`{program}` could not be started"),
         _ => format!("`{program}` {error}"),

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::place::ConfigPlace;
+use super::config_location::AuthConfigLocation;
 use super::{Credentials, Secret, file};
 use crate::error::Error;
 
@@ -22,7 +22,7 @@ impl PullLogin {
             )
         };
         let file = if path.is_dir() { path.join("config.json") } else { path.to_owned() };
-        let bytes = ConfigPlace::NamedFile(file.clone()).read().await.map_err(unusable)?;
+        let bytes = AuthConfigLocation::NamedFile(file.clone()).read().await.map_err(unusable)?;
         let config = file::extract_logins(&bytes.unwrap_or_default());
         Ok(Self { path: file, config: config.ok_or_else(|| unusable("it contains no login".to_owned()))? })
     }
@@ -38,7 +38,10 @@ impl PullLogin {
 
     /// Only these logins.
     pub(crate) fn credentials(&self) -> Credentials {
-        Credentials { places: vec![ConfigPlace::Variable(self.config.clone())], ..Credentials::none() }
+        Credentials {
+            config_locations: vec![AuthConfigLocation::Variable(self.config.clone())],
+            ..Credentials::none()
+        }
     }
 }
 

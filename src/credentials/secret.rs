@@ -12,8 +12,8 @@ impl Secret {
         Self(secret.into())
     }
 
-    fn trimmed(mut self) -> Self {
-        self.0.truncate(trimmed(&self.0).len());
+    fn into_trimmed(mut self) -> Self {
+        self.0.truncate(trim_secret(&self.0).len());
         self
     }
 
@@ -42,11 +42,11 @@ pub(crate) enum Login {
 
 impl Login {
     pub(super) fn password(user: &str, password: Secret) -> Self {
-        Self::Password { user: trimmed(user).to_owned(), password: password.trimmed() }
+        Self::Password { user: trim_secret(user).to_owned(), password: password.into_trimmed() }
     }
 
     pub(super) fn identity(token: Secret) -> Self {
-        Self::Identity(token.trimmed())
+        Self::Identity(token.into_trimmed())
     }
 
     /// The password or the token.
@@ -60,6 +60,6 @@ impl Login {
 
 /// Removes the newline that `echo` and editors add, and the zero bytes with which old versions of docker
 /// padded passwords.
-pub(super) fn trimmed(secret: &str) -> &str {
+pub(super) fn trim_secret(secret: &str) -> &str {
     secret.trim_end_matches(['\r', '\n', '\0'])
 }

@@ -5,19 +5,19 @@ use std::str::FromStr;
 use crate::oci::Repository;
 
 use super::program;
-use super::secret::{Login, Secret, trimmed};
+use super::secret::{Login, Secret, trim_secret};
 
 /// A source of credentials for one registry.
 #[derive(Debug, Clone)]
-pub struct Source {
+pub struct CredentialSource {
     /// The host as in image references. `None` means the only registry of the run, or Google's registries for
     /// gcloud.
     host: Option<String>,
-    kind: SourceKind,
+    kind: CredentialSourceKind,
 }
 
 #[derive(Debug, Clone)]
-enum SourceKind {
+enum CredentialSourceKind {
     Given(Login),
     /// The current access token of gcloud.
     Gcloud,
@@ -37,11 +37,11 @@ pub(super) enum HostMatch {
     Named,
 }
 
-impl Source {
+impl CredentialSource {
     /// A user and password for `host`, which is written as in image references.
-    pub fn login(host: &str, user: &str, password: Secret) -> Self {
+    pub fn from_login(host: &str, user: &str, password: Secret) -> Self {
         let login = Login::password(user, password);
-        Self { host: Some(host.to_owned()), kind: SourceKind::Given(login) }
+        Self { host: Some(host.to_owned()), kind: CredentialSourceKind::Given(login) }
     }
 
     /// Reads credentials from an environment variable, `[HOST=]VAR`.
@@ -50,34 +50,34 @@ impl Source {
     ///
     /// # Errors
     /// The reason as text, without the value.
-    pub fn variable(text: &str) -> Result<Self, String> {
-        let (host, name) = split(text)?;
+    pub fn from_variable(text: &str) -> Result<Self, String> {
+        let (host, name) = split_host_prefix(text)?;
         let value = std::env::var(name).map_err(|_| format!("the variable `{name}` is not set"))?;
-        let login = match trimmed(&value).split_once(':') {
+        let login = match trim_secret(&value).split_once(':') {
             Some((_, "")) | None => {
                 return Err(format!("the variable `{name}` contains neither `user:password` nor `:TOKEN`"));
             }
             Some(("", token)) => Login::identity(Secret::new(token)),
             Some((user, password)) => Login::password(user, Secret::new(password)),
         };
-        Ok(Self { host, kind: SourceKind::Given(login) })
+        Ok(Self { host, kind: CredentialSourceKind::Given(login) })
     }
 
     /// `None` if the source is not for this registry.
-    pub(super) fn fits(&self, host: &str) -> Option<HostMatch> {
+    pub(super) fn match_host(&self, host: &str) -> Option<HostMatch> {
         match (&self.host, &self.kind) {
             (Some(named), _) => (named == host).then_some(HostMatch::Named),
             // A Google token is valid for all Google registries, and no other registry may see it.
-            (None, SourceKind::Gcloud) => is_google(host).then_some(HostMatch::Implied),
+            (None, CredentialSourceKind::Gcloud) => is_google_registry(host).then_some(HostMatch::Implied),
             (None, _) => Some(HostMatch::Implied),
         }
     }
 
-    /// Gets the login, and runs a program for it if necessary. `only_registry`: the run uses no other
+    /// Gets the login, and runs a program for it if necessary. `is_only_registry`: the run uses no other
     /// registry.
-    pub(super) async fn ask(&self, only_registry: bool) -> Result<Login, String> {
-        let unnamed = self.host.is_none() && !matches!(self.kind, SourceKind::Gcloud);
-        if unnamed && !only_registry {
+    pub(super) async fn obtain_login(&self, is_only_registry: bool) -> Result<Login, String> {
+        let lacks_host = self.host.is_none() && !matches!(self.kind, CredentialSourceKind::Gcloud);
+        if lacks_host && !is_only_registry {
             return Err(
                 "this run uses several registries: write HOST= before the source of credentials, to \
                         name its registry"
@@ -85,14 +85,15 @@ impl Source {
             );
         }
         Ok(match &self.kind {
-            SourceKind::Given(login) => login.clone(),
-            SourceKind::Gcloud => Login::Password {
+            CredentialSourceKind::Given(login) => login.clone(),
+            CredentialSourceKind::Gcloud => Login::Password {
                 user: "oauth2accesstoken".to_owned(),
-                password: program::line("gcloud", &["auth", "print-access-token"]).await?,
+                password: program::read_secret_from_program("gcloud", &["auth", "print-access-token"])
+                    .await?,
             },
-            SourceKind::OnePassword { user, password } => Login::Password {
-                user: program::line("op", &["read", user]).await?.expose().to_owned(),
-                password: program::line("op", &["read", password]).await?,
+            CredentialSourceKind::OnePassword { user, password } => Login::Password {
+                user: program::read_secret_from_program("op", &["read", user]).await?.expose().to_owned(),
+                password: program::read_secret_from_program("op", &["read", password]).await?,
             },
         })
     }
@@ -100,11 +101,11 @@ impl Source {
 
 /// Parses `[HOST=]gcp`, `[HOST=]op://VAULT/ITEM` (fields `username` and `password`) and
 /// `[HOST=]op://USER,op://PASSWORD`.
-impl FromStr for Source {
+impl FromStr for CredentialSource {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (host, mode) = split(text)?;
+        let (host, mode) = split_host_prefix(text)?;
         let is_reference = |text: &str, parts: &[usize]| {
             text.strip_prefix("op://").is_some_and(|rest| {
                 let names: Vec<&str> = rest.split('/').collect();
@@ -112,13 +113,13 @@ impl FromStr for Source {
             })
         };
         let kind = match mode.split_once(',') {
-            None if mode == "gcp" => SourceKind::Gcloud,
-            None if is_reference(mode, &[2]) => SourceKind::OnePassword {
+            None if mode == "gcp" => CredentialSourceKind::Gcloud,
+            None if is_reference(mode, &[2]) => CredentialSourceKind::OnePassword {
                 user: format!("{mode}/username"),
                 password: format!("{mode}/password"),
             },
             Some((user, password)) if [user, password].iter().all(|one| is_reference(one, &[3, 4])) => {
-                SourceKind::OnePassword { user: user.to_owned(), password: password.to_owned() }
+                CredentialSourceKind::OnePassword { user: user.to_owned(), password: password.to_owned() }
             }
             _ => return Err("it is `gcp`, `op://VAULT/ITEM`, or `op://USER,op://PASSWORD`".to_owned()),
         };
@@ -127,7 +128,7 @@ impl FromStr for Source {
 }
 
 /// Splits at the `=`, and normalises the host before it.
-fn split(text: &str) -> Result<(Option<String>, &str), String> {
+fn split_host_prefix(text: &str) -> Result<(Option<String>, &str), String> {
     match text.split_once('=') {
         Some((host, rest)) if !host.contains('/') => {
             let repository: Repository =
@@ -138,7 +139,7 @@ fn split(text: &str) -> Result<(Option<String>, &str), String> {
     }
 }
 
-fn is_google(host: &str) -> bool {
+fn is_google_registry(host: &str) -> bool {
     host == "gcr.io" || host.ends_with(".gcr.io") || host.ends_with(".pkg.dev")
 }
 
@@ -160,19 +161,21 @@ mod tests {
             ("op://vault/item", "ghcr.io", Some(HostMatch::Implied)),
             ("ghcr.io=op://vault/item", "quay.io", None),
         ] {
-            assert_eq!(source.parse::<Source>().unwrap().fits(host), fits, "{source} {host}");
+            assert_eq!(source.parse::<CredentialSource>().unwrap().match_host(host), fits, "{source} {host}");
         }
     }
 
     #[test]
     fn malformed_sources_are_refused() {
         for good in ["op://v/i/user,op://v/i/section/pass", "op://My vault/item", "ghcr.io=gcp"] {
-            assert!(good.parse::<Source>().is_ok(), "{good}");
+            assert!(good.parse::<CredentialSource>().is_ok(), "{good}");
         }
         for bad in ["", "GCP", "op", "op://v", "op://v/", "op://v/i/f", "op://v/i/u,p", "ghcr.io=", "a b=gcp"]
         {
-            assert!(bad.parse::<Source>().is_err(), "{bad}");
+            assert!(bad.parse::<CredentialSource>().is_err(), "{bad}");
         }
-        assert!(Source::variable("QUORATE_TEST_NO_SUCH_VARIABLE").unwrap_err().contains("not set"));
+        assert!(
+            CredentialSource::from_variable("QUORATE_TEST_NO_SUCH_VARIABLE").unwrap_err().contains("not set")
+        );
     }
 }

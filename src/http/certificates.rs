@@ -24,7 +24,7 @@ use super::tls::verify_handshakes_with_provider;
 
 /// Certificates from the CA file, and from the `certs.d` folder of a host.
 #[derive(Default, Clone)]
-pub(super) struct Certificates {
+pub(super) struct TlsCertificates {
     all: Vec<CertificateDer<'static>>,
     /// The certificates among them that may sign others.
     authorities: Vec<CertificateDer<'static>>,
@@ -34,9 +34,9 @@ pub(super) struct Certificates {
 
 type ClientCertificate = Arc<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)>;
 
-impl Certificates {
+impl TlsCertificates {
     /// Reads a CA file: certificates in PEM, or one in DER.
-    pub(super) fn read(path: &Path) -> Result<Self, String> {
+    pub(super) fn read_ca_file(path: &Path) -> Result<Self, String> {
         let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
         let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
         let certificates = if Certificate::from_der(&bytes).is_ok() {
@@ -59,9 +59,10 @@ impl Certificates {
 
     /// Adds the certificates that docker and podman use for a host. `*.crt` are authorities; `*.cert` with
     /// `*.key` is the client certificate. Files without read permission are skipped.
-    pub(super) fn with_folder(mut self, folder: &Path) -> Result<Self, String> {
-        let failed = |path: &Path, why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
-        let entries = std::fs::read_dir(folder).map_err(|error| failed(folder, &error))?;
+    pub(super) fn with_certs_folder(mut self, folder: &Path) -> Result<Self, String> {
+        let describe_failure =
+            |path: &Path, why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
+        let entries = std::fs::read_dir(folder).map_err(|error| describe_failure(folder, &error))?;
         let mut files: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
         files.sort();
         for file in files {
@@ -69,15 +70,16 @@ impl Certificates {
                 Some("crt" | "cert") if !is_readable_or_missing(&file) => {}
                 Some("cert") if !is_readable_or_missing(&file.with_extension("key")) => {}
                 Some("crt") => {
-                    let more = Self::read(&file).map_err(|why| failed(&file, &why))?;
+                    let more = Self::read_ca_file(&file).map_err(|why| describe_failure(&file, &why))?;
                     self.all.extend(more.all);
                     self.authorities.extend(more.authorities);
                 }
                 Some("cert") => {
-                    let chain = Self::read(&file).map_err(|why| failed(&file, &why))?.all;
-                    let key = file.with_extension("key");
-                    let secret = PrivateKeyDer::from_pem_file(&key).map_err(|error| failed(&key, &error))?;
-                    self.client = Some(Arc::new((chain, secret)));
+                    let chain = Self::read_ca_file(&file).map_err(|why| describe_failure(&file, &why))?.all;
+                    let key_file = file.with_extension("key");
+                    let private_key = PrivateKeyDer::from_pem_file(&key_file)
+                        .map_err(|error| describe_failure(&key_file, &error))?;
+                    self.client = Some(Arc::new((chain, private_key)));
                 }
                 _ => {}
             }
@@ -86,10 +88,10 @@ impl Certificates {
     }
 
     /// The TLS configuration of a client.
-    pub(super) fn config(&self) -> Result<ClientConfig, String> {
-        let provider = provider();
-        let verifier = Verifier {
-            given: self.all.clone(),
+    pub(super) fn to_client_config(&self) -> Result<ClientConfig, String> {
+        let provider = crypto_provider();
+        let verifier = CaFileVerifier {
+            ca_file_certificates: self.all.clone(),
             system: self.system_verifier(&provider)?,
             provider: provider.clone(),
         };
@@ -137,7 +139,7 @@ impl Certificates {
     }
 }
 
-fn provider() -> Arc<CryptoProvider> {
+fn crypto_provider() -> Arc<CryptoProvider> {
     CryptoProvider::get_default()
         .cloned()
         .unwrap_or_else(|| Arc::new(rustls::crypto::ring::default_provider()))
@@ -145,7 +147,7 @@ fn provider() -> Arc<CryptoProvider> {
 
 /// The TLS configuration of a client that never uses TLS. It accepts no certificate, and reads no file.
 pub(super) fn config_without_roots() -> Result<ClientConfig, String> {
-    let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+    let config = ClientConfig::builder_with_provider(crypto_provider()).with_safe_default_protocol_versions();
     Ok(config
         .map_err(|error| error.to_string())?
         .with_root_certificates(RootCertStore::empty())
@@ -164,10 +166,10 @@ fn is_server_certificate(certificate: &CertificateDer<'_>) -> bool {
         return false;
     };
     let usage = certificate.tbs_certificate.get::<KeyUsage>().ok().flatten();
-    names_a_host(&certificate) && !usage.is_some_and(|(_, usage)| usage.key_cert_sign())
+    has_host_name(&certificate) && !usage.is_some_and(|(_, usage)| usage.key_cert_sign())
 }
 
-fn names_a_host(certificate: &Certificate) -> bool {
+fn has_host_name(certificate: &Certificate) -> bool {
     let names = certificate.tbs_certificate.get::<SubjectAltName>().ok().flatten();
     let is_host = |name: &GeneralName| matches!(name, GeneralName::DnsName(_) | GeneralName::IpAddress(_));
     names.is_some_and(|(_, names)| names.0.iter().any(is_host))
@@ -175,8 +177,8 @@ fn names_a_host(certificate: &Certificate) -> bool {
 
 /// Accepts the certificates of the CA file directly, and passes all others to the normal verifier.
 #[derive(Debug)]
-struct Verifier {
-    given: Vec<CertificateDer<'static>>,
+struct CaFileVerifier {
+    ca_file_certificates: Vec<CertificateDer<'static>>,
     system: Option<Arc<dyn ServerCertVerifier>>,
     provider: Arc<CryptoProvider>,
 }
@@ -202,13 +204,13 @@ impl From<CertificateProblem> for Error {
     }
 }
 
-impl Verifier {
+impl CaFileVerifier {
     /// Replaces an error of rustls if another cause is the one to correct.
     fn with_real_cause(&self, error: Error, refused: &CertificateDer<'_>) -> Error {
         let Ok(refused) = Certificate::from_der(refused).map(|parsed| parsed.tbs_certificate) else {
             return error;
         };
-        let issued = |given: &CertificateDer<'_>| {
+        let is_issuer = |given: &CertificateDer<'_>| {
             Certificate::from_der(given).is_ok_and(|given| given.tbs_certificate.subject == refused.issuer)
         };
         match error {
@@ -219,7 +221,10 @@ impl Verifier {
             }
             Error::InvalidCertificate(CertificateError::UnknownIssuer)
                 if refused.issuer != refused.subject
-                    && self.given.iter().any(|given| is_server_certificate(given) && issued(given)) =>
+                    && self
+                        .ca_file_certificates
+                        .iter()
+                        .any(|given| is_server_certificate(given) && is_issuer(given)) =>
             {
                 CertificateProblem::SignedByServer.into()
             }
@@ -228,7 +233,7 @@ impl Verifier {
     }
 }
 
-impl ServerCertVerifier for Verifier {
+impl ServerCertVerifier for CaFileVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -237,14 +242,14 @@ impl ServerCertVerifier for Verifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if self.given.iter().any(|given| given == end_entity) {
+        if self.ca_file_certificates.iter().any(|given| given == end_entity) {
             let parsed = Certificate::from_der(end_entity).map_err(|_| CertificateError::BadEncoding)?;
-            if !names_a_host(&parsed) {
+            if !has_host_name(&parsed) {
                 let kind = if matches!(server_name, ServerName::IpAddress(_)) { "IP" } else { "DNS" };
                 return Err(CertificateProblem::NoHost(format!("{kind}:{}", server_name.to_str())).into());
             }
             verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
-            return in_date(&parsed, now);
+            return check_validity_period(&parsed, now);
         }
         let Some(system) = &self.system else {
             return Err(CertificateError::UnknownIssuer.into());
@@ -257,7 +262,7 @@ impl ServerCertVerifier for Verifier {
     verify_handshakes_with_provider!();
 }
 
-fn in_date(certificate: &Certificate, now: UnixTime) -> Result<ServerCertVerified, Error> {
+fn check_validity_period(certificate: &Certificate, now: UnixTime) -> Result<ServerCertVerified, Error> {
     let validity = certificate.tbs_certificate.validity;
     let [not_before, not_after] = [validity.not_before, validity.not_after]
         .map(|time| UnixTime::since_unix_epoch(time.to_unix_duration()));
@@ -277,7 +282,7 @@ mod tests {
     use super::*;
 
     /// `openssl req -x509 -subj "/CN=Acme CA"`: an authority without key usage.
-    const OPENSSL: &str = "-----BEGIN CERTIFICATE-----
+    const OPENSSL_CA_PEM: &str = "-----BEGIN CERTIFICATE-----
 MIIBezCCASGgAwIBAgIUd3fQ/lo2SSJyGGf5vn+2H5kzXfIwCgYIKoZIzj0EAwIw
 EjEQMA4GA1UEAwwHQWNtZSBDQTAgFw0yNjEyMTcyMTExMzNaGA8yMTI2MTEyMzIx
 MTEzM1owEjEQMA4GA1UEAwwHQWNtZSBDQTBZMBMGByqGSM49AgEGCCqGSM49AwEH
@@ -291,12 +296,13 @@ Af8EBTADAQH/MAoGCCqGSM49BAMCA0gAMEUCIQDBrWrkhvlaHbdMJlY45ryXpJ3u
 
     #[test]
     fn authorities_and_server_certificates_are_distinguished() {
-        let (generated, alone) = (Authority::generate("r.example"), Authority::self_signed("r.example"));
+        let (generated, self_signed) =
+            (Authority::generate("r.example"), Authority::self_signed("r.example"));
         for (pem, expected) in [
-            (OPENSSL, false),
+            (OPENSSL_CA_PEM, false),
             (&generated.root(), false),
             (&generated.certificate(), true),
-            (&alone.certificate(), true),
+            (&self_signed.certificate(), true),
         ] {
             let certificate = CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
             assert_eq!(is_server_certificate(&certificate), expected, "{pem}");
@@ -305,9 +311,9 @@ Af8EBTADAQH/MAoGCCqGSM49BAMCA0gAMEUCIQDBrWrkhvlaHbdMJlY45ryXpJ3u
 
     #[test]
     fn the_error_for_a_certificate_without_a_host_has_the_command() {
-        let given = CertificateDer::from_pem_slice(OPENSSL.as_bytes()).unwrap();
+        let given = CertificateDer::from_pem_slice(OPENSSL_CA_PEM.as_bytes()).unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let verifier = Verifier { given: vec![given.clone()], system: None, provider };
+        let verifier = CaFileVerifier { ca_file_certificates: vec![given.clone()], system: None, provider };
         for (host, name) in [("r.example", "DNS:r.example"), ("127.0.0.1", "IP:127.0.0.1")] {
             let host = ServerName::try_from(host).unwrap();
             let error = verifier.verify_server_cert(&given, &[], &host, &[], UnixTime::now()).unwrap_err();

@@ -8,7 +8,7 @@ use url::Url;
 
 use super::deadline::Deadline;
 use super::plain_http;
-use super::pool::{ClientPool, Route, SetupError};
+use super::pool::{ClientPool, ClientSetupError, ConnectionRoute};
 
 /// The usual value of [`HttpOptions::request_timeout`].
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,7 +40,7 @@ pub(crate) struct HttpClient {
 
 impl HttpClient {
     /// Reads the CA file, if one is given. It sends no request yet.
-    pub(crate) fn new(options: HttpOptions) -> Result<Self, SetupError> {
+    pub(crate) fn new(options: HttpOptions) -> Result<Self, ClientSetupError> {
         let deadline = Deadline::after(options.time_limit);
         let connect_timeout = options.request_timeout.min(MAX_CONNECT_TIMEOUT);
         let pool = ClientPool::new(options.ca_file.as_deref(), connect_timeout)?;
@@ -61,17 +61,21 @@ impl HttpClient {
     }
 
     /// The `reqwest` client that sends requests to a URL. It follows no redirect.
-    pub(crate) async fn client_for(&self, route: Route, url: &Url) -> Result<reqwest::Client, SetupError> {
-        self.pool.get(route, url).await
+    pub(crate) async fn client_for(
+        &self,
+        route: ConnectionRoute,
+        url: &Url,
+    ) -> Result<reqwest::Client, ClientSetupError> {
+        self.pool.client_for(route, url).await
     }
 
     /// Whether the registry at `authority` (`host` or `host:port`) is reached without TLS.
-    pub(crate) fn is_plain_registry(&self, authority: &str) -> bool {
+    pub(crate) fn is_plain_http_registry(&self, authority: &str) -> bool {
         plain_http::is_used_for_registry(authority, &self.options.plain_http, &self.options.tls)
     }
 
     /// Whether a service may be reached over plain http: it is on loopback, or the user allowed its host.
-    pub(crate) fn allows_plain_service(&self, url: &Url) -> bool {
+    pub(crate) fn allows_plain_http_service(&self, url: &Url) -> bool {
         plain_http::is_allowed_for_service(url, &self.options.plain_http)
     }
 }

@@ -22,7 +22,7 @@ impl Deadline {
     }
 
     /// The result of `work`; `None` if the deadline comes first.
-    pub(crate) fn limit<T>(self, work: impl Future<Output = T>) -> impl Future<Output = Option<T>> {
+    pub(crate) fn run_within<T>(self, work: impl Future<Output = T>) -> impl Future<Output = Option<T>> {
         futures_util::FutureExt::map(tokio::time::timeout_at(self.0.into(), work), Result::ok)
     }
 }

@@ -22,4 +22,4 @@ pub(crate) mod traffic;
 
 pub(crate) use body::{BodyError, read_body};
 pub(crate) use client::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
-pub(crate) use pool::{Route, SETUP_HINT, SetupError, client_builder};
+pub(crate) use pool::{ClientSetupError, ConnectionRoute, TLS_SETUP_HINT, client_builder};

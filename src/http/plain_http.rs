@@ -10,16 +10,17 @@ use crate::oci::reference::is_loopback_host;
 pub(super) fn is_used_for_registry(authority: &str, plain_http: &[String], tls: &[String]) -> bool {
     // A registry with certificates in `certs.d` uses TLS, even on loopback.
     let is_local = is_loopback_host(authority) && find_certs_folder(authority).is_none();
-    (is_local || contains(plain_http, authority)) && !contains(tls, authority)
+    (is_local || contains_host(plain_http, authority)) && !contains_host(tls, authority)
 }
 
 /// Whether the URL of a service may begin with `http://`. The option may leave out the port.
 pub(crate) fn is_allowed_for_service(url: &Url, plain_http: &[String]) -> bool {
     let host = url.host_str().unwrap_or_default();
-    let is_named_with_port = url.port().is_some_and(|port| contains(plain_http, &format!("{host}:{port}")));
-    is_loopback_host(host) || contains(plain_http, host) || is_named_with_port
+    let is_named_with_port =
+        url.port().is_some_and(|port| contains_host(plain_http, &format!("{host}:{port}")));
+    is_loopback_host(host) || contains_host(plain_http, host) || is_named_with_port
 }
 
-fn contains(hosts: &[String], host: &str) -> bool {
+fn contains_host(hosts: &[String], host: &str) -> bool {
     hosts.iter().any(|named| named.eq_ignore_ascii_case(host))
 }

@@ -13,23 +13,23 @@ use rustls::ClientConfig;
 use tokio::sync::OnceCell;
 use url::Url;
 
-use super::address::Reach;
-use super::certificates::{Certificates, config_without_roots};
+use super::address::NetworkScope;
+use super::certificates::{TlsCertificates, config_without_roots};
 use crate::error::Error;
 use crate::files;
 use crate::oci::reference::is_loopback_host;
 
-/// The hint for a [`SetupError`].
-pub(crate) const SETUP_HINT: &str = "check the certificates: `--ca-file`, SSL_CERT_FILE, `certs.d`";
+/// The hint for a [`ClientSetupError`].
+pub(crate) const TLS_SETUP_HINT: &str = "check the certificates: `--ca-file`, SSL_CERT_FILE, `certs.d`";
 
 /// A client cannot be created, because of the CA file, `certs.d` or the TLS roots.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct SetupError(String);
+pub(crate) struct ClientSetupError(String);
 
-impl From<SetupError> for Error {
-    fn from(error: SetupError) -> Self {
-        Self::undecided("cannot prepare for TLS (registry-setup)").caused_by(error).hint(SETUP_HINT)
+impl From<ClientSetupError> for Error {
+    fn from(error: ClientSetupError) -> Self {
+        Self::undecided("cannot prepare for TLS (registry-setup)").caused_by(error).hint(TLS_SETUP_HINT)
     }
 }
 
@@ -47,7 +47,7 @@ pub(crate) fn client_builder(tls: ClientConfig, connect_timeout: Duration) -> Cl
 
 /// The origin of a host name. It decides about proxies and allowed addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Route {
+pub(crate) enum ConnectionRoute {
     /// A host on this machine. No proxy is used.
     Loopback,
     /// A host that the user named. The proxy of the environment is used.
@@ -56,9 +56,9 @@ pub(crate) enum Route {
     NamedByRegistry,
 }
 
-impl Route {
+impl ConnectionRoute {
     /// The route to a host (`host` or `host:port`) that the user named.
-    pub(crate) fn to_named_host(host: &str) -> Self {
+    pub(crate) fn for_user_named_host(host: &str) -> Self {
         if is_loopback_host(host) { Self::Loopback } else { Self::NamedByUser }
     }
 }
@@ -66,21 +66,22 @@ impl Route {
 /// The HTTP clients of a run. There is one for each route, and one for each host that has its own
 /// certificates in `certs.d`.
 pub(super) struct ClientPool {
-    certificates: Certificates,
+    certificates: TlsCertificates,
     connect_timeout: Duration,
     /// For http on this machine. It does not read the root certificates of the system.
     plain_loopback: OnceCell<Client>,
     loopback: OnceCell<Client>,
     named_by_user: OnceCell<Client>,
     named_by_registry: OnceCell<Client>,
-    hosts: Mutex<HashMap<(Route, String), Option<Client>>>,
+    clients_by_host: Mutex<HashMap<(ConnectionRoute, String), Option<Client>>>,
 }
 
 impl ClientPool {
     /// Reads the CA file, if one is given.
-    pub(super) fn new(ca_file: Option<&Path>, connect_timeout: Duration) -> Result<Self, SetupError> {
+    pub(super) fn new(ca_file: Option<&Path>, connect_timeout: Duration) -> Result<Self, ClientSetupError> {
         let certificates = ca_file.map(|path| {
-            Certificates::read(path).map_err(|why| SetupError(format!("{}: {why}", path.display())))
+            TlsCertificates::read_ca_file(path)
+                .map_err(|why| ClientSetupError(format!("{}: {why}", path.display())))
         });
         Ok(Self {
             certificates: certificates.transpose()?.unwrap_or_default(),
@@ -89,56 +90,71 @@ impl ClientPool {
             loopback: OnceCell::new(),
             named_by_user: OnceCell::new(),
             named_by_registry: OnceCell::new(),
-            hosts: Mutex::default(),
+            clients_by_host: Mutex::default(),
         })
     }
 
     /// The client for a URL.
-    pub(super) async fn get(&self, route: Route, url: &Url) -> Result<Client, SetupError> {
+    pub(super) async fn client_for(
+        &self,
+        route: ConnectionRoute,
+        url: &Url,
+    ) -> Result<Client, ClientSetupError> {
         if url.scheme() == "https"
-            && let Some(client) = self.of_host(route, url)?
+            && let Some(client) = self.find_host_client(route, url)?
         {
             return Ok(client);
         }
         let cell = match route {
-            Route::Loopback if url.scheme() == "http" => {
-                let build = || async { self.build(route, config_without_roots()) };
+            ConnectionRoute::Loopback if url.scheme() == "http" => {
+                let build = || async { self.build_client(route, config_without_roots()) };
                 return self.plain_loopback.get_or_try_init(build).await.cloned();
             }
-            Route::Loopback => &self.loopback,
-            Route::NamedByUser => &self.named_by_user,
-            Route::NamedByRegistry => &self.named_by_registry,
+            ConnectionRoute::Loopback => &self.loopback,
+            ConnectionRoute::NamedByUser => &self.named_by_user,
+            ConnectionRoute::NamedByRegistry => &self.named_by_registry,
         };
-        cell.get_or_try_init(|| async { self.build(route, self.certificates.config()) }).await.cloned()
+        cell.get_or_try_init(|| async { self.build_client(route, self.certificates.to_client_config()) })
+            .await
+            .cloned()
     }
 
     /// The client for a host with its own certificates; `None` if the host has none.
-    fn of_host(&self, route: Route, url: &Url) -> Result<Option<Client>, SetupError> {
+    fn find_host_client(
+        &self,
+        route: ConnectionRoute,
+        url: &Url,
+    ) -> Result<Option<Client>, ClientSetupError> {
         let host = url.host_str().unwrap_or_default();
         let name = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
         let key = (route, name);
-        if let Some(known) = self.hosts.lock().unwrap_or_else(PoisonError::into_inner).get(&key) {
+        if let Some(known) = self.clients_by_host.lock().unwrap_or_else(PoisonError::into_inner).get(&key) {
             return Ok(known.clone());
         }
         let folder = find_certs_folder(&key.1)
             .or_else(|| find_certs_folder(&format!("{host}:{}", url.port_or_known_default()?)));
         let client = folder.map(|folder| {
-            let certificates = self.certificates.clone().with_folder(&folder).map_err(SetupError)?;
-            self.build(route, certificates.config())
+            let certificates =
+                self.certificates.clone().with_certs_folder(&folder).map_err(ClientSetupError)?;
+            self.build_client(route, certificates.to_client_config())
         });
         let client = client.transpose()?;
-        self.hosts.lock().unwrap_or_else(PoisonError::into_inner).insert(key, client.clone());
+        self.clients_by_host.lock().unwrap_or_else(PoisonError::into_inner).insert(key, client.clone());
         Ok(client)
     }
 
-    fn build(&self, route: Route, tls: Result<ClientConfig, String>) -> Result<Client, SetupError> {
-        let builder = client_builder(tls.map_err(SetupError)?, self.connect_timeout);
+    fn build_client(
+        &self,
+        route: ConnectionRoute,
+        tls: Result<ClientConfig, String>,
+    ) -> Result<Client, ClientSetupError> {
+        let builder = client_builder(tls.map_err(ClientSetupError)?, self.connect_timeout);
         let builder = match route {
-            Route::Loopback => builder.no_proxy(),
-            Route::NamedByUser => builder,
-            Route::NamedByRegistry => builder.dns_resolver(PublicResolver::from_environment()),
+            ConnectionRoute::Loopback => builder.no_proxy(),
+            ConnectionRoute::NamedByUser => builder,
+            ConnectionRoute::NamedByRegistry => builder.dns_resolver(PublicResolver::from_environment()),
         };
-        builder.build().map_err(|error| SetupError(describe_with_causes(&error)))
+        builder.build().map_err(|error| ClientSetupError(describe_with_causes(&error)))
     }
 }
 
@@ -146,16 +162,18 @@ impl ClientPool {
 pub(super) fn find_certs_folder(host: &str) -> Option<PathBuf> {
     let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let home = files::home();
-    let settings = variable("XDG_CONFIG_HOME").or_else(|| Some(home.as_ref()?.join(".config")));
-    let own = settings.into_iter().flat_map(|folder| [folder.join("containers"), folder.join("docker")]);
-    let desktop = home.map(|home| home.join(".docker"));
-    let places = own.chain(desktop).chain(["/etc/containers".into(), "/etc/docker".into()]);
-    let mut folders = places.map(|place| place.join("certs.d").join(host));
-    let has_any = |folder: &PathBuf| {
+    let config_home = variable("XDG_CONFIG_HOME").or_else(|| Some(home.as_ref()?.join(".config")));
+    let user_folders =
+        config_home.into_iter().flat_map(|folder| [folder.join("containers"), folder.join("docker")]);
+    let docker_desktop = home.map(|home| home.join(".docker"));
+    let config_folders =
+        user_folders.chain(docker_desktop).chain(["/etc/containers".into(), "/etc/docker".into()]);
+    let mut folders = config_folders.map(|place| place.join("certs.d").join(host));
+    let has_certificates = |folder: &PathBuf| {
         let mut files = std::fs::read_dir(folder).into_iter().flatten().flatten();
         files.any(|file| file.path().extension().is_some_and(|end| end == "crt" || end == "cert"))
     };
-    folders.find(|folder| !host.starts_with('.') && has_any(folder))
+    folders.find(|folder| !host.starts_with('.') && has_certificates(folder))
 }
 
 /// The messages of an error and all its causes.
@@ -197,15 +215,17 @@ impl PublicResolver {
 
 impl Resolve for PublicResolver {
     fn resolve(&self, name: Name) -> Resolving {
-        let exempt = self.proxies.iter().any(|proxy| proxy == name.as_str());
+        let is_proxy = self.proxies.iter().any(|proxy| proxy == name.as_str());
         Box::pin(async move {
             let host = name.as_str().to_owned();
-            let found =
+            let addresses =
                 tokio::task::spawn_blocking(move || (host.as_str(), 0).to_socket_addrs().map(Vec::from_iter))
                     .await??;
-            let allowed: Vec<SocketAddr> = found
+            let allowed: Vec<SocketAddr> = addresses
                 .into_iter()
-                .filter(|address| exempt || Reach::of(address.ip()) == Reach::Global)
+                .filter(|address| {
+                    is_proxy || NetworkScope::from_address(address.ip()) == NetworkScope::Global
+                })
                 .collect();
             if allowed.is_empty() {
                 return Err("the name has no public address".into());

@@ -12,7 +12,7 @@ use super::deadline::Deadline;
 
 /// Whether and when a failed request may be repeated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Retry {
+pub(crate) enum RetryAdvice {
     Never,
     /// After the next delay of the policy.
     Soon,
@@ -23,7 +23,7 @@ pub(crate) enum Retry {
 /// The error of one attempt, and whether another attempt may succeed.
 pub(crate) struct FailedAttempt<E> {
     pub(crate) error: E,
-    pub(crate) retry: Retry,
+    pub(crate) retry: RetryAdvice,
 }
 
 /// How often and how fast requests to one kind of server are repeated.
@@ -76,13 +76,19 @@ impl RetryPolicy {
     }
 
     /// The pause after `attempts` failed attempts that took `elapsed` in all; `None` to give up.
-    fn pause(self, retry: Retry, attempts: u32, delay: Duration, elapsed: Duration) -> Option<Duration> {
+    fn pause_before_retry(
+        self,
+        retry: RetryAdvice,
+        attempts: u32,
+        delay: Duration,
+        elapsed: Duration,
+    ) -> Option<Duration> {
         let has_attempts_left = attempts < self.max_attempts;
         match (retry, self.busy_period) {
-            (Retry::Never, _) => None,
-            (Retry::Soon, _) => has_attempts_left.then_some(delay),
-            (Retry::After(required), None) => has_attempts_left.then_some(required.max(delay)),
-            (Retry::After(required), Some(period)) => {
+            (RetryAdvice::Never, _) => None,
+            (RetryAdvice::Soon, _) => has_attempts_left.then_some(delay),
+            (RetryAdvice::After(required), None) => has_attempts_left.then_some(required.max(delay)),
+            (RetryAdvice::After(required), Some(period)) => {
                 let left = period.saturating_sub(elapsed);
                 (!left.is_zero() && required <= left).then_some(required.max(delay.min(left)))
             }
@@ -105,10 +111,10 @@ impl Backoff {
     }
 
     /// Waits after a failed attempt. Returns `false` at once if the policy or the deadline allows no retry.
-    pub(crate) async fn wait_for_retry(&mut self, retry: Retry) -> bool {
+    pub(crate) async fn wait_for_retry(&mut self, retry: RetryAdvice) -> bool {
         self.failed_attempts += 1;
         let delay = self.delays.next().unwrap_or(self.policy.max_delay);
-        let pause = self.policy.pause(retry, self.failed_attempts, delay, self.start.elapsed());
+        let pause = self.policy.pause_before_retry(retry, self.failed_attempts, delay, self.start.elapsed());
         let Some(pause) = pause.filter(|pause| self.deadline.allows_pause(*pause)) else { return false };
         tracing::debug!("next attempt in {} ms", pause.as_millis());
         tokio::time::sleep(pause).await;
@@ -127,12 +133,12 @@ pub(crate) async fn send_with_retries<T, E, F: Future<Output = Result<T, FailedA
 ) -> Result<T, E> {
     let mut backoff = Backoff::new(policy, deadline);
     loop {
-        let FailedAttempt { error, retry } = match deadline.limit(attempt(backoff.failed_attempts + 1)).await
-        {
-            Some(Ok(response)) => return Ok(response),
-            Some(Err(failed)) => failed,
-            None => return Err(timeout_error()),
-        };
+        let FailedAttempt { error, retry } =
+            match deadline.run_within(attempt(backoff.failed_attempts + 1)).await {
+                Some(Ok(response)) => return Ok(response),
+                Some(Err(failed)) => failed,
+                None => return Err(timeout_error()),
+            };
         if !backoff.wait_for_retry(retry).await {
             return Err(error);
         }
@@ -149,13 +155,13 @@ pub(crate) fn polling_delays() -> impl Iterator<Item = Duration> + Send {
 }
 
 /// Whether a retry may succeed after this status: 408, 429, and 5xx except 501.
-pub(crate) fn is_transient(status: StatusCode) -> bool {
+pub(crate) fn is_transient_status(status: StatusCode) -> bool {
     matches!(status, StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS)
         || (status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED)
 }
 
 /// The value of `Retry-After`, in seconds or as a date (RFC 9110 §10.2.3); `None` if it is malformed.
-pub(crate) fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
+pub(crate) fn parse_retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
     let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
     if !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) {
         // An excessive number of seconds still means that a retry in this run is useless.
@@ -169,24 +175,24 @@ pub(crate) fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Durati
 mod tests {
     use super::*;
 
-    fn after(text: &str) -> Option<u64> {
+    fn parse_seconds(text: &str) -> Option<u64> {
         let mut headers = HeaderMap::new();
         headers.insert(RETRY_AFTER, text.parse().unwrap());
         let now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_445_412_470);
-        retry_after(&headers, now).map(|d| d.as_secs())
+        parse_retry_after(&headers, now).map(|d| d.as_secs())
     }
 
     #[test]
     fn both_forms_are_read_and_garbage_is_not() {
-        assert_eq!(after("1"), Some(1));
-        assert_eq!(after("9999"), Some(9999));
-        assert_eq!(after("Wed, 21 Oct 2015 07:28:00 GMT"), Some(10));
-        assert_eq!(after("Wed, 21 Oct 2015 07:00:00 GMT"), Some(0));
+        assert_eq!(parse_seconds("1"), Some(1));
+        assert_eq!(parse_seconds("9999"), Some(9999));
+        assert_eq!(parse_seconds("Wed, 21 Oct 2015 07:28:00 GMT"), Some(10));
+        assert_eq!(parse_seconds("Wed, 21 Oct 2015 07:00:00 GMT"), Some(0));
         for many in ["18446744073709551615", "99999999999999999999999"] {
-            assert_eq!(after(many), Some(u64::from(u32::MAX)), "{many}");
+            assert_eq!(parse_seconds(many), Some(u64::from(u32::MAX)), "{many}");
         }
         for garbage in ["", "soon", "-1", "1.5", "Wed, 99 Oct 2015"] {
-            assert_eq!(after(garbage), None, "{garbage}");
+            assert_eq!(parse_seconds(garbage), None, "{garbage}");
         }
     }
 
@@ -201,25 +207,27 @@ mod tests {
     fn busy_services_are_retried_for_a_minute_and_others_three_times() {
         let seconds = Duration::from_secs;
         let pause = |retry, attempts, elapsed| {
-            RetryPolicy::SERVICE.pause(retry, attempts, seconds(5), seconds(elapsed)).map(|it| it.as_secs())
+            RetryPolicy::SERVICE
+                .pause_before_retry(retry, attempts, seconds(5), seconds(elapsed))
+                .map(|it| it.as_secs())
         };
-        let (busy, limited) = (Retry::After(seconds(0)), Retry::After(seconds(30)));
+        let (busy, limited) = (RetryAdvice::After(seconds(0)), RetryAdvice::After(seconds(30)));
         assert_eq!(pause(busy, 20, 45), Some(5));
         // The last attempt is at the end of the period.
         assert_eq!(pause(busy, 20, 63), Some(2));
         assert_eq!(pause(busy, 20, 65), None);
         assert_eq!(pause(limited, 1, 5), Some(30));
         assert_eq!(pause(limited, 1, 36), None);
-        assert_eq!(pause(Retry::Soon, 2, 65), Some(5));
-        assert_eq!(pause(Retry::Soon, 3, 5), None);
-        assert_eq!(pause(Retry::Never, 1, 5), None);
+        assert_eq!(pause(RetryAdvice::Soon, 2, 65), Some(5));
+        assert_eq!(pause(RetryAdvice::Soon, 3, 5), None);
+        assert_eq!(pause(RetryAdvice::Never, 1, 5), None);
     }
 
     #[test]
     fn registries_get_four_attempts_even_if_they_are_busy() {
         let (delay, required) = (Duration::from_secs(1), Duration::from_secs(90));
         let pause = |policy: RetryPolicy, attempts| {
-            policy.pause(Retry::After(required), attempts, delay, Duration::ZERO)
+            policy.pause_before_retry(RetryAdvice::After(required), attempts, delay, Duration::ZERO)
         };
         assert_eq!(pause(RetryPolicy::REGISTRY, 3), Some(required));
         assert_eq!(pause(RetryPolicy::REGISTRY, 4), None);
@@ -230,7 +238,7 @@ mod tests {
     async fn no_retry_begins_after_the_deadline() {
         let minute = Duration::from_secs(60);
         let busy = |number| async move {
-            Err::<(), _>(FailedAttempt { error: number, retry: Retry::After(minute) })
+            Err::<(), _>(FailedAttempt { error: number, retry: RetryAdvice::After(minute) })
         };
         assert_eq!(
             send_with_retries(RetryPolicy::REGISTRY, Deadline::after(minute), busy, || 0).await,

@@ -13,8 +13,8 @@ use url::Url;
 use super::body::{BodyError, read_body};
 use super::client::HttpClient;
 use super::deadline::Deadline;
-use super::pool::Route;
-use super::retry::{self, FailedAttempt, Retry, RetryPolicy};
+use super::pool::ConnectionRoute;
+use super::retry::{self, FailedAttempt, RetryAdvice, RetryPolicy};
 use super::tls::{self, PRIVATE_CA_HINT, TlsProblem};
 use crate::credentials::Secret;
 use crate::error::Error;
@@ -23,13 +23,13 @@ use crate::sync::lock;
 
 /// The time limit of one request. Rekor v2 responds when the entry is in a checkpoint, and requires a limit
 /// of at least 20 seconds (rekor-tiles).
-const TIMEOUT: Duration = Duration::from_secs(30);
+const SERVICE_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// The default size limit of a response: 1 MiB.
-const MAX_BYTES: usize = 1 << 20;
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 /// Sends requests to services, with the TLS roots and proxies of the run. It follows no redirect.
 #[derive(Clone)]
-pub struct Service {
+pub struct ServiceClient {
     http: HttpClient,
     retry_policy: RetryPolicy,
     /// At first the deadline of the client. Clones share it.
@@ -37,7 +37,7 @@ pub struct Service {
 }
 
 /// A request body with its media types.
-pub struct Body {
+pub struct RequestBody {
     /// `Content-Type`.
     pub content_type: &'static str,
     /// `Accept`.
@@ -47,7 +47,7 @@ pub struct Body {
 }
 
 /// An HTTP response with a body of limited size.
-pub struct Answer {
+pub struct ServiceResponse {
     /// The HTTP status.
     pub status: u16,
     /// `Location`, as sent.
@@ -58,7 +58,7 @@ pub struct Answer {
     pub bytes: Vec<u8>,
 }
 
-impl Service {
+impl ServiceClient {
     pub(crate) fn with_client(http: &HttpClient) -> Self {
         let deadline = Arc::new(Mutex::new(http.deadline()));
         Self { http: http.clone(), retry_policy: RetryPolicy::SERVICE, deadline }
@@ -75,19 +75,19 @@ impl Service {
     /// # Errors
     /// When all tries fail, or the response is too large. Other statuses than 408, 429 and 5xx are not
     /// errors.
-    pub async fn post(&self, url: &Url, body: &Body) -> Result<Answer, Error> {
-        self.send(url, body).await.map_err(|failure| failure.error)
+    pub async fn post(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, Error> {
+        self.send_post(url, body).await.map_err(|failure| failure.error)
     }
 
     /// Like [`post`](Self::post), for a URL that may contain an API key. Errors show only the host.
     ///
     /// # Errors
     /// See [`post`](Self::post). Plain http is an error, except for loopback and hosts that the user allowed.
-    pub async fn post_unnamed(&self, url: &Url, body: &Body) -> Result<Answer, Error> {
+    pub async fn post_to_secret_url(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, Error> {
         let host = url.host_str().unwrap_or_default();
-        self.check_encryption(url)?;
-        let no_answer = |failure: Failure| failure.trouble.with(format!("no answer from `{host}`"));
-        self.send(url, body).await.map_err(no_answer)
+        self.require_https(url)?;
+        let no_answer = |failure: ServiceFailure| failure.kind.to_error(format!("no answer from `{host}`"));
+        self.send_post(url, body).await.map_err(no_answer)
     }
 
     /// Like [`Self::post`], with another size limit. `None` if the response is larger.
@@ -95,11 +95,11 @@ impl Service {
         &self,
         limit: usize,
         url: &Url,
-        body: &Body,
-    ) -> Result<Option<Answer>, Error> {
-        match self.send_up_to(limit, url, body).await {
-            Ok(answer) => Ok(Some(answer)),
-            Err(Failure { trouble: Trouble::TooLarge, .. }) => Ok(None),
+        body: &RequestBody,
+    ) -> Result<Option<ServiceResponse>, Error> {
+        match self.send_post_up_to(limit, url, body).await {
+            Ok(response) => Ok(Some(response)),
+            Err(ServiceFailure { kind: ServiceFailureKind::TooLarge, .. }) => Ok(None),
             Err(failure) => Err(failure.error),
         }
     }
@@ -114,11 +114,16 @@ impl Service {
         *lock(&self.deadline) = Deadline::after(limit);
     }
 
-    async fn send(&self, url: &Url, body: &Body) -> Result<Answer, Failure> {
-        self.send_up_to(MAX_BYTES, url, body).await
+    async fn send_post(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, ServiceFailure> {
+        self.send_post_up_to(MAX_RESPONSE_BYTES, url, body).await
     }
 
-    async fn send_up_to(&self, limit: usize, url: &Url, body: &Body) -> Result<Answer, Failure> {
+    async fn send_post_up_to(
+        &self,
+        limit: usize,
+        url: &Url,
+        body: &RequestBody,
+    ) -> Result<ServiceResponse, ServiceFailure> {
         let request = |client: &Client| {
             client
                 .post(url.clone())
@@ -133,7 +138,7 @@ impl Service {
     ///
     /// # Errors
     /// See [`post`](Self::post).
-    pub async fn fetch(&self, url: &Url, limit: usize) -> Result<Answer, Error> {
+    pub async fn fetch(&self, url: &Url, limit: usize) -> Result<ServiceResponse, Error> {
         let request = |client: &Client| client.get(url.clone());
         self.send_with_retries(url, limit, request).await.map_err(|failure| failure.error)
     }
@@ -142,7 +147,7 @@ impl Service {
     ///
     /// # Errors
     /// As [`post`](Self::post).
-    pub async fn get(&self, url: &Url, bearer: Option<&Secret>) -> Result<Answer, Error> {
+    pub async fn get_json(&self, url: &Url, bearer: Option<&Secret>) -> Result<ServiceResponse, Error> {
         let authorization = bearer
             .map(|token| {
                 let mut value =
@@ -162,10 +167,10 @@ impl Service {
                 None => request,
             }
         };
-        self.send_with_retries(url, MAX_BYTES, request).await.map_err(|failure| match bearer {
+        self.send_with_retries(url, MAX_RESPONSE_BYTES, request).await.map_err(|failure| match bearer {
             None => failure.error,
             // The response could repeat the bearer token.
-            Some(_) => failure.trouble.with(format!("no answer from {} that can be used", shown(url))),
+            Some(_) => failure.kind.to_error(format!("no answer from {} that can be used", redact_url(url))),
         })
     }
 
@@ -178,8 +183,8 @@ impl Service {
         url: &Url,
         authorization: &Secret,
         json: Option<&serde_json::Value>,
-    ) -> Result<Answer, Error> {
-        self.check_encryption(url)?;
+    ) -> Result<ServiceResponse, Error> {
+        self.require_https(url)?;
         let mut login = HeaderValue::try_from(authorization.expose()).map_err(|_| {
             Error::invalid_request("the login has characters that are invalid in an HTTP header")
         })?;
@@ -192,12 +197,13 @@ impl Service {
             }
         };
         // The response could repeat the login.
-        let no_answer = |failure: Failure| failure.trouble.with(format!("no answer from {}", shown(url)));
-        self.send_with_retries(url, MAX_BYTES, request).await.map_err(no_answer)
+        let no_answer =
+            |failure: ServiceFailure| failure.kind.to_error(format!("no answer from {}", redact_url(url)));
+        self.send_with_retries(url, MAX_RESPONSE_BYTES, request).await.map_err(no_answer)
     }
 
-    fn check_encryption(&self, url: &Url) -> Result<(), Error> {
-        if url.scheme() == "https" || self.http.allows_plain_service(url) {
+    fn require_https(&self, url: &Url) -> Result<(), Error> {
+        if url.scheme() == "https" || self.http.allows_plain_http_service(url) {
             return Ok(());
         }
         let host = url.host_str().unwrap_or_default();
@@ -210,16 +216,19 @@ impl Service {
         url: &Url,
         limit: usize,
         request: impl Fn(&Client) -> RequestBuilder,
-    ) -> Result<Answer, Failure> {
-        let route = Route::to_named_host(url.host_str().unwrap_or_default());
+    ) -> Result<ServiceResponse, ServiceFailure> {
+        let route = ConnectionRoute::for_user_named_host(url.host_str().unwrap_or_default());
         let client = self.http.client_for(route, url).await;
-        let client =
-            client.map_err(|error| Failure { trouble: Trouble::Unreachable, error: error.into() })?;
+        let client = client
+            .map_err(|error| ServiceFailure { kind: ServiceFailureKind::Unreachable, error: error.into() })?;
         // Boxed to keep the futures of all callers small.
         let attempt = |_| Box::pin(send_once(request(&client), url, limit));
         let timeout = || {
-            let message = format!("no answer from {}: the time of the run is over", shown(url));
-            Failure { trouble: Trouble::Timeout, error: Trouble::Timeout.with(message) }
+            let message = format!("no answer from {}: the time of the run is over", redact_url(url));
+            ServiceFailure {
+                kind: ServiceFailureKind::Timeout,
+                error: ServiceFailureKind::Timeout.to_error(message),
+            }
         };
         let deadline = *lock(&self.deadline);
         retry::send_with_retries(self.retry_policy, deadline, attempt, timeout).await
@@ -227,8 +236,8 @@ impl Service {
 }
 
 /// An error, with the kind that a shorter message for it needs.
-struct Failure {
-    trouble: Trouble,
+struct ServiceFailure {
+    kind: ServiceFailureKind,
     error: Error,
 }
 
@@ -236,82 +245,101 @@ async fn send_once(
     request: RequestBuilder,
     url: &Url,
     limit: usize,
-) -> Result<Answer, FailedAttempt<Failure>> {
-    let named = shown(url);
-    let sent = request.timeout(TIMEOUT).send().await;
-    let mut response = sent.map_err(|error| connection_failure(format!("no answer from {named}"), error))?;
+) -> Result<ServiceResponse, FailedAttempt<ServiceFailure>> {
+    let redacted_url = redact_url(url);
+    let sent = request.timeout(SERVICE_REQUEST_TIMEOUT).send().await;
+    let mut response =
+        sent.map_err(|error| connection_failure(format!("no answer from {redacted_url}"), error))?;
     let status = response.status();
     let header = |name: &str| response.headers().get(name).and_then(|value| value.to_str().ok());
     let location = header(LOCATION.as_str()).map(str::to_owned);
     let log_index = header("x-log-index").and_then(|index| index.parse().ok());
     // A tiled log may use gzip even if the request does not accept it (C2SP `tlog-tiles`).
     let is_gzip = header(CONTENT_ENCODING.as_str()) == Some("gzip");
-    let pause = retry::retry_after(response.headers(), SystemTime::now());
+    let pause = retry::parse_retry_after(response.headers(), SystemTime::now());
     let too_large = || {
-        let error = Trouble::TooLarge.with(format!("the answer from {named} is larger than {limit} bytes"));
-        failed_attempt(Trouble::TooLarge, Retry::Never, error)
+        let error = ServiceFailureKind::TooLarge
+            .to_error(format!("the answer from {redacted_url} is larger than {limit} bytes"));
+        failed_attempt(ServiceFailureKind::TooLarge, RetryAdvice::Never, error)
     };
     let mut bytes = read_body(&mut response, limit).await.map_err(|error| match error {
         BodyError::TooLarge => too_large(),
-        BodyError::Broken(error) => connection_failure(format!("the answer from {named} broke off"), error),
+        BodyError::Broken(error) => {
+            connection_failure(format!("the answer from {redacted_url} broke off"), error)
+        }
     })?;
     if is_gzip {
-        let mut whole = Vec::new();
-        if let Err(cause) = GzDecoder::new(&*bytes).take(limit as u64 + 1).read_to_end(&mut whole) {
-            let error = Trouble::Malformed.with(format!("the answer from {named} is not valid gzip"));
-            return Err(failed_attempt(Trouble::Malformed, Retry::Never, error.caused_by(cause)));
+        let mut decompressed = Vec::new();
+        if let Err(cause) = GzDecoder::new(&*bytes).take(limit as u64 + 1).read_to_end(&mut decompressed) {
+            let error = ServiceFailureKind::Malformed
+                .to_error(format!("the answer from {redacted_url} is not valid gzip"));
+            return Err(failed_attempt(
+                ServiceFailureKind::Malformed,
+                RetryAdvice::Never,
+                error.caused_by(cause),
+            ));
         }
-        if whole.len() > limit {
+        if decompressed.len() > limit {
             return Err(too_large());
         }
-        bytes = whole;
+        bytes = decompressed;
     }
-    if matches!(Trouble::of(status.as_u16()), Trouble::Server) {
-        return Err(server_failure(status, pause, refused(url, status.as_u16(), &bytes)));
+    if matches!(ServiceFailureKind::from_status(status.as_u16()), ServiceFailureKind::Server) {
+        return Err(server_failure(status, pause, unexpected_response_error(url, status.as_u16(), &bytes)));
     }
-    Ok(Answer { status: status.as_u16(), location, log_index, bytes })
+    Ok(ServiceResponse { status: status.as_u16(), location, log_index, bytes })
 }
 
-fn connection_failure(message: String, cause: reqwest::Error) -> FailedAttempt<Failure> {
-    let trouble = if cause.is_timeout() { Trouble::Timeout } else { Trouble::Unreachable };
-    let error = match tls::find_problem(&cause) {
-        Some(TlsProblem::Unknown) => trouble.with(message).hint(PRIVATE_CA_HINT),
-        _ => trouble.with(message),
+fn connection_failure(message: String, cause: reqwest::Error) -> FailedAttempt<ServiceFailure> {
+    let kind = if cause.is_timeout() { ServiceFailureKind::Timeout } else { ServiceFailureKind::Unreachable };
+    let error = match tls::find_tls_problem(&cause) {
+        Some(TlsProblem::UnknownIssuer) => kind.to_error(message).hint(PRIVATE_CA_HINT),
+        _ => kind.to_error(message),
     };
-    failed_attempt(trouble, Retry::Soon, error.caused_by(cause.without_url()))
+    failed_attempt(kind, RetryAdvice::Soon, error.caused_by(cause.without_url()))
 }
 
 /// `pause` is the value of `Retry-After`.
-fn server_failure(status: StatusCode, pause: Option<Duration>, mut error: Error) -> FailedAttempt<Failure> {
+fn server_failure(
+    status: StatusCode,
+    pause: Option<Duration>,
+    mut error: Error,
+) -> FailedAttempt<ServiceFailure> {
     let retry = match pause {
-        _ if !retry::is_transient(status) => Retry::Never,
-        Some(pause) => Retry::After(pause),
-        None if matches!(status.as_u16(), 429 | 502..=504) => Retry::After(Duration::ZERO),
-        None => Retry::Soon,
+        _ if !retry::is_transient_status(status) => RetryAdvice::Never,
+        Some(pause) => RetryAdvice::After(pause),
+        None if matches!(status.as_u16(), 429 | 502..=504) => RetryAdvice::After(Duration::ZERO),
+        None => RetryAdvice::Soon,
     };
     if let Some(seconds) = pause.map(|pause| pause.as_secs()) {
         error = error.hint(format!("run the same command again after {seconds} s, as the service requires"));
     }
-    failed_attempt(Trouble::Server, retry, error)
+    failed_attempt(ServiceFailureKind::Server, retry, error)
 }
 
-fn failed_attempt(trouble: Trouble, retry: Retry, error: Error) -> FailedAttempt<Failure> {
-    FailedAttempt { error: Failure { trouble, error }, retry }
+fn failed_attempt(
+    kind: ServiceFailureKind,
+    retry: RetryAdvice,
+    error: Error,
+) -> FailedAttempt<ServiceFailure> {
+    FailedAttempt { error: ServiceFailure { kind, error }, retry }
 }
 
 /// The error for an unexpected response.
-pub fn refused(url: &Url, status: u16, body: &[u8]) -> Error {
-    let said: String = String::from_utf8_lossy(body).chars().filter(|c| !c.is_control()).take(300).collect();
-    let said = match said.trim() {
+pub fn unexpected_response_error(url: &Url, status: u16, body: &[u8]) -> Error {
+    let excerpt: String =
+        String::from_utf8_lossy(body).chars().filter(|c| !c.is_control()).take(300).collect();
+    let excerpt = match excerpt.trim() {
         "" => String::new(),
         words => format!(": {words}"),
     };
-    Trouble::of(status).with(format!("{} answered {status}{said}", shown(url)))
+    ServiceFailureKind::from_status(status)
+        .to_error(format!("{} answered {status}{excerpt}", redact_url(url)))
 }
 
 /// The kind of failure of a service. Each kind has a stable code, which appears in the message.
 #[derive(Debug, Clone, Copy)]
-pub enum Trouble {
+pub enum ServiceFailureKind {
     /// No connection, or it broke every time.
     Unreachable,
     /// No complete answer in time.
@@ -326,9 +354,9 @@ pub enum Trouble {
     TooLarge,
 }
 
-impl Trouble {
+impl ServiceFailureKind {
     /// The kind of failure for an unexpected response with this status.
-    pub fn of(status: u16) -> Self {
+    pub fn from_status(status: u16) -> Self {
         match status {
             200..=299 => Self::Malformed,
             408 | 429 | 500.. => Self::Server,
@@ -337,7 +365,7 @@ impl Trouble {
     }
 
     /// The error: `message`, the code, and what to do next.
-    pub fn with(self, message: impl std::fmt::Display) -> Error {
+    pub fn to_error(self, message: impl std::fmt::Display) -> Error {
         let (code, hint) = match self {
             Self::Unreachable => {
                 (ServiceCode::Unreachable, "check the URL and the network; then run the same command again")
@@ -362,14 +390,14 @@ impl Trouble {
 ///
 /// # Errors
 /// When the result is not a valid URL.
-pub fn below(base: &Url, path: &str) -> Result<Url, Error> {
+pub fn join_url(base: &Url, path: &str) -> Result<Url, Error> {
     format!("{}/{path}", base.as_str().trim_end_matches('/')).parse().map_err(|error: url::ParseError| {
         Error::invalid_request(format!("`{base}` has no `{path}`")).caused_by(error)
     })
 }
 
 /// A URL without its query, which may be long, and without a login.
-fn shown(url: &Url) -> Url {
+fn redact_url(url: &Url) -> Url {
     let mut url = url.clone();
     url.set_query(None);
     // These calls only fail for URLs without a host, which have no login.

@@ -10,13 +10,13 @@ pub(crate) const PRIVATE_CA_HINT: &str =
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TlsProblem {
     /// The server does not support TLS.
-    Absent,
+    NotSupported,
     /// The certificate has an unknown issuer.
-    Unknown,
+    UnknownIssuer,
 }
 
 /// The TLS error in a chain of causes.
-pub(crate) fn find_error<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
+pub(crate) fn find_tls_error<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
     let mut cause = Some(error);
     while let Some(inner) = cause {
         if let Some(found) = inner.downcast_ref::<rustls::Error>() {
@@ -26,7 +26,7 @@ pub(crate) fn find_error<'a>(error: &'a (dyn std::error::Error + 'static)) -> Op
         if let Some(found) = inner
             .downcast_ref::<std::io::Error>()
             .and_then(std::io::Error::get_ref)
-            .and_then(|wrapped| find_error(wrapped))
+            .and_then(|wrapped| find_tls_error(wrapped))
         {
             return Some(found);
         }
@@ -36,11 +36,13 @@ pub(crate) fn find_error<'a>(error: &'a (dyn std::error::Error + 'static)) -> Op
 }
 
 /// The TLS problem that caused an error, if users can fix it with an option.
-pub(crate) fn find_problem(error: &reqwest::Error) -> Option<TlsProblem> {
-    match find_error(error)? {
-        rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType) => Some(TlsProblem::Absent),
+pub(crate) fn find_tls_problem(error: &reqwest::Error) -> Option<TlsProblem> {
+    match find_tls_error(error)? {
+        rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType) => {
+            Some(TlsProblem::NotSupported)
+        }
         // Another authority with the same name signed the certificate.
-        rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature) => Some(TlsProblem::Unknown),
+        rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature) => Some(TlsProblem::UnknownIssuer),
         _ => None,
     }
 }

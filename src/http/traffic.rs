@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-pub(crate) static SENT: ByteCounter = ByteCounter::new();
-pub(crate) static RECEIVED: ByteCounter = ByteCounter::new();
+pub(crate) static BYTES_SENT: ByteCounter = ByteCounter::new();
+pub(crate) static BYTES_RECEIVED: ByteCounter = ByteCounter::new();
 
 pub(crate) struct ByteCounter(AtomicU64);
 

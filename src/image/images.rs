@@ -12,7 +12,7 @@ use super::layout::Layout;
 use crate::error::Error;
 use crate::oci::hashing::HashingWriter;
 use crate::oci::{Descriptor, Digest, ImageLocation, ImageStore, Manifest};
-use crate::registry::{RawManifest, Registry, Sink};
+use crate::registry::{BodySink, RawManifest, Registry};
 use crate::sync::lock;
 
 /// The most blobs of an image that are transferred at a time.
@@ -34,7 +34,7 @@ pub async fn find(registry: &Registry, place: &ImageLocation) -> Result<RawManif
 /// When it cannot be read.
 pub async fn look(registry: &Registry, place: &ImageLocation) -> Result<Option<RawManifest>, Error> {
     match place {
-        ImageLocation::Registry(reference) => Ok(registry.manifest(reference).await?),
+        ImageLocation::Registry(reference) => Ok(registry.fetch_manifest(reference).await?),
         ImageLocation::Layout(reference) => {
             let layout = Layout::open(&reference.path)?;
             let listed = layout.find(&reference.entry)?;
@@ -56,7 +56,9 @@ pub async fn manifest(
     digest: Digest,
 ) -> Result<Option<RawManifest>, Error> {
     match store {
-        ImageStore::Repository(repository) => Ok(registry.manifest(&repository.at_digest(digest)).await?),
+        ImageStore::Repository(repository) => {
+            Ok(registry.fetch_manifest(&repository.at_digest(digest)).await?)
+        }
         ImageStore::Layout(path) => Layout::open(path)?.manifest(digest),
     }
 }
@@ -73,7 +75,7 @@ pub async fn blob(
 ) -> Result<Option<Vec<u8>>, Error> {
     match store {
         ImageStore::Repository(repository) => {
-            Ok(registry.blob(repository, named.digest, Some(named.size), limit).await?)
+            Ok(registry.fetch_blob(repository, named.digest, Some(named.size), limit).await?)
         }
         ImageStore::Layout(path) => {
             let found = Layout::open(path)?.content(named.digest, limit)?;
@@ -99,7 +101,9 @@ pub async fn content(
     limit: u64,
 ) -> Result<Option<Vec<u8>>, Error> {
     match store {
-        ImageStore::Repository(repository) => Ok(registry.blob(repository, digest, None, limit).await?),
+        ImageStore::Repository(repository) => {
+            Ok(registry.fetch_blob(repository, digest, None, limit).await?)
+        }
         ImageStore::Layout(path) => Layout::open(path)?.content(digest, limit),
     }
 }
@@ -142,11 +146,11 @@ async fn read_pieces(
     registry: &Registry,
     store: &ImageStore,
     named: &Descriptor,
-    sink: Sink,
+    sink: BodySink,
 ) -> Result<bool, Error> {
     match store {
         ImageStore::Repository(repository) => {
-            Ok(registry.read_blob(repository, named.digest, named.size, sink).await?)
+            Ok(registry.stream_blob(repository, named.digest, named.size, sink).await?)
         }
         ImageStore::Layout(path) => {
             let Some(file) = Layout::open(path)?.reader(named.digest)? else { return Ok(false) };

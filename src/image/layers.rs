@@ -232,7 +232,7 @@ async fn check(
     if let ImageStore::Repository(repository) = store
         && depth == Depth::Bind
         && cache.is_checked(layer, packing, diff_id)
-        && registry.has_blob_for(repository, layer.digest, Access::Pull).await?
+        && registry.has_blob_with_access(repository, layer.digest, Access::Pull).await?
     {
         return Ok(LayerCheck::Matches(Machines::new()));
     }

@@ -231,7 +231,10 @@ impl Outgoing {
         repository: &Repository,
     ) -> Result<Self, Error> {
         let has = async |manifest: &Manifest| {
-            registry.manifest(&repository.at_digest(manifest.digest())).await.map(|found| found.is_some())
+            registry
+                .fetch_manifest(&repository.at_digest(manifest.digest()))
+                .await
+                .map(|found| found.is_some())
         };
         let mut blobs = self.plain.clone();
         let mut layers: Vec<_> =

@@ -38,15 +38,15 @@ pub async fn config_digest(
         .caused_by("it only names the image in the repository of the release, and anyone could read that")
         .hint("build with `--provenance=false`, for one platform, or push to a repository of your own"));
     };
-    registry.announce(&repository, Access::Pull)?;
+    registry.announce_access(&repository, Access::Pull)?;
     let absent =
         || Error::invalid_request(format!("`{repository}` does not have {digest}, which `{shown}` names"));
-    let raw = registry.manifest(&repository.at_digest(digest)).await?.ok_or_else(absent)?;
+    let raw = registry.fetch_manifest(&repository.at_digest(digest)).await?.ok_or_else(absent)?;
     let raw = if media_type::is_index(&raw.media_type) {
         let index = ImageIndex::parse(raw.bytes).map_err(|error| unusable().caused_by(error))?;
         let child =
             index.child_for_platform(&system.platform()).map_err(|error| unusable().caused_by(error))?.digest;
-        registry.manifest(&repository.at_digest(child)).await?.ok_or_else(absent)?
+        registry.fetch_manifest(&repository.at_digest(child)).await?.ok_or_else(absent)?
     } else {
         raw
     };

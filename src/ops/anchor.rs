@@ -313,7 +313,7 @@ async fn attach(
     added: &[Anchored],
 ) -> Result<(), Error> {
     let repository = &verdict.repository;
-    let before = registry.proofs(repository, subject.digest).await?;
+    let before = registry.fetch_proofs(repository, subject.digest).await?;
     let before = before.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
     let before: Vec<(Option<InclusionProof>, Descriptor)> = before
         .into_iter()

@@ -168,7 +168,7 @@ async fn write_index(registry: &Registry, done: &mut Assembled, request: &Reques
 /// Whether the registry refused the request.
 fn is_refused(error: &Error) -> bool {
     let source = std::error::Error::source(error).and_then(|source| source.downcast_ref());
-    matches!(source, Some(registry::Error::Refused { .. }))
+    matches!(source, Some(registry::RegistryError::Refused { .. }))
 }
 
 /// Checks the layers of an image against its configuration and platform.
@@ -201,7 +201,7 @@ async fn write(registry: &Registry, done: &Assembled, tags: &[CandidateTag]) -> 
         registry.push_manifest(repository, media_type, bytes).await?;
     }
     let tag_writer::CandidateTagWrites { results: written, new_versions: new } =
-        tag_writer::name_candidates(registry, repository, tags, media_type, bytes).await;
+        tag_writer::write_candidate_tags(registry, repository, tags, media_type, bytes).await;
     let named = |wrote: bool| {
         let tags = tags.iter().zip(&written).filter(|(_, written)| written.is_ok() == wrote);
         tags.map(|(tag, _)| tag.tag().as_str()).collect::<Vec<_>>().join(", ")

@@ -149,7 +149,8 @@ impl Target<'_> {
         attachment: &Attachment,
     ) -> Result<AttachmentAction, AttachmentError> {
         let manifest = attachment.manifest();
-        let existing = self.registry.digest_now(&to.at_tag(tag.clone())).await.map_err(to_obstacle)?;
+        let existing =
+            self.registry.fetch_current_digest(&to.at_tag(tag.clone())).await.map_err(to_obstacle)?;
         let (named, action) = if let Some(existing) = existing {
             (existing, AttachmentAction::Present)
         } else {
@@ -181,10 +182,10 @@ impl Target<'_> {
 
     async fn list_referrers(&self, subject: Digest) -> Result<ExistingReferrers, AttachmentError> {
         let ImageStore::Repository(to) = self.store else { return Ok(ExistingReferrers::default()) };
-        match self.registry.referrers(to, subject).await.map_err(to_obstacle)? {
+        match self.registry.fetch_referrers(to, subject).await.map_err(to_obstacle)? {
             Referrers::Listed(entries) => Ok(ExistingReferrers { entries, are_in_tag: false }),
             Referrers::Unsupported => {
-                let entries = self.registry.fallback_entries(to, subject).await.map_err(to_obstacle)?;
+                let entries = self.registry.fetch_referrers_tag(to, subject).await.map_err(to_obstacle)?;
                 Ok(ExistingReferrers { entries, are_in_tag: true })
             }
         }
@@ -245,7 +246,7 @@ impl Target<'_> {
     ) -> Result<(), AttachmentError> {
         match self.store {
             ImageStore::Repository(to) if existing.are_in_tag && !new.is_empty() => {
-                let added = self.registry.add_to_fallback(to, subject, new).await;
+                let added = self.registry.add_to_referrers_tag(to, subject, new).await;
                 added.map_err(|why| {
                     AttachmentError::RequestFailed(format!("the referrers tag was not updated: {why}"))
                 })

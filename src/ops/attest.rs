@@ -28,7 +28,7 @@ use crate::oci::{
 use crate::policy::collected_votes::RECOMPRESSED_HINT;
 use crate::policy::{AgreementLevel, Policy};
 use crate::reason::{BuildMismatchCode, Reason};
-use crate::registry::{Collected, RawManifest, Registry};
+use crate::registry::{CollectedBundles, RawManifest, Registry};
 use crate::report::attest::{Attached, Attested, Difference, Report, Unfinished};
 use crate::sigstore::pending::Pending;
 
@@ -82,7 +82,7 @@ pub struct Signed<'a> {
 struct Ready {
     statement: Statement,
     subject: Descriptor,
-    found: Collected,
+    found: CollectedBundles,
 }
 
 /// The result of comparing a build with the pushed image.
@@ -224,7 +224,7 @@ async fn prepare(
     let (subject, manifest) = child(registry, &request.image, image, build.system).await?;
     let (compared, found) = join(
         compare(registry, repository, build, &manifest, cache),
-        registry.collect(
+        registry.collect_bundles(
             &request.store,
             subject.digest,
             std::slice::from_ref(&request.slot),
@@ -312,8 +312,9 @@ pub async fn attach_signed(
                 .hint("sign a statement that approves the image: `quorate attest`"));
         }
     }
-    let found =
-        registry.collect(store, subject.digest, std::slice::from_ref(&slot), &PREDICATE_TYPES).await?;
+    let found = registry
+        .collect_bundles(store, subject.digest, std::slice::from_ref(&slot), &PREDICATE_TYPES)
+        .await?;
     let same = AcceptedSigner::from(signer);
     let own = request.may_sign.iter().filter(|(may_sign, _)| may_sign.accepts(signer));
     let own: Vec<_> = own.map(|(_, trust)| (&same, *trust)).collect();
@@ -382,7 +383,9 @@ impl Ready {
         let Earlier::Nothing { first } = earlier(&self.found, signer, &self.statement) else { return Ok(()) };
         let subject = self.subject.digest;
         let unlisted = async {
-            Ok(registry.unlisted(store, subject, std::slice::from_ref(slot), &PREDICATE_TYPES).await?)
+            Ok(registry
+                .collect_unlisted_bundles(store, subject, std::slice::from_ref(slot), &PREDICATE_TYPES)
+                .await?)
         };
         let warned = async {
             match warn.filter(|_| first) {
@@ -508,7 +511,8 @@ async fn compare(
         );
     }
     let size = manifest.config.size;
-    let Some(bytes) = registry.blob(repository, config_digest, Some(size), ImageConfig::MAX_BYTES).await?
+    let Some(bytes) =
+        registry.fetch_blob(repository, config_digest, Some(size), ImageConfig::MAX_BYTES).await?
     else {
         return differs(
             BuildMismatchCode::ConfigAbsent,
@@ -600,7 +604,7 @@ enum Earlier {
 }
 
 fn earlier(
-    found: &Collected,
+    found: &CollectedBundles,
     (signer, agree): (&[(&AcceptedSigner, &SigstoreTrust)], AgreementLevel),
     statement: &Statement,
 ) -> Earlier {

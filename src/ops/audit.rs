@@ -185,7 +185,7 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
             let now = self
                 .registry
                 .with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()))
-                .digest_now(&tag)
+                .fetch_current_digest(&tag)
                 .await;
             Some((tag, now.ok()?))
         });

@@ -92,10 +92,10 @@ async fn search_repository(
     is_missing: &dyn Fn(&[OpenSignature]) -> bool,
     unread: &mut Vec<Error>,
 ) -> Result<(), Error> {
-    context.registry.announce(place, Access::Pull)?;
-    let tags = context.registry.tags(place).await?.unwrap_or_default();
+    context.registry.announce_access(place, Access::Pull)?;
+    let tags = context.registry.list_tags(place).await?.unwrap_or_default();
     // The newest tags are mostly at the end of the list.
-    let tags: Vec<Tag> = tags.into_iter().rev().filter(|tag| !tag_writer::is_of_evidence(tag)).collect();
+    let tags: Vec<Tag> = tags.into_iter().rev().filter(|tag| !tag_writer::is_attachment_tag(tag)).collect();
     let mut seen = BTreeSet::new();
     for tags in tags.chunks(MAX_CONCURRENT_TAGS) {
         if !is_missing(open) || unread.len() > MAX_ERRORS {
@@ -124,10 +124,10 @@ async fn search_repository(
 async fn images_of_tag(registry: &Registry, place: &Repository, tag: &Tag) -> Result<Vec<Digest>, Error> {
     // Anyone with push access can push this, so it gets a memory limit of its own. Invalid content has no
     // votes.
-    let raw = match registry.share(1).manifest(&place.at_tag(tag.clone())).await {
+    let raw = match registry.with_memory_share(1).fetch_manifest(&place.at_tag(tag.clone())).await {
         Ok(Some(raw)) => raw,
         Ok(None) => return Ok(Vec::new()),
-        Err(error) if error.is_of_content() => return Ok(Vec::new()),
+        Err(error) if error.is_bad_content() => return Ok(Vec::new()),
         Err(error) => return Err(error.into()),
     };
     if !media_type::is_index(&raw.media_type) {
@@ -150,16 +150,18 @@ async fn attached_bundles(
     let repositories = context.places_of_votes(place);
     let context = &context.with_own_memory();
     let found = repositories.into_iter().map(async |place| {
-        let mut found = context.registry.collect(place, image, &slots, &[]).await?;
+        let mut found = context.registry.collect_bundles(place, image, &slots, &[]).await?;
         if unlisted {
-            found.bundles.extend(context.registry.unlisted(place, image, &slots, &[]).await?.bundles);
+            found
+                .bundles
+                .extend(context.registry.collect_unlisted_bundles(place, image, &slots, &[]).await?.bundles);
         }
-        Ok::<_, registry::Error>(found)
+        Ok::<_, registry::RegistryError>(found)
     });
     match try_join_all(found).await {
         Ok(found) => Ok(found.into_iter().flat_map(|found| found.bundles).collect()),
         // Other clients cannot read invalid content either, so none of it counts.
-        Err(error) if error.is_of_content() => Ok(Vec::new()),
+        Err(error) if error.is_bad_content() => Ok(Vec::new()),
         Err(error) => Err(error.into()),
     }
 }

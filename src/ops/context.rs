@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::oci::pack::ImageParts;
 use crate::oci::{Digest, ImageStore, Repository, Slot};
 use crate::policy::{ImageRule, Policy, ReleaseExpectations, Verdict, VerdictOutcome, VoteStatus, decide};
-use crate::registry::{Collected, RawManifest, Referrers, Registry, Skipped};
+use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry, SkippedManifest};
 
 /// The time limit for the repositories in `names`, if the verdict does not depend on an answer of them.
 const ORIGIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -92,7 +92,7 @@ impl<'a> Context<'a> {
 
     /// A context whose requests have their own memory limit, for one of many images.
     pub(crate) fn with_own_memory(&self) -> Self {
-        Self { registry: self.registry.share(1), ..*self }
+        Self { registry: self.registry.with_memory_share(1), ..*self }
     }
 
     /// Fetches an image and its votes, and judges it.
@@ -247,20 +247,21 @@ impl<'a> Context<'a> {
         location: Location<'_>,
         place: &Repository,
         image: Digest,
-    ) -> Result<Collected, Error> {
+    ) -> Result<CollectedBundles, Error> {
         let Self { registry, policy, .. } = self;
         let (slots, types) = (policy.slots(), predicate_types(policy, location.judged_as));
-        let referrers = registry.referrers(place, image).await?;
+        let referrers = registry.fetch_referrers(place, image).await?;
         let reads_tags = self.vote_tags == ReadVoteTags::Always && referrers != Referrers::Unsupported;
         let unlisted = async {
             if reads_tags {
-                registry.collect_tagged(place, image, &slots, &types).await
+                registry.collect_tagged_bundles(place, image, &slots, &types).await
             } else {
-                Ok(Collected::default())
+                Ok(CollectedBundles::default())
             }
         };
         let (mut collected, unlisted) =
-            try_join(registry.collect_listed(place, image, referrers, &slots, &types), unlisted).await?;
+            try_join(registry.collect_listed_bundles(place, image, referrers, &slots, &types), unlisted)
+                .await?;
         collected.bundles.extend(unlisted.bundles);
         Ok(collected)
     }
@@ -290,7 +291,7 @@ impl<'a> Context<'a> {
             let (slots, types) = (Arc::new(slots), &types);
             unlisted.extend(places.iter().map(|place| {
                 let slots = slots.clone();
-                async move { registry.unlisted(place, image, &slots, types).await }
+                async move { registry.collect_unlisted_bundles(place, image, &slots, types).await }
             }));
         }
         let listed_count = parts.bundles.len();
@@ -350,8 +351,11 @@ fn lacks_votes(verdict: &Verdict) -> bool {
 }
 
 /// Attached artifacts that cannot be votes, as a verdict lists them.
-fn to_rejections(skipped: Vec<Skipped>, manifest: Option<Digest>) -> impl Iterator<Item = BundleRejection> {
-    skipped.into_iter().map(move |Skipped { digest, reason, detail }| BundleRejection {
+fn to_rejections(
+    skipped: Vec<SkippedManifest>,
+    manifest: Option<Digest>,
+) -> impl Iterator<Item = BundleRejection> {
+    skipped.into_iter().map(move |SkippedManifest { digest, reason, detail }| BundleRejection {
         bundle: digest,
         reason,
         detail,

@@ -13,7 +13,7 @@ use crate::anchor::{ReleaseRecord, RepositoryNameHashes, vote};
 use crate::attestation::{NamedTrusts, PublicKey, Signer};
 use crate::error::Error;
 use crate::ethereum::{Settled, operators, shown};
-use crate::http::service::Service;
+use crate::http::service::ServiceClient;
 use crate::oci::media_type::{LOG_PROOF, LOG_RECORD};
 use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository};
 use crate::policy::{ContractRule, Policy, Refusal, Verdict, VerdictPurpose, VoteStatus};
@@ -33,7 +33,7 @@ pub(crate) async fn has(
     contract: &ContractRule,
     verdict: &Verdict,
 ) -> Result<ContractAnswer, Error> {
-    let service = Service::with_client(registry.http());
+    let service = ServiceClient::with_client(registry.http());
     let own: Vec<Digest> =
         ReleaseRecord::from_verdict(verdict).iter().map(ReleaseRecord::merkle_root).collect();
     // A yes is certain when as many endpoints as `agree` answer. Before a no, all endpoints are asked.
@@ -57,7 +57,7 @@ pub(crate) async fn has(
     }
     // The contract may have counted the same builds for another commit, or in another repository.
     let names = collect_repository_names(policy, verdict);
-    let attached = registry.proofs(&verdict.repository, verdict.digest).await?.unwrap_or_default();
+    let attached = registry.fetch_proofs(&verdict.repository, verdict.digest).await?.unwrap_or_default();
     let matching = records(attached).into_iter().filter(|release| is_record_of(release, &names, verdict));
     let roots: BTreeSet<Digest> =
         matching.map(|release| release.merkle_root()).filter(|root| !own.contains(root)).collect();
@@ -163,7 +163,7 @@ pub async fn calls(
     let votes = votes(policy, &verdict, &gathered);
     let keys: BTreeSet<Vec<u8>> = votes.values().flatten().map(|vote| key_of(vote).to_vec()).collect();
     let keys: Vec<Vec<u8>> = keys.into_iter().collect();
-    let service = Service::with_client(registry.http());
+    let service = ServiceClient::with_client(registry.http());
     let mut calls = Vec::new();
     for contract in policy.contracts_for(repository) {
         // A contract keeps the operators that it was created with, even if the policy has changed.
@@ -205,7 +205,7 @@ pub(super) async fn copy_records(
     to: &Repository,
     image: &Descriptor,
 ) -> Result<(), Error> {
-    let attached = registry.proofs(from, image.digest).await?.map(records).unwrap_or_default();
+    let attached = registry.fetch_proofs(from, image.digest).await?.map(records).unwrap_or_default();
     attach(registry, to, image, attached.into_iter().take(MAX_RECORDS).collect()).await
 }
 
@@ -216,7 +216,7 @@ async fn attach(
     subject: &Descriptor,
     mut releases: Vec<ReleaseRecord>,
 ) -> Result<(), Error> {
-    let before = registry.proofs(repository, subject.digest).await?;
+    let before = registry.fetch_proofs(repository, subject.digest).await?;
     let known = before.clone().map(records).unwrap_or_default();
     releases.retain(|release| !known.contains(release));
     if releases.is_empty() {

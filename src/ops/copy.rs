@@ -36,7 +36,7 @@ pub(super) async fn copy_release(
     }))
     .await?;
     let image = &release.candidate;
-    let exists = context.registry.has(&to.at_digest(image.digest())).await?;
+    let exists = context.registry.has_manifest(&to.at_digest(image.digest())).await?;
     if !exists {
         context.registry.push_manifest(to, image.media_type(), image.bytes()).await?;
     }
@@ -68,17 +68,19 @@ async fn copy_child(
     child: &Manifest,
     proven: &[&VerifiedBundle],
 ) -> Result<PlatformCopy, Error> {
-    let exists = context.registry.has(&to.at_digest(child.digest())).await?;
+    let exists = context.registry.has_manifest(&to.at_digest(child.digest())).await?;
     if !exists {
         let source = ImageStore::Repository(from.clone());
         images::bring(&context.registry, &[(source, child)], &ImageStore::Repository(to.clone())).await?;
     }
     // This comes after the image: some registries do not list votes on an image that they do not have.
     let (slots, types) = (context.policy.slots(), predicate_types(context.policy, to));
-    let mut there = context.registry.collect(to, child.digest(), &slots, &types).await?;
+    let mut there = context.registry.collect_bundles(to, child.digest(), &slots, &types).await?;
     let listed = there.by_api;
     if exists && there.bundles.len() < proven.len() {
-        there.bundles.extend(context.registry.unlisted(to, child.digest(), &slots, &types).await?.bundles);
+        there.bundles.extend(
+            context.registry.collect_unlisted_bundles(to, child.digest(), &slots, &types).await?.bundles,
+        );
     }
     let there: Vec<_> = there
         .bundles

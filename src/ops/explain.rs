@@ -109,7 +109,7 @@ async fn compare(
     comparisons: usize,
 ) -> Result<Comparison, Error> {
     let manifest = match other.manifest {
-        Some(digest) => registry.manifest(&repository.at_digest(digest)).await?,
+        Some(digest) => registry.fetch_manifest(&repository.at_digest(digest)).await?,
         None => None,
     };
     let manifest = manifest.and_then(|raw| Manifest::parse(raw.bytes).ok());

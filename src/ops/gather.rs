@@ -23,7 +23,7 @@ pub(crate) const PREDICATE_TYPES: [&str; 2] = [BUILD_V1, DISSENT_V1];
 
 /// Fetches the manifest or index of a reference. A missing image is an error.
 pub(crate) async fn resolve(registry: &Registry, reference: &Reference) -> Result<RawManifest, Error> {
-    registry.manifest(reference).await?.ok_or_else(|| absent(reference))
+    registry.fetch_manifest(reference).await?.ok_or_else(|| absent(reference))
 }
 
 /// The error if the policy requires the votes of all builders, and the registry lists a bundle but does not return it.

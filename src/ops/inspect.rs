@@ -15,7 +15,7 @@ use crate::oci::{
     media_type,
 };
 use crate::policy::Policy;
-use crate::registry::{Collected, RawManifest, Referrers, Registry};
+use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry};
 use crate::report::inspect::{Image, Inspected, Node, Seen, Standing, TAG_ANNOTATION};
 
 /// The annotation in which image tools write the commit.
@@ -118,7 +118,7 @@ impl Inspection<'_> {
             return problem("not the manifest of an image");
         }
         let read = async {
-            match self.registry.manifest(&self.repository.at_digest(child.digest)).await? {
+            match self.registry.fetch_manifest(&self.repository.at_digest(child.digest)).await? {
                 Some(raw) => {
                     let manifest = Manifest::parse(raw.bytes.clone()).ok();
                     let artifact_type = manifest.and_then(|manifest| manifest.artifact_type);
@@ -136,7 +136,7 @@ impl Inspection<'_> {
         Ok(self.node(Descriptor { artifact_type, ..child.clone() }, read, collected))
     }
 
-    fn node(&self, descriptor: Descriptor, read: ManifestContent, collected: Collected) -> Node {
+    fn node(&self, descriptor: Descriptor, read: ManifestContent, collected: CollectedBundles) -> Node {
         let (image, problem) = match read {
             ManifestContent::Image(image) => (Some(image), None),
             ManifestContent::OtherArtifact => (None, None),
@@ -162,7 +162,7 @@ impl Inspection<'_> {
         }
         let found = self
             .registry
-            .blob(self.repository, named.digest, Some(named.size), ImageConfig::MAX_BYTES)
+            .fetch_blob(self.repository, named.digest, Some(named.size), ImageConfig::MAX_BYTES)
             .await?;
         let Some(bytes) = found else {
             let problem = format!("the registry does not have the configuration {}", named.digest);
@@ -181,11 +181,11 @@ impl Inspection<'_> {
     }
 
     async fn listed(&self, digest: Digest) -> Result<Referrers, Error> {
-        Ok(self.registry.referrers(self.repository, digest).await?)
+        Ok(self.registry.fetch_referrers(self.repository, digest).await?)
     }
 
     /// Reads the votes on a manifest, and lists its other attachments.
-    async fn collect(&self, digest: Digest, listed: Referrers) -> Result<Collected, Error> {
+    async fn collect(&self, digest: Digest, listed: Referrers) -> Result<CollectedBundles, Error> {
         let by_api = matches!(listed, Referrers::Listed(_));
         let tagged_referrers = async {
             // Without the referrers API, the search for votes reads this tag.
@@ -222,7 +222,7 @@ impl Inspection<'_> {
         Ok(try_join_all(reads).await?.into_iter().flatten().collect())
     }
 
-    async fn collect_votes(&self, digest: Digest, listed: Referrers) -> Result<Collected, Error> {
+    async fn collect_votes(&self, digest: Digest, listed: Referrers) -> Result<CollectedBundles, Error> {
         let types = match self.judge {
             Some((policy, _)) => predicate_types(policy, self.repository),
             None => PREDICATE_TYPES.to_vec(),
@@ -231,13 +231,13 @@ impl Inspection<'_> {
             Referrers::Listed(_) => &[],
             // Without a policy, only the list of all tags shows the slots.
             Referrers::Unsupported => {
-                self.slots.get_or_try_init(|| self.registry.listed_slots(self.repository)).await?.as_slice()
+                self.slots.get_or_try_init(|| self.registry.list_slots(self.repository)).await?.as_slice()
             }
         };
-        Ok(self.registry.collect_listed(self.repository, digest, listed, slots, &types).await?)
+        Ok(self.registry.collect_listed_bundles(self.repository, digest, listed, slots, &types).await?)
     }
 
-    fn evidence(&self, collected: Collected) -> Vec<Seen> {
+    fn evidence(&self, collected: CollectedBundles) -> Vec<Seen> {
         let rejected = |rejection: BundleRejection, statement| Seen {
             bundle: rejection.bundle,
             statement,

@@ -273,13 +273,13 @@ impl ReleaseLogSource for Online<'_> {
 
     async fn proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
         let crate::oci::TagOrDigest::Digest(digest) = &image.target else { return Ok(Vec::new()) };
-        let found = self.context.registry.proofs(&image.repository, *digest).await?;
+        let found = self.context.registry.fetch_proofs(&image.repository, *digest).await?;
         Ok(found.map(proofs_in).unwrap_or_default())
     }
 
     async fn verdict_on_leaving(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
         let context = self.context.with_own_memory();
-        let Some(raw) = context.registry.manifest(image).await? else { return Ok(None) };
+        let Some(raw) = context.registry.fetch_manifest(image).await? else { return Ok(None) };
         Ok(Some(
             context
                 .judge((&image.repository).into(), raw, &ReleaseExpectations::for_tagged_release(tag))
@@ -329,15 +329,16 @@ pub(crate) async fn read_at(
         ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorInvalid, detail })
     };
     // A log may be as large as all votes on an image, so it gets a memory limit of its own.
-    let registry = &registry.share(1);
-    let found = registry.kept(place).await.map_err(|error| unknown(error.into()))?;
+    let registry = &registry.with_memory_share(1);
+    let found = registry.fetch_tagged_artifact(place).await.map_err(|error| unknown(error.into()))?;
     let Some(bytes) = found else {
         let detail = format!("there is no log `{key}` at `{place}`");
         return Err(ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorMissing, detail }));
     };
     let manifest = Manifest::parse(bytes).map_err(|error| wrong(error.into()))?;
     let parts = ReleaseLog::layers_to_fetch(&manifest).map_err(wrong)?.into_iter().map(async |layer| {
-        let found = registry.blob(&place.repository, layer.digest, Some(layer.size), MAX_LAYER_BYTES).await?;
+        let found =
+            registry.fetch_blob(&place.repository, layer.digest, Some(layer.size), MAX_LAYER_BYTES).await?;
         Ok::<_, Error>(found.map(|bytes| (layer.digest, bytes)))
     });
     let parts = try_join_all(parts).await.map_err(unknown)?;

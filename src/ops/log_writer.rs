@@ -17,7 +17,7 @@ use crate::anchor::ReleaseRecord;
 use crate::anchor::log::{ReleaseLog, verify_checkpoint_time};
 use crate::clock;
 use crate::error::Error;
-use crate::http::service::Service;
+use crate::http::service::ServiceClient;
 use crate::oci::{Reference, TagOrDigest};
 use crate::policy::{AgreementLevel, ReleaseLogRule};
 use crate::reason::Reason;
@@ -35,7 +35,7 @@ const IGNORE_CONFLICTING_WITNESS_AFTER: Duration = Duration::from_secs(5);
 
 pub(super) struct Writer<'a> {
     registry: &'a Registry,
-    service: Service,
+    service: ServiceClient,
     anchor: &'a ReleaseLogRule,
     pair: &'a KeyPair,
     /// Witnesses that have seen another history, and when they first reported it since the log last grew.
@@ -72,7 +72,7 @@ impl<'a> Writer<'a> {
     pub(super) fn new(registry: &'a Registry, anchor: &'a ReleaseLogRule, pair: &'a KeyPair) -> Self {
         Self {
             registry,
-            service: Service::with_client(registry.http()),
+            service: ServiceClient::with_client(registry.http()),
             anchor,
             pair,
             conflicts: BTreeMap::new(),
@@ -289,7 +289,7 @@ impl<'a> Writer<'a> {
                 .hint("create a key for a new log with `quorate anchor key`")
         })?;
         let TagOrDigest::Tag(tag) = &place.target else { return Ok(()) };
-        let kept = self.registry.keep_as(&place.repository, tag, &manifest, parts).await;
+        let kept = self.registry.push_tagged_artifact(&place.repository, tag, &manifest, parts).await;
         kept.map_err(|error| failed(error.into()))
     }
 }

@@ -20,7 +20,7 @@ use crate::attestation::{AcceptedSigner, MonitoredLog, NamedTrusts, TreeHead};
 use crate::clock;
 use crate::error::Error;
 use crate::files;
-use crate::http::service::{Service, Trouble};
+use crate::http::service::{ServiceClient, ServiceFailureKind};
 use crate::monitor::state::MAX_OPEN_SIGNATURES;
 use crate::monitor::watch::BuilderSignature;
 use crate::monitor::{BuilderWatchList, MonitorState, OpenSignature, SignatureRecord, TreeProgress};
@@ -87,7 +87,7 @@ pub async fn run(
 ) -> (MonitorState, Round) {
     let context = &Context::new(registry, policy, trusts, also);
     let (observed, unknown) = context.trusts.monitored_logs();
-    let service = Service::with_client(registry.http());
+    let service = ServiceClient::with_client(registry.http());
     let watch = Arc::new(BuilderWatchList::new(context.policy));
     let before = request.state.clone().unwrap_or_default();
     let mut state = before.clone();
@@ -243,7 +243,11 @@ struct Part {
 impl LogScan<'_> {
     /// Reads each tree of the log that is new or not yet read to its end. `None` if the log is taken for a Rekor v1,
     /// and the policy accepts only a Rekor v2.
-    async fn run(&self, service: &Service, state: &mut MonitorState) -> Result<Option<Vec<Log>>, Error> {
+    async fn run(
+        &self,
+        service: &ServiceClient,
+        state: &mut MonitorState,
+    ) -> Result<Option<Vec<Log>>, Error> {
         let name = self.log.name();
         let given = self.request.addresses.get(name);
         let address = match given {
@@ -364,7 +368,9 @@ impl LogScan<'_> {
             match before {
                 Some(before) => Ok(broken(Broken::Split, &before.checkpoint)),
                 // Without an earlier checkpoint, a mismatch does not prove a split view.
-                None => Err(Trouble::Malformed.with("its entries do not lead to its checkpoint")),
+                None => {
+                    Err(ServiceFailureKind::Malformed.to_error("its entries do not lead to its checkpoint"))
+                }
             }
         };
         if !reader.is_v2() && head.size - from > MAX_NEW_V1 {
@@ -434,7 +440,9 @@ impl LogScan<'_> {
     ) -> Result<(), Error> {
         let tree = reader.edge(shown, head.size).await?;
         if tree.root() != head.root {
-            return Err(Trouble::Malformed.with("its last entry does not lead to its checkpoint"));
+            return Err(
+                ServiceFailureKind::Malformed.to_error("its last entry does not lead to its checkpoint")
+            );
         }
         let mut found = search(reader, shown, self.context.policy, self.watch, from, state).await?;
         found.retain(|(index, _)| {
@@ -470,7 +478,8 @@ impl LogScan<'_> {
                     signed.filter(|signed| (&signed.origin, signed.size) == (&head.origin, found.size));
                 signed
                     .ok_or_else(|| {
-                        Trouble::Malformed.with("the proof of an entry has no checkpoint of the log")
+                        ServiceFailureKind::Malformed
+                            .to_error("the proof of an entry has no checkpoint of the log")
                     })?
                     .root
             }

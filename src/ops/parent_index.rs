@@ -10,7 +10,7 @@ use crate::policy::VerdictOutcome;
 use crate::policy::version::ReleaseVersion;
 use crate::reason::Reason;
 use crate::registry::Registry;
-use crate::registry::tag_writer::is_of_evidence;
+use crate::registry::tag_writer::is_attachment_tag;
 use crate::report::verdict::Verified;
 
 /// The most tags of a repository that are read.
@@ -35,13 +35,13 @@ pub(crate) async fn parent_indexes(
     parts: &BTreeSet<Digest>,
 ) -> BTreeMap<Digest, Vec<Digest>> {
     let mut found: BTreeMap<Digest, Vec<Digest>> = BTreeMap::new();
-    let Ok(Some(tags)) = registry.tags(repository).await else { return found };
-    let tags = tags.into_iter().filter(|tag| !is_of_evidence(tag));
+    let Ok(Some(tags)) = registry.list_tags(repository).await else { return found };
+    let tags = tags.into_iter().filter(|tag| !is_attachment_tag(tag));
     let mut tags: Vec<_> = tags.map(|tag| (ReleaseVersion::from_tag(&tag), tag)).collect();
     tags.sort_by(|one, other| other.cmp(one));
     tags.truncate(MAX_TAGS);
     let read = tags.into_iter().map(|(_, tag)| async move {
-        let manifest = registry.manifest(&repository.at_tag(tag)).await.ok().flatten()?;
+        let manifest = registry.fetch_manifest(&repository.at_tag(tag)).await.ok().flatten()?;
         ImageIndex::parse(manifest.bytes).ok()
     });
     let mut indexes = stream::iter(read).buffered(AT_ONCE);

@@ -15,7 +15,7 @@ use crate::error::{Error, ErrorKind};
 use crate::oci::{Descriptor, Digest};
 use crate::policy::{Approval, Builder, Candidate, Policy};
 use crate::reason::Reason;
-use crate::registry::Collected;
+use crate::registry::CollectedBundles;
 use crate::report::promote::Record;
 use crate::sigstore::pending::Pending;
 
@@ -56,12 +56,13 @@ pub(super) async fn record(
         let subject = Descriptor::from_content(release.media_type(), release.bytes());
         let slot = slot_of(RECORD_SLOT)?;
         let repository = approval.repository();
-        let collected =
-            registry.collect(repository, subject.digest, std::slice::from_ref(&slot), &[SUMMARY_V1]).await?;
+        let collected = registry
+            .collect_bundles(repository, subject.digest, std::slice::from_ref(&slot), &[SUMMARY_V1])
+            .await?;
         let signing = &recording.signing;
         let signer = signing.signing_key(None).await?.may_sign();
         gate(policy, &signer)?;
-        let equal_record = |found: &Collected| {
+        let equal_record = |found: &CollectedBundles| {
             let mut read = found
                 .bundles
                 .iter()
@@ -71,7 +72,11 @@ pub(super) async fn record(
         let before = match equal_record(&collected) {
             None => {
                 let slot = std::slice::from_ref(&slot);
-                equal_record(&registry.unlisted(repository, subject.digest, slot, &[SUMMARY_V1]).await?)
+                equal_record(
+                    &registry
+                        .collect_unlisted_bundles(repository, subject.digest, slot, &[SUMMARY_V1])
+                        .await?,
+                )
             }
             listed => listed,
         };

@@ -13,10 +13,10 @@ use crate::attestation::verify::check_before_logging;
 use crate::attestation::{AcceptedSigner, PublicKey, Signer, SigstoreTrust};
 use crate::clock;
 use crate::error::Error;
-use crate::http::service::Service;
+use crate::http::service::ServiceClient;
 use crate::oci::{Descriptor, Digest, Repository, Slot, Tag};
 use crate::reason::Reason;
-use crate::registry::{Place, Registry};
+use crate::registry::{BundleLocation, Registry};
 use crate::report::attest::Attached;
 use crate::sigstore::fulcio::{Certified, Keyless};
 use crate::sigstore::log::{Log, Logged};
@@ -38,7 +38,7 @@ pub struct Signing<'a> {
     /// Logs and timestamp authorities.
     pub services: &'a Services,
     /// The HTTP client for the services.
-    pub service: &'a Service,
+    pub service: &'a ServiceClient,
     /// The trusted root that verifies the complete bundle.
     pub trust: &'a SigstoreTrust,
 }
@@ -316,13 +316,14 @@ pub(super) async fn attach(
         let time = time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
         ("org.opencontainers.image.created".to_owned(), time)
     }));
-    let attached =
-        registry.attach(has_referrers_api, repository, subject, slot, bundle, annotations.collect()).await?;
+    let attached = registry
+        .attach_bundle(has_referrers_api, repository, subject, slot, bundle, annotations.collect())
+        .await?;
     Ok(Attached {
         manifest: attached.manifest,
         place: match attached.place {
-            Place::Referrers => "referrers".to_owned(),
-            Place::Tag(tag) => tag.to_string(),
+            BundleLocation::Referrers => "referrers".to_owned(),
+            BundleLocation::Tag(tag) => tag.to_string(),
         },
         notes: attached.notes,
     })
@@ -337,7 +338,7 @@ pub(super) async fn legacy(
 ) -> Result<(), Error> {
     let tag = |suffix: &str| format!("sha256-{}.{suffix}", subject.to_hex()).parse::<Tag>();
     let tags = [tag("sig"), tag("att")].into_iter().flatten().map(async |tag| {
-        if registry.has(&repository.at_tag(tag.clone())).await? {
+        if registry.has_manifest(&repository.at_tag(tag.clone())).await? {
             warn(&format!(
                 "the tag `{tag}` has signatures in cosign's older form: if an image has a bundle, \
                  cosign, Kyverno and Flux read only bundles, so a policy that requires the older \

@@ -81,7 +81,7 @@ pub async fn several(
 ) -> Vec<Result<Verified, Error>> {
     let concurrent = MAX_CONCURRENT_IMAGES.min(requests.len());
     let logs = Logs::default();
-    let part = |parts| registry.with_deadline(patience.min(registry.time_left())).share(parts);
+    let part = |parts| registry.with_deadline(patience.min(registry.time_left())).with_memory_share(parts);
     let judged = requests.into_iter().map(|request| async {
         let request = match request {
             Ok(request) => request,
@@ -89,7 +89,7 @@ pub async fn several(
         };
         let part = part(concurrent);
         let result = verify_current(&part, policy, trusts, &request, &logs).await;
-        if part.is_used_up() && concurrent > 1 {
+        if part.is_over_memory_limit() && concurrent > 1 {
             SharedMemoryAttempt::OverMemoryShare(request)
         } else {
             SharedMemoryAttempt::Done(result)
@@ -119,7 +119,7 @@ pub(crate) async fn verify_current(
 ) -> Result<Verified, Error> {
     let found = verify_once(registry, policy, trusts, request, logs).await?;
     let is_outdated = found.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagOutdated);
-    if is_outdated && registry.digest_now(&request.image).await? != Some(found.verdict.digest) {
+    if is_outdated && registry.fetch_current_digest(&request.image).await? != Some(found.verdict.digest) {
         return verify_once(registry, policy, trusts, request, logs).await;
     }
     Ok(found)
@@ -230,10 +230,10 @@ async fn verify_once(
 async fn attached_bundle(registry: &Registry, image: &Reference) -> Result<ImageParts, Error> {
     let digest = match &image.target {
         TagOrDigest::Digest(digest) => *digest,
-        TagOrDigest::Tag(_) => registry.manifest(image).await?.ok_or_else(|| absent(image))?.digest,
+        TagOrDigest::Tag(_) => registry.fetch_manifest(image).await?.ok_or_else(|| absent(image))?.digest,
     };
     let image = image.repository.at_digest(digest);
-    let bytes = registry.pack(&image.repository, digest).await?.ok_or_else(|| {
+    let bytes = registry.fetch_pack(&image.repository, digest).await?.ok_or_else(|| {
         Error::invalid_request(format!("no offline bundle is attached to `{image}`"))
             .hint("attach one with `quorate pack --attach`, or verify without `--evidence pack`")
     })?;

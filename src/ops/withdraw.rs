@@ -65,7 +65,7 @@ pub(super) async fn remaining_tags(
     let mut read = Vec::new();
     for (_, tag) in highest {
         read.push(async move {
-            let digest = registry.digest_now(&repository.at_tag(tag.clone())).await.ok()??;
+            let digest = registry.fetch_current_digest(&repository.at_tag(tag.clone())).await.ok()??;
             withdrawn.contains(&digest).then(|| tag.clone())
         });
     }

@@ -8,7 +8,7 @@ use crate::interrupt::Interrupt;
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag};
 
 use super::Registry;
-use super::error::Error;
+use super::error::RegistryError;
 use super::manifest::TagPutRequest;
 use super::referrers::Referrers;
 
@@ -19,10 +19,12 @@ impl Registry {
         &self,
         repository: &Repository,
         subject: Digest,
-    ) -> Result<Vec<Descriptor>, Error> {
-        let (listed, mut tagged) =
-            try_join(self.referrers(repository, subject), self.list_tagged_referrers(repository, subject))
-                .await?;
+    ) -> Result<Vec<Descriptor>, RegistryError> {
+        let (listed, mut tagged) = try_join(
+            self.fetch_referrers(repository, subject),
+            self.list_tagged_referrers(repository, subject),
+        )
+        .await?;
         let mut referrers = match listed {
             Referrers::Listed(listed) => listed,
             Referrers::Unsupported => Vec::new(),
@@ -38,8 +40,8 @@ impl Registry {
         &self,
         repository: &Repository,
         subject: Digest,
-    ) -> Result<Vec<Descriptor>, Error> {
-        accept_denied_tag(self.fallback_entries(repository, subject).await)
+    ) -> Result<Vec<Descriptor>, RegistryError> {
+        treat_denied_as_absent(self.fetch_referrers_tag(repository, subject).await)
     }
 
     /// Fetches the manifest under one of cosign's tags, without checks of its type.
@@ -47,8 +49,8 @@ impl Registry {
         &self,
         repository: &Repository,
         tag: &Tag,
-    ) -> Result<Option<Vec<u8>>, Error> {
-        accept_denied_tag(self.kept(&repository.at_tag(tag.clone())).await)
+    ) -> Result<Option<Vec<u8>>, RegistryError> {
+        treat_denied_as_absent(self.fetch_tagged_artifact(&repository.at_tag(tag.clone())).await)
     }
 
     /// Creates one of cosign's tags, unless it exists. Returns the digest that the tag names afterwards.
@@ -57,8 +59,8 @@ impl Registry {
         repository: &Repository,
         tag: &Tag,
         manifest: &Manifest,
-    ) -> Result<Digest, Error> {
-        if let Some(existing) = self.digest_now(&repository.at_tag(tag.clone())).await? {
+    ) -> Result<Digest, RegistryError> {
+        if let Some(existing) = self.fetch_current_digest(&repository.at_tag(tag.clone())).await? {
             return Ok(existing);
         }
         let write =
@@ -70,9 +72,9 @@ impl Registry {
 
 /// Takes a denied read of a tag as an absent tag: Artifactory returns 403 for absent tags with some logins. Callers
 /// also read the image or its referrers, so a wrong login is still reported.
-fn accept_denied_tag<T: Default>(read: Result<T, Error>) -> Result<T, Error> {
+fn treat_denied_as_absent<T: Default>(read: Result<T, RegistryError>) -> Result<T, RegistryError> {
     match read {
-        Err(Error::Denied { .. }) => Ok(T::default()),
+        Err(RegistryError::Denied { .. }) => Ok(T::default()),
         read => read,
     }
 }

@@ -13,20 +13,20 @@ use serde::Deserialize;
 use url::Url;
 
 use super::Registry;
-use super::challenge::Challenge;
-use super::error::Error;
-use super::host::{Access, Authentication, Host, Token};
+use super::challenge::AuthChallenge;
+use super::error::RegistryError;
+use super::host::{Access, Authentication, BearerToken, RegistryHost};
 use super::realm;
-use super::transport::{Authorization, Call, Payload, unexpected};
+use super::transport::{RegistryRequest, RequestAuthorization, RequestPayload, unexpected_status_error};
 use crate::credentials::{FoundLogin, Login, Secret};
 
 /// The lifetime of a token, in seconds, if the response has no `expires_in`.
-const DEFAULT_LIFETIME: u64 = 60;
+const DEFAULT_TOKEN_SECONDS: u64 = 60;
 /// The longest time, in seconds, for which a token is used.
-const MAX_LIFETIME: u64 = 24 * 60 * 60;
+const MAX_TOKEN_SECONDS: u64 = 24 * 60 * 60;
 
 /// The authentication of a request.
-pub(super) struct Authorized {
+pub(super) struct AuthorizationHeader {
     pub(super) header: Option<HeaderValue>,
     /// The bearer token in the header. It can be renewed.
     pub(super) token: Option<Secret>,
@@ -34,7 +34,7 @@ pub(super) struct Authorized {
 
 /// The response of a token service.
 #[derive(Deserialize)]
-struct Granted {
+struct RawTokenResponse {
     token: Option<String>,
     access_token: Option<String>,
     expires_in: Option<u64>,
@@ -42,32 +42,35 @@ struct Granted {
 
 impl Registry {
     /// The authentication for a request, if the registry is known to require one.
-    pub(super) async fn authorize(
+    pub(super) async fn authorization_header(
         &self,
-        host: &Host,
+        host: &RegistryHost,
         path: &str,
         access: Access,
-    ) -> Result<Authorized, Error> {
-        let none = Authorized { header: None, token: None };
+    ) -> Result<AuthorizationHeader, RegistryError> {
+        let anonymous = AuthorizationHeader { header: None, token: None };
         match host.authentication() {
-            None | Some(Authentication::NotRequired) => Ok(none),
-            Some(Authentication::Required(Challenge::Basic)) => match &self.login(host, path).await.login {
-                Login::Password { user, password } => {
-                    Ok(Authorized { header: Some(basic(host, user, password)?), token: None })
+            None | Some(Authentication::NotRequired) => Ok(anonymous),
+            Some(Authentication::Required(AuthChallenge::Basic)) => {
+                match &self.find_login(host, path).await.login {
+                    Login::Password { user, password } => Ok(AuthorizationHeader {
+                        header: Some(basic_auth_header(host, user, password)?),
+                        token: None,
+                    }),
+                    Login::Anonymous | Login::Identity(_) => Ok(anonymous),
                 }
-                Login::Anonymous | Login::Identity(_) => Ok(none),
-            },
-            Some(Authentication::Required(Challenge::Bearer { realm, service })) => {
-                let token = self.token(host, path, access, &realm, service.as_deref()).await?;
-                Ok(Authorized {
-                    header: Some(secret_header(&format!("Bearer {}", token.expose())).ok_or_else(|| {
-                        Error::Credentials {
+            }
+            Some(Authentication::Required(AuthChallenge::Bearer { realm, service })) => {
+                let token = self.cached_or_new_token(host, path, access, &realm, service.as_deref()).await?;
+                Ok(AuthorizationHeader {
+                    header: Some(sensitive_header(&format!("Bearer {}", token.expose())).ok_or_else(
+                        || RegistryError::Credentials {
                             host: host.name.clone(),
-                            why: "the token service returned a token that is not valid in a header"
-                                .to_owned(),
+                            why:
+                                "the token service returned a token that is not valid in a header".to_owned(),
                             realm: None,
-                        }
-                    })?),
+                        },
+                    )?),
                     token: Some(token),
                 })
             }
@@ -75,17 +78,17 @@ impl Registry {
     }
 
     /// Removes a token that the registry has rejected.
-    pub(super) async fn forget(&self, host: &Host, token: &Secret) {
+    pub(super) async fn forget_token(&self, host: &RegistryHost, token: &Secret) {
         host.tokens.lock().await.retain(|t| t.value != *token);
     }
 
     /// Describes the credentials that were used, for an error after a 401 or 403.
-    pub(super) async fn lookup_note(&self, host: &Host, path: &str) -> Option<String> {
-        Some(note(&*self.login(host, path).await))
+    pub(super) async fn describe_login_for(&self, host: &RegistryHost, path: &str) -> Option<String> {
+        Some(describe_login(&*self.find_login(host, path).await))
     }
 
     /// The credentials for a repository. They are looked up once.
-    async fn login(&self, host: &Host, path: &str) -> Arc<FoundLogin> {
+    async fn find_login(&self, host: &RegistryHost, path: &str) -> Arc<FoundLogin> {
         let mut logins = host.logins.lock().await;
         if let Some(found) = logins.get(path) {
             return found.clone();
@@ -97,9 +100,9 @@ impl Registry {
                 problem: Some("the repository's name cannot be looked up".to_owned()),
             },
             Ok(repository) => {
-                let only_registry =
+                let is_only_registry =
                     self.shared.hosts.lock().unwrap_or_else(PoisonError::into_inner).len() == 1;
-                self.shared.credentials.find(&repository, only_registry).await
+                self.shared.credentials.find_login(&repository, is_only_registry).await
             }
         };
         if let Login::Password { password: secret, .. } | Login::Identity(secret) = &found.login {
@@ -111,83 +114,90 @@ impl Registry {
     }
 
     /// A token with at least this access, from the cache or from the token service.
-    async fn token(
+    async fn cached_or_new_token(
         &self,
-        host: &Host,
+        host: &RegistryHost,
         path: &str,
         access: Access,
         realm: &str,
         service: Option<&str>,
-    ) -> Result<Secret, Error> {
-        let found = self.login(host, path).await;
+    ) -> Result<Secret, RegistryError> {
+        let found = self.find_login(host, path).await;
         let mut tokens = host.tokens.lock().await;
         let now = Instant::now();
-        tokens.retain(|token| token.until > now);
+        tokens.retain(|token| token.renew_at > now);
         if let Some(token) = tokens.iter().find(|token| {
-            token.key == found.key && token.grants.get(path).is_some_and(|held| *held >= access)
+            token.login_key == found.key && token.grants.get(path).is_some_and(|held| *held >= access)
         }) {
             return Ok(token.value.clone());
         }
-        let realm = self.trusted_realm(host, realm, found.login == Login::Anonymous)?;
-        let need = BTreeMap::from([(path.to_owned(), access)]);
+        let realm = self.require_trusted_realm(host, realm, found.login == Login::Anonymous)?;
+        let required_grants = BTreeMap::from([(path.to_owned(), access)]);
         // Request all access that this run needs at once.
-        let mut grants = need.clone();
-        for (other, access) in host.expected() {
-            if self.login(host, &other).await.key == found.key {
+        let mut grants = required_grants.clone();
+        for (other, access) in host.needed_access() {
+            if self.find_login(host, &other).await.key == found.key {
                 let entry = grants.entry(other).or_insert(access);
                 *entry = (*entry).max(access);
             }
         }
-        let wider = grants.len() > need.len() || grants.get(path) > need.get(path);
-        let first = self.ask_token(host, &realm, service, &found, &grants).await;
-        let (value, lifetime) = match first {
+        let has_extra_grants =
+            grants.len() > required_grants.len() || grants.get(path) > required_grants.get(path);
+        let first_attempt = self.fetch_token(host, &realm, service, &found, &grants).await;
+        let (value, lifetime) = match first_attempt {
             // Some services reject the whole request if one scope is not allowed.
-            Err(Error::Denied { .. }) if wider => {
-                grants = need;
-                self.ask_token(host, &realm, service, &found, &grants).await?
+            Err(RegistryError::Denied { .. }) if has_extra_grants => {
+                grants = required_grants;
+                self.fetch_token(host, &realm, service, &found, &grants).await?
             }
             other => other?,
         };
         host.remember_secret(&value);
         // Renew the token a little before it expires.
-        let until = now + lifetime.saturating_sub((lifetime / 10).min(Duration::from_secs(10)));
-        tokens.push(Token { value: value.clone(), key: found.key.clone(), grants, until });
+        let renew_at = now + lifetime.saturating_sub((lifetime / 10).min(Duration::from_secs(10)));
+        tokens.push(BearerToken { value: value.clone(), login_key: found.key.clone(), grants, renew_at });
         Ok(value)
     }
 
-    fn trusted_realm(&self, host: &Host, realm: &str, anonymous: bool) -> Result<Url, Error> {
-        let refuse = |why: &str, realm: Option<String>| Error::Credentials {
+    fn require_trusted_realm(
+        &self,
+        host: &RegistryHost,
+        realm: &str,
+        is_anonymous: bool,
+    ) -> Result<Url, RegistryError> {
+        let refuse = |why: &str, realm: Option<String>| RegistryError::Credentials {
             host: host.name.clone(),
             why: why.to_owned(),
             realm,
         };
-        let url = realm::parse(&host.api, realm)
+        let url = realm::parse_realm(&host.api_url, realm)
             .ok_or_else(|| refuse("the registry names a token service without a valid URL", None))?;
-        let check = |named: &[String]| realm::check(&host.name, &host.api, &url, named, anonymous);
+        let check =
+            |named: &[String]| realm::check_realm(&host.name, &host.api_url, &url, named, is_anonymous);
         check(&self.shared.token_realms).map_err(|why| {
-            let named = match (url.host_str(), url.port()) {
+            let realm_host = match (url.host_str(), url.port()) {
                 (Some(name), Some(port)) => format!("{name}:{port}"),
                 (Some(name), None) => name.to_owned(),
                 (None, _) => String::new(),
             };
             refuse(
-                &format!("the registry names a token service that is not trusted, {named}: {why}"),
-                check(std::slice::from_ref(&named)).is_ok().then_some(named),
+                &format!("the registry names a token service that is not trusted, {realm_host}: {why}"),
+                check(std::slice::from_ref(&realm_host)).is_ok().then_some(realm_host),
             )
         })?;
         Ok(url)
     }
 
     /// Requests a token: with GET for a user or anonymously, with POST for an identity token.
-    async fn ask_token(
+    async fn fetch_token(
         &self,
-        host: &Host,
+        host: &RegistryHost,
         realm: &Url,
         service: Option<&str>,
         found: &FoundLogin,
         grants: &BTreeMap<String, Access>,
-    ) -> Result<(Secret, Duration), Error> {
-        let scopes: Vec<String> = grants.iter().map(|(p, a)| a.scope(p)).collect();
+    ) -> Result<(Secret, Duration), RegistryError> {
+        let scopes: Vec<String> = grants.iter().map(|(p, a)| a.token_scope(p)).collect();
         let mut url = realm.clone();
         url.set_fragment(None);
         let (method, header, body) = if let Login::Identity(token) = &found.login {
@@ -199,7 +209,7 @@ impl Registry {
             if let Some(service) = service {
                 form.append_pair("service", service);
             }
-            let body = Payload::Bytes(form.finish().into());
+            let body = RequestPayload::Bytes(form.finish().into());
             let content_type = "application/x-www-form-urlencoded".to_owned();
             (Method::POST, None, Some((content_type, body)))
         } else {
@@ -213,45 +223,49 @@ impl Registry {
                 }
             }
             let header = match &found.login {
-                Login::Password { user, password } => Some(basic(host, user, password)?),
+                Login::Password { user, password } => Some(basic_auth_header(host, user, password)?),
                 _ => None,
             };
             (Method::GET, header, None)
         };
-        let call = Call {
+        let request = RegistryRequest {
             accept: Some("application/json"),
             body,
-            retry: true,
-            named_by_registry: url.host() != host.api.host(),
-            ..Call::new(method, url, Authorization::Given(header))
+            may_retry: true,
+            is_named_by_registry: url.host() != host.api_url.host(),
+            ..RegistryRequest::new(method, url, RequestAuthorization::Header(header))
         };
-        let named = call.asked(host);
+        let request_line = request.request_line(host);
         // Boxed, because `send` and `ask_token` call each other.
-        let answer = Box::pin(self.send(host, call)).await?;
-        if answer.status != StatusCode::OK {
-            let lookup = match &found.login {
-                Login::Anonymous => note(found),
-                _ => format!("these credentials were rejected; {}", note(found)),
+        let response = Box::pin(self.send(host, request)).await?;
+        if response.status != StatusCode::OK {
+            let login_note = match &found.login {
+                Login::Anonymous => describe_login(found),
+                _ => format!("these credentials were rejected; {}", describe_login(found)),
             };
-            return Err(unexpected(named, host, &answer, Some(lookup)));
+            return Err(unexpected_status_error(request_line, host, &response, Some(login_note)));
         }
         // The parser's message could contain the token.
-        let granted: Granted = serde_json::from_slice(&answer.body).map_err(|_| Error::Malformed {
-            asked: named.clone(),
-            why: "it is not a token response".to_owned(),
-        })?;
-        let value = [granted.token, granted.access_token]
+        let token_response: RawTokenResponse =
+            serde_json::from_slice(&response.body).map_err(|_| RegistryError::Malformed {
+                asked: request_line.clone(),
+                why: "it is not a token response".to_owned(),
+            })?;
+        let value = [token_response.token, token_response.access_token]
             .into_iter()
             .flatten()
             .find(|token| !token.is_empty())
-            .ok_or_else(|| Error::Malformed { asked: named, why: "it contains no token".to_owned() })?;
-        let lifetime = granted.expires_in.unwrap_or(DEFAULT_LIFETIME).min(MAX_LIFETIME);
+            .ok_or_else(|| RegistryError::Malformed {
+                asked: request_line,
+                why: "it contains no token".to_owned(),
+            })?;
+        let lifetime = token_response.expires_in.unwrap_or(DEFAULT_TOKEN_SECONDS).min(MAX_TOKEN_SECONDS);
         Ok((Secret::new(value), Duration::from_secs(lifetime)))
     }
 }
 
 /// Describes credentials that were rejected, without the secret.
-fn note(found: &FoundLogin) -> String {
+fn describe_login(found: &FoundLogin) -> String {
     let sent = match found.login {
         Login::Anonymous => "sent without credentials".to_owned(),
         _ => format!("sent with {}", found.key),
@@ -263,17 +277,21 @@ fn note(found: &FoundLogin) -> String {
     }
 }
 
-fn basic(host: &Host, user: &str, password: &Secret) -> Result<HeaderValue, Error> {
+fn basic_auth_header(
+    host: &RegistryHost,
+    user: &str,
+    password: &Secret,
+) -> Result<HeaderValue, RegistryError> {
     let encoded = Secret::new(STANDARD.encode(format!("{user}:{}", password.expose())));
     host.remember_secret(&encoded);
-    secret_header(&format!("Basic {}", encoded.expose())).ok_or_else(|| Error::Credentials {
+    sensitive_header(&format!("Basic {}", encoded.expose())).ok_or_else(|| RegistryError::Credentials {
         host: host.name.clone(),
         why: "these credentials are not valid in a header".to_owned(),
         realm: None,
     })
 }
 
-fn secret_header(value: &str) -> Option<HeaderValue> {
+fn sensitive_header(value: &str) -> Option<HeaderValue> {
     let mut header = HeaderValue::from_str(value).ok()?;
     header.set_sensitive(true);
     Some(header)

@@ -5,55 +5,64 @@ use reqwest::{Method, StatusCode};
 use crate::oci::{Digest, Repository};
 
 use super::Registry;
-use super::error::Error;
+use super::error::RegistryError;
 use super::host::Access;
-use super::transport::{Call, Follow, Outlet, Sink};
+use super::transport::{BodyReceiver, BodySink, FollowRedirects, RegistryRequest};
 
 impl Registry {
     /// Fetches a blob into memory. `Ok(None)` only if the registry returns 404.
     ///
     /// # Errors
-    /// - [`Error::TooLarge`] when `size` or the response exceeds `limit` bytes
-    /// - [`Error::DigestMismatch`] when the content has another digest
-    /// - [`Error::SizeMismatch`] when the digest is right, but not the given `size`
-    pub async fn blob(
+    /// - [`RegistryError::TooLarge`] when `size` or the response exceeds `limit` bytes
+    /// - [`RegistryError::DigestMismatch`] when the content has another digest
+    /// - [`RegistryError::SizeMismatch`] when the digest is right, but not the given `size`
+    pub async fn fetch_blob(
         &self,
         repository: &Repository,
         digest: Digest,
         size: Option<u64>,
         limit: u64,
-    ) -> Result<Option<Vec<u8>>, Error> {
-        let host = self.host(repository)?;
+    ) -> Result<Option<Vec<u8>>, RegistryError> {
+        let host = self.host_for(repository)?;
         let path = repository.path();
-        let call = host.call(Method::GET, path, &format!("blobs/{digest}"), Access::Pull)?;
-        let asked = call.asked(&host);
+        let request = host.new_request(Method::GET, path, &format!("blobs/{digest}"), Access::Pull)?;
+        let request_line = request.request_line(&host);
         if size.is_some_and(|size| size > limit) {
-            return Err(Error::TooLarge { what: asked.to_string(), limit });
+            return Err(RegistryError::TooLarge { what: request_line.to_string(), limit });
         }
-        let fits =
+        let has_expected_size =
             |bytes: &Vec<u8>| size.map_or(bytes.len() as u64 <= limit, |size| bytes.len() as u64 == size);
-        if let Some(bytes) = self.downloaded_blob(repository, digest).filter(fits) {
-            self.count_held(&bytes)?;
+        if let Some(bytes) = self.find_cached_blob(repository, digest).filter(has_expected_size) {
+            self.count_held_bytes(&bytes)?;
             return Ok(Some(bytes));
         }
-        let answer = self.send(&host, Call { limit, follow: Follow::Anywhere, ..call }).await?;
-        match answer.status {
+        let response = self
+            .send(
+                &host,
+                RegistryRequest {
+                    max_response_bytes: limit,
+                    redirects: FollowRedirects::Anywhere,
+                    ..request
+                },
+            )
+            .await?;
+        match response.status {
             StatusCode::OK => {}
             // A 404 of another server, after a redirect, does not prove that the blob is absent.
-            StatusCode::NOT_FOUND if !answer.foreign => return Ok(None),
-            _ => return Err(self.refusal(&host, path, asked, &answer).await),
+            StatusCode::NOT_FOUND if !response.is_from_other_host => return Ok(None),
+            _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
         }
-        let found = Digest::of(&answer.body);
+        let found = Digest::of(&response.body);
         if found != digest {
-            return Err(Error::DigestMismatch { asked, expected: digest, found });
+            return Err(RegistryError::DigestMismatch { asked: request_line, expected: digest, found });
         }
-        let length = answer.body.len() as u64;
+        let length = response.body.len() as u64;
         if let Some(expected) = size.filter(|size| *size != length) {
-            return Err(Error::SizeMismatch { asked, expected, found: length });
+            return Err(RegistryError::SizeMismatch { asked: request_line, expected, found: length });
         }
-        self.count_held(&answer.body)?;
-        self.keep_blob(repository, digest, &answer.body);
-        Ok(Some(answer.body))
+        self.count_held_bytes(&response.body)?;
+        self.cache_blob(repository, digest, &response.body);
+        Ok(Some(response.body))
     }
 
     /// Streams a blob of `size` bytes. `Ok(false)` only if the registry returns 404.
@@ -62,24 +71,29 @@ impl Registry {
     /// digest at the end.
     ///
     /// # Errors
-    /// [`Error::TooLarge`] when the response has more than `size` bytes.
-    pub(crate) async fn read_blob(
+    /// [`RegistryError::TooLarge`] when the response has more than `size` bytes.
+    pub(crate) async fn stream_blob(
         &self,
         repository: &Repository,
         digest: Digest,
         size: u64,
-        sink: Sink,
-    ) -> Result<bool, Error> {
-        let host = self.host(repository)?;
+        sink: BodySink,
+    ) -> Result<bool, RegistryError> {
+        let host = self.host_for(repository)?;
         let path = repository.path();
-        let call = host.call(Method::GET, path, &format!("blobs/{digest}"), Access::Pull)?;
-        let asked = call.asked(&host);
-        let call = Call { limit: size, outlet: Some(Outlet::Sink(sink)), follow: Follow::Anywhere, ..call };
-        let answer = self.send(&host, call).await?;
-        match answer.status {
+        let request = host.new_request(Method::GET, path, &format!("blobs/{digest}"), Access::Pull)?;
+        let request_line = request.request_line(&host);
+        let request = RegistryRequest {
+            max_response_bytes: size,
+            receiver: Some(BodyReceiver::Sink(sink)),
+            redirects: FollowRedirects::Anywhere,
+            ..request
+        };
+        let response = self.send(&host, request).await?;
+        match response.status {
             StatusCode::OK => Ok(true),
-            StatusCode::NOT_FOUND if !answer.foreign => Ok(false),
-            _ => Err(self.refusal(&host, path, asked, &answer).await),
+            StatusCode::NOT_FOUND if !response.is_from_other_host => Ok(false),
+            _ => Err(self.error_for_response(&host, path, request_line, &response).await),
         }
     }
 }

@@ -4,7 +4,7 @@ use reqwest::header::{HeaderMap, WWW_AUTHENTICATE};
 
 /// The authentication scheme that a registry requires.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Challenge {
+pub(super) enum AuthChallenge {
     /// User and password in every request.
     Basic,
     /// A bearer token from the token service at `realm`.
@@ -16,22 +16,26 @@ pub(super) enum Challenge {
     },
 }
 
-impl Challenge {
+impl AuthChallenge {
     /// The challenge to use if the registry sends several: Bearer before Basic.
-    pub(super) fn choose(headers: &HeaderMap) -> Option<Self> {
-        let all: Vec<Self> = headers
+    pub(super) fn from_headers(headers: &HeaderMap) -> Option<Self> {
+        let challenges: Vec<Self> = headers
             .get_all(WWW_AUTHENTICATE)
             .iter()
             .filter_map(|value| value.to_str().ok())
-            .flat_map(read)
+            .flat_map(parse_challenges)
             .collect();
-        all.iter().find(|challenge| matches!(challenge, Self::Bearer { .. })).or_else(|| all.first()).cloned()
+        challenges
+            .iter()
+            .find(|challenge| matches!(challenge, Self::Bearer { .. }))
+            .or_else(|| challenges.first())
+            .cloned()
     }
 }
 
 /// The supported challenges in a header value.
-fn read(value: &str) -> Vec<Challenge> {
-    let mut found: Vec<(String, Vec<(String, String)>)> = Vec::new();
+fn parse_challenges(value: &str) -> Vec<AuthChallenge> {
+    let mut schemes: Vec<(String, Vec<(String, String)>)> = Vec::new();
     let mut rest = value;
     loop {
         rest = rest.trim_start_matches([' ', '\t', ',']);
@@ -42,23 +46,23 @@ fn read(value: &str) -> Vec<Challenge> {
         }
         let spaced = after.trim_start_matches([' ', '\t']);
         if let Some(value) = spaced.strip_prefix('=') {
-            let (text, after) = parameter(value.trim_start_matches([' ', '\t']));
-            if let Some((_, parameters)) = found.last_mut() {
+            let (text, after) = split_parameter_value(value.trim_start_matches([' ', '\t']));
+            if let Some((_, parameters)) = schemes.last_mut() {
                 parameters.push((word.to_ascii_lowercase(), text));
             }
             rest = after;
         } else {
-            found.push((word.to_ascii_lowercase(), Vec::new()));
+            schemes.push((word.to_ascii_lowercase(), Vec::new()));
             rest = after;
         }
     }
-    found
+    schemes
         .into_iter()
         .filter_map(|(scheme, parameters)| {
             let get = |name: &str| parameters.iter().find(|(n, _)| n == name).map(|(_, v)| v.clone());
             match scheme.as_str() {
-                "basic" => Some(Challenge::Basic),
-                "bearer" => Some(Challenge::Bearer { realm: get("realm")?, service: get("service") }),
+                "basic" => Some(AuthChallenge::Basic),
+                "bearer" => Some(AuthChallenge::Bearer { realm: get("realm")?, service: get("service") }),
                 _ => None,
             }
         })
@@ -66,7 +70,7 @@ fn read(value: &str) -> Vec<Challenge> {
 }
 
 /// Splits off a token or quoted string.
-fn parameter(text: &str) -> (String, &str) {
+fn split_parameter_value(text: &str) -> (String, &str) {
     let Some(quoted) = text.strip_prefix('"') else {
         let end = text.find([' ', '\t', ',']).unwrap_or(text.len());
         return (text[..end].to_owned(), &text[end..]);
@@ -91,40 +95,40 @@ fn parameter(text: &str) -> (String, &str) {
 mod tests {
     use super::*;
 
-    fn choose(values: &[&str]) -> Option<Challenge> {
+    fn choose_challenge(values: &[&str]) -> Option<AuthChallenge> {
         let mut headers = HeaderMap::new();
         for value in values {
             headers.append(WWW_AUTHENTICATE, value.parse().unwrap());
         }
-        Challenge::choose(&headers)
+        AuthChallenge::from_headers(&headers)
     }
 
     #[allow(clippy::unnecessary_wraps, reason = "it is compared with an Option")]
-    fn bearer(realm: &str, service: Option<&str>) -> Option<Challenge> {
-        Some(Challenge::Bearer { realm: realm.to_owned(), service: service.map(str::to_owned) })
+    fn bearer_challenge(realm: &str, service: Option<&str>) -> Option<AuthChallenge> {
+        Some(AuthChallenge::Bearer { realm: realm.to_owned(), service: service.map(str::to_owned) })
     }
 
     #[test]
     fn bearer_is_found_at_every_position() {
         let line =
             r#"Bearer realm="https://a.example/token",service="s, \"t\"",scope="repository:x:pull,push""#;
-        let read = bearer("https://a.example/token", Some("s, \"t\""));
-        assert_eq!(choose(&[line]), read);
-        assert_eq!(choose(&[r#"Basic realm="x""#, line]), read);
-        assert_eq!(choose(&[&format!(r#"Basic realm="x", {line}"#)]), read);
-        assert_eq!(choose(&[&format!(r#"{line}, Basic realm="x""#)]), read);
+        let expected = bearer_challenge("https://a.example/token", Some("s, \"t\""));
+        assert_eq!(choose_challenge(&[line]), expected);
+        assert_eq!(choose_challenge(&[r#"Basic realm="x""#, line]), expected);
+        assert_eq!(choose_challenge(&[&format!(r#"Basic realm="x", {line}"#)]), expected);
+        assert_eq!(choose_challenge(&[&format!(r#"{line}, Basic realm="x""#)]), expected);
         assert_eq!(
-            choose(&["bearer Realm = https://b.example/t , service=r"]),
-            bearer("https://b.example/t", Some("r"))
+            choose_challenge(&["bearer Realm = https://b.example/t , service=r"]),
+            bearer_challenge("https://b.example/t", Some("r"))
         );
     }
 
     #[test]
     fn unknown_schemes_are_ignored() {
-        assert_eq!(choose(&[r#"Basic realm="x""#]), Some(Challenge::Basic));
+        assert_eq!(choose_challenge(&[r#"Basic realm="x""#]), Some(AuthChallenge::Basic));
         for bad in ["", "Bearer", "Bearer service=x", "Negotiate abc==", "\"", "=", ",,,"] {
-            assert_eq!(choose(&[bad]), None, "{bad:?}");
+            assert_eq!(choose_challenge(&[bad]), None, "{bad:?}");
         }
-        assert_eq!(choose(&[r#"Bearer realm="unclosed"#]), bearer("unclosed", None));
+        assert_eq!(choose_challenge(&[r#"Bearer realm="unclosed"#]), bearer_challenge("unclosed", None));
     }
 }

@@ -6,20 +6,20 @@ use std::time::Duration;
 
 use reqwest::StatusCode;
 
-use crate::http::retry::{self, Retry};
+use crate::http::retry::{self, RetryAdvice};
 use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem};
-use crate::http::{SETUP_HINT, SetupError};
+use crate::http::{ClientSetupError, TLS_SETUP_HINT};
 use crate::oci::Digest;
 use crate::oci::reference::is_loopback_host;
 use crate::reason::RegistryCode;
 use crate::text::is_hidden_char;
 
 /// Longer messages of a server are cut off.
-const MAX_SHOWN: usize = 300;
+const MAX_MESSAGE_CHARS: usize = 300;
 
 /// A request as shown in errors and logs. It has no query, which may contain a signature or an upload state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Asked {
+pub struct RequestLine {
     /// The HTTP method.
     pub method: Box<str>,
     /// The URL without user, password, query and fragment.
@@ -28,7 +28,7 @@ pub struct Asked {
     pub host: Box<str>,
 }
 
-impl fmt::Display for Asked {
+impl fmt::Display for RequestLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.method, self.url)
     }
@@ -37,14 +37,14 @@ impl fmt::Display for Asked {
 /// The status and error message of a response (distribution-spec, "Error Codes"). The message has at most 300
 /// characters, no control characters, and no secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reply {
+pub struct ErrorResponse {
     /// The HTTP status.
     pub status: u16,
     /// The code and message.
     pub text: String,
 }
 
-impl Reply {
+impl ErrorResponse {
     /// Whether the message means that the tag is immutable. It knows the texts of ECR, Harbor, Quay,
     /// Artifactory and Artifact Registry.
     pub(super) fn is_immutable_tag(&self) -> bool {
@@ -53,7 +53,7 @@ impl Reply {
     }
 }
 
-impl fmt::Display for Reply {
+impl fmt::Display for ErrorResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.text.is_empty() {
             write!(f, "{}", self.status)
@@ -68,7 +68,7 @@ impl fmt::Display for Reply {
 /// No variant means that something is absent. Functions return `Ok(None)` for that, and only if the registry
 /// returns 404.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub enum RegistryError {
     /// The client could not be created, because of the CA file or the TLS roots.
     #[error("cannot prepare for TLS: {0}")]
     Setup(String),
@@ -76,7 +76,7 @@ pub enum Error {
     #[error("{asked}: no answer after {attempts} attempt(s)")]
     Unreachable {
         /// The request.
-        asked: Asked,
+        asked: RequestLine,
         /// The number of attempts.
         attempts: u32,
         /// The TLS problem, if it is known.
@@ -89,7 +89,7 @@ pub enum Error {
     #[error("{asked}: {}", if *.whole_run { "the time limit of the whole run was reached" } else { "no complete answer within the time limit of a request" })]
     Timeout {
         /// The request.
-        asked: Asked,
+        asked: RequestLine,
         /// Whether the time limit of the whole run was reached.
         whole_run: bool,
     },
@@ -97,9 +97,9 @@ pub enum Error {
     #[error("{asked}: the registry denied access: {reply}{}", .lookup.as_deref().map(|l| format!("; {l}")).unwrap_or_default())]
     Denied {
         /// The request.
-        asked: Asked,
+        asked: RequestLine,
         /// The response.
-        reply: Reply,
+        reply: ErrorResponse,
         /// Which credentials were used, or why there were none. It contains no secret.
         lookup: Option<String>,
     },
@@ -107,9 +107,9 @@ pub enum Error {
     #[error("{asked}: too many requests: {reply}, {attempts} attempt(s){}", .retry_after.map(|d| format!(", retry after {} s", d.as_secs())).unwrap_or_default())]
     Throttled {
         /// The request.
-        asked: Asked,
+        asked: RequestLine,
         /// The last response.
-        reply: Reply,
+        reply: ErrorResponse,
         /// The number of attempts.
         attempts: u32,
         /// The value of the `Retry-After` header.
@@ -119,9 +119,9 @@ pub enum Error {
     #[error("{asked}: the registry failed: {reply}, {attempts} attempt(s)")]
     Server {
         /// The request.
-        asked: Asked,
+        asked: RequestLine,
         /// The last response.
-        reply: Reply,
+        reply: ErrorResponse,
         /// The number of attempts.
         attempts: u32,
     },
@@ -129,15 +129,15 @@ pub enum Error {
     #[error("{asked}: the registry refused the request: {reply}")]
     Refused {
         /// The request.
-        asked: Asked,
+        asked: RequestLine,
         /// The response.
-        reply: Reply,
+        reply: ErrorResponse,
     },
     /// The response does not follow the specification.
     #[error("{asked}: malformed answer: {why}")]
     Malformed {
         /// The request.
-        asked: Asked,
+        asked: RequestLine,
         /// The problem.
         why: String,
     },
@@ -145,7 +145,7 @@ pub enum Error {
     #[error("{asked}: expected {expected}, the answer is {found}")]
     DigestMismatch {
         /// The request.
-        asked: Asked,
+        asked: RequestLine,
         /// The requested digest, or the digest that the registry returned.
         expected: Digest,
         /// The digest of the content.
@@ -155,7 +155,7 @@ pub enum Error {
     #[error("{asked}: expected {expected} bytes, the content has {found}")]
     SizeMismatch {
         /// The request.
-        asked: Asked,
+        asked: RequestLine,
         /// The descriptor's `size`.
         expected: u64,
         /// The size of the content.
@@ -181,7 +181,7 @@ pub enum Error {
     #[error("{asked}: a redirect to {to} is not followed: {why}")]
     Redirect {
         /// The request.
-        asked: Asked,
+        asked: RequestLine,
         /// The scheme and host of the target.
         to: String,
         /// The reason for the refusal.
@@ -199,13 +199,13 @@ pub enum Error {
     },
 }
 
-impl From<SetupError> for Error {
-    fn from(error: SetupError) -> Self {
+impl From<ClientSetupError> for RegistryError {
+    fn from(error: ClientSetupError) -> Self {
         Self::Setup(error.to_string())
     }
 }
 
-impl Error {
+impl RegistryError {
     /// The stable reason code.
     pub fn reason(&self) -> &'static str {
         let reason = match self {
@@ -227,7 +227,7 @@ impl Error {
     }
 
     /// Whether the registry answered with unusable content: malformed, or beyond a limit.
-    pub fn is_of_content(&self) -> bool {
+    pub fn is_bad_content(&self) -> bool {
         matches!(
             self,
             Self::Malformed { .. }
@@ -239,7 +239,7 @@ impl Error {
     }
 
     /// Whether a later attempt may succeed.
-    pub fn may_pass(&self) -> bool {
+    pub fn is_outage(&self) -> bool {
         matches!(
             self,
             Self::Unreachable { .. } | Self::Timeout { .. } | Self::Throttled { .. } | Self::Server { .. }
@@ -247,15 +247,15 @@ impl Error {
     }
 
     /// When a write may be repeated, if its caller knows that the error allows a retry.
-    pub(super) fn retry_of_write(&self) -> Retry {
+    pub(super) fn retry_advice_for_write(&self) -> RetryAdvice {
         match self {
-            Self::Throttled { retry_after: Some(pause), .. } => Retry::After(*pause),
+            Self::Throttled { retry_after: Some(pause), .. } => RetryAdvice::After(*pause),
             Self::Server { reply, .. }
-                if !StatusCode::from_u16(reply.status).is_ok_and(retry::is_transient) =>
+                if !StatusCode::from_u16(reply.status).is_ok_and(retry::is_transient_status) =>
             {
-                Retry::Never
+                RetryAdvice::Never
             }
-            _ => Retry::Soon,
+            _ => RetryAdvice::Soon,
         }
     }
 
@@ -265,10 +265,10 @@ impl Error {
             Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.is_immutable_tag() => {
                 "the registry does not allow tags to be overwritten: use a new tag; for tags that move, such as `latest`, add an exception to the registry's rule".to_owned()
             }
-            Self::Refused { reply: Reply { status: 412, .. }, .. } => {
+            Self::Refused { reply: ErrorResponse { status: 412, .. }, .. } => {
                 "Harbor serves no image of this project before it is signed or scanned: keep candidates in a project without that rule, and release from there with `promote --to`".to_owned()
             }
-            Self::Refused { reply: Reply { status: 413, .. }, .. } => {
+            Self::Refused { reply: ErrorResponse { status: 413, .. }, .. } => {
                 "the registry, or a proxy in front of it, refuses requests of this size: raise its limit (nginx: `client_max_body_size`)".to_owned()
             }
             Self::Redirect { asked, to, .. } if asked.url.ends_with("/blobs/uploads/") => {
@@ -282,13 +282,13 @@ impl Error {
                 format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", asked.host)
             }
             Self::Denied { asked, .. } => format!("docker login {}", asked.host),
-            Self::Unreachable { asked, tls: Some(TlsProblem::Absent), .. } if is_loopback_host(&asked.host) => {
+            Self::Unreachable { asked, tls: Some(TlsProblem::NotSupported), .. } if is_loopback_host(&asked.host) => {
                 format!("the server does not support TLS; leave out --tls {0}, or use --plain-http {0}", asked.host)
             }
-            Self::Unreachable { asked, tls: Some(TlsProblem::Absent), .. } => {
+            Self::Unreachable { asked, tls: Some(TlsProblem::NotSupported), .. } => {
                 format!("the server does not support TLS; to use plain http: --plain-http {}", asked.host)
             }
-            Self::Unreachable { tls: Some(TlsProblem::Unknown), .. } => PRIVATE_CA_HINT.to_owned(),
+            Self::Unreachable { tls: Some(TlsProblem::UnknownIssuer), .. } => PRIVATE_CA_HINT.to_owned(),
             Self::Unreachable { asked, .. } => {
                 format!("check the name `{}` and the network, then run the same command again", asked.host)
             }
@@ -304,7 +304,7 @@ impl Error {
             Self::Credentials { host, .. } => format!("docker login {host}"),
             Self::Throttled { .. } => "the registry limits the rate of requests: try again later".to_owned(),
             Self::Server { .. } => "try again later".to_owned(),
-            Self::Setup(_) => SETUP_HINT.to_owned(),
+            Self::Setup(_) => TLS_SETUP_HINT.to_owned(),
             Self::Timeout { .. } => "run the same command again, with a longer `--timeout` if necessary".to_owned(),
             Self::Malformed { .. } => "a proxy or a portal may have answered".to_owned(),
             Self::DigestMismatch { .. } | Self::SizeMismatch { .. } => {
@@ -323,12 +323,12 @@ impl Error {
 }
 
 /// Prepares text from a server for display: one short line without control or direction characters.
-pub(super) fn shown(text: &str) -> String {
+pub(super) fn sanitize_server_text(text: &str) -> String {
     // Control characters separate words.
     let spaced = text.replace(|c: char| c.is_control(), " ");
-    let seen: String = spaced.chars().filter(|c| !is_hidden_char(*c)).collect();
-    let clean = seen.split_whitespace().collect::<Vec<_>>().join(" ");
-    match clean.char_indices().nth(MAX_SHOWN - 1) {
+    let visible: String = spaced.chars().filter(|c| !is_hidden_char(*c)).collect();
+    let clean = visible.split_whitespace().collect::<Vec<_>>().join(" ");
+    match clean.char_indices().nth(MAX_MESSAGE_CHARS - 1) {
         Some((end, last)) if clean.len() > end + last.len_utf8() => format!("{}…", &clean[..end]),
         _ => clean,
     }
@@ -336,11 +336,11 @@ pub(super) fn shown(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::shown;
+    use super::sanitize_server_text;
 
     #[test]
     fn server_text_cannot_control_the_terminal() {
-        assert_eq!(shown("a\u{1b}[31mb\r\n\n c\u{202e}d\u{0}"), "a [31mb cd");
-        assert_eq!(shown(&"x".repeat(1000)).chars().count(), 300);
+        assert_eq!(sanitize_server_text("a\u{1b}[31mb\r\n\n c\u{202e}d\u{0}"), "a [31mb cd");
+        assert_eq!(sanitize_server_text(&"x".repeat(1000)).chars().count(), 300);
     }
 }

@@ -12,8 +12,8 @@ use crate::limits::MAX_MANIFEST_BYTES;
 use crate::oci::{Digest, Reference};
 
 use super::Registry;
-use super::error::Error;
-use super::manifest::Fetched;
+use super::error::RegistryError;
+use super::manifest::FetchedManifest;
 
 /// A writer waits this long for a new tag, so that the next job finds it.
 const MAX_WAIT_FOR_TAG: Duration = Duration::from_secs(10);
@@ -24,7 +24,7 @@ const RECORD_EXPIRES_AFTER: Duration = Duration::from_secs(600);
 pub(super) struct LateTagRecord(Option<PathBuf>);
 
 impl LateTagRecord {
-    pub(super) fn of(tag: &Reference) -> Self {
+    pub(super) fn for_tag(tag: &Reference) -> Self {
         Self(
             files::state("late-tags")
                 .map(|folder| folder.join(Digest::of(tag.to_string().as_bytes()).to_hex())),
@@ -32,7 +32,7 @@ impl LateTagRecord {
     }
 
     /// Returns whether the record could be stored.
-    pub(super) fn store(&self, manifest: Digest) -> bool {
+    pub(super) fn try_store(&self, manifest: Digest) -> bool {
         let Some(file) = &self.0 else { return false };
         let folder = file.parent().map_or(Ok(()), std::fs::create_dir_all);
         folder.and_then(|()| files::write(file, manifest.to_string().as_bytes())).is_ok()
@@ -59,13 +59,16 @@ impl Registry {
     ///
     /// A run that writes to the repository also finds the late tags of this machine. Other runs only see what the
     /// registry returns to every client.
-    pub(super) async fn fetch_tag_or_late_write(&self, tag: &Reference) -> Result<Option<Fetched>, Error> {
+    pub(super) async fn fetch_tag_or_late_write(
+        &self,
+        tag: &Reference,
+    ) -> Result<Option<FetchedManifest>, RegistryError> {
         let (found, repository) =
             (self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, true).await?, &tag.repository);
-        if !self.host(repository)?.is_written(repository.path()) {
+        if !self.host_for(repository)?.has_announced_push(repository.path()) {
             return Ok(found);
         }
-        let record = LateTagRecord::of(tag);
+        let record = LateTagRecord::for_tag(tag);
         if found.is_some() {
             record.remove();
             return Ok(found);
@@ -85,20 +88,20 @@ impl Registry {
         &self,
         tag: &Reference,
         written: Digest,
-    ) -> Result<Option<Digest>, Error> {
+    ) -> Result<Option<Digest>, RegistryError> {
         let read_tag = async || {
             Ok(self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, true).await?.map(|found| found.digest))
         };
-        let mut found: Result<_, Error> = read_tag().await;
+        let mut found: Result<_, RegistryError> = read_tag().await;
         if matches!(found, Ok(Some(_))) {
             return found;
         }
-        let record = LateTagRecord::of(tag);
-        let is_recorded = record.store(written);
+        let record = LateTagRecord::for_tag(tag);
+        let is_recorded = record.try_store(written);
         // The run may have more tags to write.
-        let end = Instant::now() + MAX_WAIT_FOR_TAG.min(self.time_left() / 3);
+        let give_up_at = Instant::now() + MAX_WAIT_FOR_TAG.min(self.time_left() / 3);
         for delay in retry::polling_delays() {
-            if !matches!(found, Ok(None)) || (is_recorded && Instant::now() >= end) {
+            if !matches!(found, Ok(None)) || (is_recorded && Instant::now() >= give_up_at) {
                 break;
             }
             tokio::time::sleep(delay).await;

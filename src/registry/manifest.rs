@@ -6,19 +6,21 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use bytes::Bytes;
 use reqwest::{Method, StatusCode};
 
-use crate::http::retry::Retry;
+use crate::http::retry::RetryAdvice;
 use crate::interrupt::Interrupt;
 use crate::limits::MAX_MANIFEST_BYTES;
 use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_type};
 
 use super::Registry;
-use super::error::{Asked, Error, Reply};
-use super::host::{Access, Host};
-use super::transport::{Answer, Call, Follow, Payload, unexpected};
+use super::error::{ErrorResponse, RegistryError, RequestLine};
+use super::host::{Access, RegistryHost};
+use super::transport::{
+    FollowRedirects, RegistryRequest, RegistryResponse, RequestPayload, unexpected_status_error,
+};
 
 /// All accepted media types in one header. Some registries only read the first `Accept` header. Others return
 /// 404 for manifests that they would have to convert.
-pub(super) const ACCEPT: &str = "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json";
+pub(super) const ACCEPTED_MANIFEST_TYPES: &str = "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json";
 
 /// A manifest or index with verified digest and media type.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,28 +34,28 @@ pub struct RawManifest {
 }
 
 /// Manifests that are held in memory, each once.
-pub type Held = Mutex<BTreeMap<Digest, Arc<RawManifest>>>;
+pub type HeldManifests = Mutex<BTreeMap<Digest, Arc<RawManifest>>>;
 
 /// The content of a manifest. Its digest is verified, its media type is not.
 #[derive(Clone)]
-pub(super) struct Fetched {
+pub(super) struct FetchedManifest {
     pub(super) bytes: Vec<u8>,
     pub(super) digest: Digest,
     pub(super) content_type: Option<String>,
-    asked: Asked,
+    request_line: RequestLine,
 }
 
-impl Fetched {
+impl FetchedManifest {
     /// Verifies the media type.
-    pub(super) fn into_manifest(self) -> Result<RawManifest, Error> {
-        let malformed = |why: String| Error::Malformed { asked: self.asked.clone(), why };
+    pub(super) fn into_manifest(self) -> Result<RawManifest, RegistryError> {
+        let malformed = |why: String| RegistryError::Malformed { asked: self.request_line.clone(), why };
         let Some(content_type) = self.content_type.clone() else {
             return Err(malformed("it has no Content-Type".to_owned()));
         };
         if !media_type::is_index(&content_type) && !media_type::is_manifest(&content_type) {
             return Err(malformed(format!(
                 "its Content-Type is `{}`, not the type of a manifest or index",
-                super::error::shown(&content_type)
+                super::error::sanitize_server_text(&content_type)
             )));
         }
         let media_type =
@@ -61,7 +63,7 @@ impl Fetched {
         if media_type != content_type {
             return Err(malformed(format!(
                 "Content-Type is `{content_type}`, the document is `{}`",
-                super::error::shown(&media_type)
+                super::error::sanitize_server_text(&media_type)
             )));
         }
         Ok(RawManifest { bytes: self.bytes, digest: self.digest, media_type })
@@ -82,28 +84,31 @@ impl Registry {
     ///
     /// The digest is computed, and compared with the requested digest and with the `Docker-Content-Digest`
     /// header.
-    pub async fn manifest(&self, reference: &Reference) -> Result<Option<RawManifest>, Error> {
-        self.fetch_manifest(reference, MAX_MANIFEST_BYTES, false)
+    pub async fn fetch_manifest(&self, reference: &Reference) -> Result<Option<RawManifest>, RegistryError> {
+        self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, false)
             .await?
-            .map(Fetched::into_manifest)
+            .map(FetchedManifest::into_manifest)
             .transpose()
     }
 
     /// Fetches the current manifest of a reference. Caches must ask the registry again.
-    pub async fn manifest_now(&self, reference: &Reference) -> Result<Option<RawManifest>, Error> {
-        self.fetch_manifest(reference, MAX_MANIFEST_BYTES, true)
+    pub async fn fetch_current_manifest(
+        &self,
+        reference: &Reference,
+    ) -> Result<Option<RawManifest>, RegistryError> {
+        self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, true)
             .await?
-            .map(Fetched::into_manifest)
+            .map(FetchedManifest::into_manifest)
             .transpose()
     }
 
     /// Fetches the current manifest of a reference. If `held` contains the manifest already, it is shared and
     /// takes no more memory.
-    pub async fn manifest_once(
+    pub async fn fetch_shared_manifest(
         &self,
         reference: &Reference,
-        held: &Held,
-    ) -> Result<Option<Arc<RawManifest>>, Error> {
+        held: &HeldManifests,
+    ) -> Result<Option<Arc<RawManifest>>, RegistryError> {
         let Some(fetched) = self.fetch_manifest_uncounted(reference, MAX_MANIFEST_BYTES, true).await? else {
             return Ok(None);
         };
@@ -112,27 +117,27 @@ impl Registry {
         if let Some(same) = held.get(&raw.digest).filter(|same| same.media_type == raw.media_type) {
             return Ok(Some(same.clone()));
         }
-        self.count_held(&raw.bytes)?;
+        self.count_held_bytes(&raw.bytes)?;
         let raw = Arc::new(raw);
         held.insert(raw.digest, raw.clone());
         Ok(Some(raw))
     }
 
     /// The current digest of a reference. The manifest is fetched to verify it, and then dropped.
-    pub async fn digest_now(&self, reference: &Reference) -> Result<Option<Digest>, Error> {
+    pub async fn fetch_current_digest(&self, reference: &Reference) -> Result<Option<Digest>, RegistryError> {
         let found = self.fetch_manifest_uncounted(reference, MAX_MANIFEST_BYTES, true).await?;
         found.map(|fetched| Ok(fetched.into_manifest()?.digest)).transpose()
     }
 
-    pub(super) async fn fetch_manifest(
+    pub(super) async fn fetch_manifest_up_to(
         &self,
         reference: &Reference,
         limit: u64,
-        fresh: bool,
-    ) -> Result<Option<Fetched>, Error> {
-        let found = self.fetch_manifest_uncounted(reference, limit, fresh).await?;
+        bypass_caches: bool,
+    ) -> Result<Option<FetchedManifest>, RegistryError> {
+        let found = self.fetch_manifest_uncounted(reference, limit, bypass_caches).await?;
         if let Some(fetched) = &found {
-            self.count_held(&fetched.bytes)?;
+            self.count_held_bytes(&fetched.bytes)?;
         }
         Ok(found)
     }
@@ -142,12 +147,12 @@ impl Registry {
         &self,
         reference: &Reference,
         limit: u64,
-        fresh: bool,
-    ) -> Result<Option<Fetched>, Error> {
-        if let Some(known) = self.downloaded_manifest(reference, limit).await? {
-            return Ok(Some(known));
+        bypass_caches: bool,
+    ) -> Result<Option<FetchedManifest>, RegistryError> {
+        if let Some(cached) = self.find_cached_manifest(reference, limit).await? {
+            return Ok(Some(cached));
         }
-        self.download_manifest(reference, limit, fresh).await
+        self.download_manifest(reference, limit, bypass_caches).await
     }
 
     /// Fetches a manifest from the registry, even if this run has downloaded it before.
@@ -155,33 +160,45 @@ impl Registry {
         &self,
         reference: &Reference,
         limit: u64,
-        fresh: bool,
-    ) -> Result<Option<Fetched>, Error> {
+        bypass_caches: bool,
+    ) -> Result<Option<FetchedManifest>, RegistryError> {
         let repository = &reference.repository;
-        let host = self.host(repository)?;
+        let host = self.host_for(repository)?;
         let path = repository.path();
-        let rest = format!("manifests/{}", reference.target);
-        let call = host.call(Method::GET, path, &rest, Access::Pull)?;
-        let asked = call.asked(&host);
-        let call = Call { accept: Some(ACCEPT), limit, follow: Follow::SameOrigin, fresh, ..call };
-        let answer = self.send(&host, call).await?;
-        match answer.status {
+        let endpoint = format!("manifests/{}", reference.target);
+        let request = host.new_request(Method::GET, path, &endpoint, Access::Pull)?;
+        let request_line = request.request_line(&host);
+        let request = RegistryRequest {
+            accept: Some(ACCEPTED_MANIFEST_TYPES),
+            max_response_bytes: limit,
+            redirects: FollowRedirects::SameOrigin,
+            bypass_caches,
+            ..request
+        };
+        let response = self.send(&host, request).await?;
+        match response.status {
             StatusCode::OK => {}
             StatusCode::NOT_FOUND => return Ok(None),
-            _ => return Err(self.refusal(&host, path, asked, &answer).await),
+            _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
         }
-        let found = Digest::of(&answer.body);
-        let wanted = match reference.target {
+        let found = Digest::of(&response.body);
+        let requested_digest = match reference.target {
             TagOrDigest::Digest(digest) => Some(digest),
             TagOrDigest::Tag(_) => None,
         };
-        let named = named_digest(&answer, &asked)?;
-        if let Some(expected) = [wanted, named].into_iter().flatten().find(|expected| *expected != found) {
-            return Err(Error::DigestMismatch { asked, expected, found });
+        let stated_digest = parse_digest_header(&response, &request_line)?;
+        if let Some(expected) =
+            [requested_digest, stated_digest].into_iter().flatten().find(|expected| *expected != found)
+        {
+            return Err(RegistryError::DigestMismatch { asked: request_line, expected, found });
         }
-        let fetched =
-            Fetched { content_type: answer.content_type(), bytes: answer.body, digest: found, asked };
-        self.keep_manifest(reference, &fetched);
+        let fetched = FetchedManifest {
+            content_type: response.content_type(),
+            bytes: response.body,
+            digest: found,
+            request_line,
+        };
+        self.cache_manifest(reference, &fetched);
         Ok(Some(fetched))
     }
 
@@ -191,24 +208,24 @@ impl Registry {
         repository: &Repository,
         media_type: &str,
         bytes: &[u8],
-    ) -> Result<Digest, Error> {
+    ) -> Result<Digest, RegistryError> {
         let digest = Digest::of(bytes);
         let target = digest.to_string();
-        let mut backoff = self.backoff();
+        let mut backoff = self.new_backoff();
         loop {
-            match self.put(repository, &target, media_type, bytes, true).await {
+            match self.put_manifest(repository, &target, media_type, bytes, true).await {
                 Err(error) if is_unknown_blob(&error) => {
-                    if !backoff.wait_for_retry(Retry::Soon).await {
+                    if !backoff.wait_for_retry(RetryAdvice::Soon).await {
                         return Err(error);
                     }
                 }
                 // Some registries take no manifest twice.
-                Err(Error::Refused { reply: Reply { status: 409, .. }, .. })
-                    if self.has(&repository.at_digest(digest)).await? =>
+                Err(RegistryError::Refused { reply: ErrorResponse { status: 409, .. }, .. })
+                    if self.has_manifest(&repository.at_digest(digest)).await? =>
                 {
                     return Ok(digest);
                 }
-                answer => return answer.map(|_| digest),
+                response => return response.map(|_| digest),
             }
         }
     }
@@ -218,17 +235,17 @@ impl Registry {
     ///
     /// Returns the tags that the registry confirms in `OCI-Tag`. Registries that do not support the parameter
     /// ignore it.
-    pub(super) async fn push_tagged(
+    pub(super) async fn push_manifest_with_tags(
         &self,
         repository: &Repository,
         tags: &[&Tag],
         media_type: &str,
         bytes: &[u8],
-    ) -> Result<BTreeSet<Tag>, Error> {
+    ) -> Result<BTreeSet<Tag>, RegistryError> {
         let query: Vec<String> = tags.iter().map(|tag| format!("tag={tag}")).collect();
         let target = format!("{}?{}", Digest::of(bytes), query.join("&"));
-        let answer = self.put(repository, &target, media_type, bytes, false).await?;
-        let confirmed = answer.headers.get_all("oci-tag").iter().filter_map(|value| value.to_str().ok());
+        let response = self.put_manifest(repository, &target, media_type, bytes, false).await?;
+        let confirmed = response.headers.get_all("oci-tag").iter().filter_map(|value| value.to_str().ok());
         let confirmed =
             confirmed.flat_map(|value| value.split(',')).filter_map(|tag| tag.trim().parse().ok());
         Ok(confirmed.filter(|tag| tags.contains(&tag)).collect())
@@ -242,7 +259,7 @@ impl Registry {
         tag: &Tag,
         media_type: &str,
         bytes: &[u8],
-    ) -> Result<(), Error> {
+    ) -> Result<(), RegistryError> {
         let never_interrupted = Interrupt::default();
         let write = TagPutRequest { repository, tag, media_type, bytes };
         self.put_tag_with_retries(OnceLock::new(), write, &never_interrupted).await
@@ -257,7 +274,7 @@ impl Registry {
         before: Option<Digest>,
         write: TagPutRequest<'_>,
         interrupt: &Interrupt,
-    ) -> Result<(), Error> {
+    ) -> Result<(), RegistryError> {
         self.put_tag_with_retries(OnceLock::from(before), write, interrupt).await
     }
 
@@ -266,90 +283,104 @@ impl Registry {
         before: OnceLock<Option<Digest>>,
         write: TagPutRequest<'_>,
         interrupt: &Interrupt,
-    ) -> Result<(), Error> {
+    ) -> Result<(), RegistryError> {
         let TagPutRequest { repository, tag, media_type, bytes } = write;
         let target = tag.as_str();
         let reference = repository.at_tag(tag.clone());
-        let mut backoff = self.backoff();
+        let mut backoff = self.new_backoff();
         loop {
-            let error = match self.put(repository, target, media_type, bytes, false).await {
+            let error = match self.put_manifest(repository, target, media_type, bytes, false).await {
                 Ok(_) => return Ok(()),
                 Err(
-                    error @ (Error::Unreachable { .. }
-                    | Error::Throttled { .. }
-                    | Error::Server { .. }
-                    | Error::Timeout { whole_run: false, .. }),
+                    error @ (RegistryError::Unreachable { .. }
+                    | RegistryError::Throttled { .. }
+                    | RegistryError::Server { .. }
+                    | RegistryError::Timeout { whole_run: false, .. }),
                 ) => error,
                 Err(error) if is_unknown_blob(&error) => error,
                 Err(error) => return Err(error),
             };
-            if !backoff.wait_for_retry(error.retry_of_write()).await {
+            if !backoff.wait_for_retry(error.retry_advice_for_write()).await {
                 return Err(error);
             }
-            let now = self
+            let current_digest = self
                 .fetch_manifest_uncounted(&reference, MAX_MANIFEST_BYTES, true)
                 .await?
                 .map(|fetched| fetched.digest);
-            if now == Some(Digest::of(bytes)) {
+            if current_digest == Some(Digest::of(bytes)) {
                 return Ok(());
             }
             // If the tag changed between two attempts, another client is moving it. After an interrupt, no
             // other write begins.
-            if *before.get_or_init(|| now) != now || interrupt.came() {
+            if *before.get_or_init(|| current_digest) != current_digest || interrupt.came() {
                 return Err(error);
             }
         }
     }
 
     /// Sends a PUT request for `manifests/<target>`.
-    async fn put(
+    async fn put_manifest(
         &self,
         repository: &Repository,
         target: &str,
         media_type: &str,
         bytes: &[u8],
-        retry: bool,
-    ) -> Result<Answer, Error> {
-        let host = self.host(repository)?;
+        may_retry: bool,
+    ) -> Result<RegistryResponse, RegistryError> {
+        let host = self.host_for(repository)?;
         let path = repository.path();
-        let call = host.call(Method::PUT, path, &format!("manifests/{target}"), Access::Push)?;
-        let asked = call.asked(&host);
+        let request = host.new_request(Method::PUT, path, &format!("manifests/{target}"), Access::Push)?;
+        let request_line = request.request_line(&host);
         if bytes.len() as u64 > MAX_MANIFEST_BYTES {
-            return Err(Error::TooLarge { what: asked.to_string(), limit: MAX_MANIFEST_BYTES });
+            return Err(RegistryError::TooLarge {
+                what: request_line.to_string(),
+                limit: MAX_MANIFEST_BYTES,
+            });
         }
-        let body = Some((media_type.to_owned(), Payload::Bytes(Bytes::copy_from_slice(bytes))));
-        let answer = self.send(&host, Call { body, retry, ..call }).await?;
-        if !matches!(answer.status.as_u16(), 200..=202 | 204) {
-            return Err(self.refusal(&host, path, asked, &answer).await);
+        let body = Some((media_type.to_owned(), RequestPayload::Bytes(Bytes::copy_from_slice(bytes))));
+        let response = self.send(&host, RegistryRequest { body, may_retry, ..request }).await?;
+        if !matches!(response.status.as_u16(), 200..=202 | 204) {
+            return Err(self.error_for_response(&host, path, request_line, &response).await);
         }
         let found = Digest::of(bytes);
-        match named_digest(&answer, &asked)? {
-            Some(named) if named != found => {
-                Err(Error::DigestMismatch { asked, expected: found, found: named })
-            }
-            _ => Ok(answer),
+        match parse_digest_header(&response, &request_line)? {
+            Some(stated_digest) if stated_digest != found => Err(RegistryError::DigestMismatch {
+                asked: request_line,
+                expected: found,
+                found: stated_digest,
+            }),
+            _ => Ok(response),
         }
     }
 
     /// The error for a response that is neither a success nor a 404.
-    pub(super) async fn refusal(&self, host: &Host, path: &str, asked: Asked, answer: &Answer) -> Error {
-        let lookup = if matches!(answer.status.as_u16(), 401 | 403) {
-            self.lookup_note(host, path).await
+    pub(super) async fn error_for_response(
+        &self,
+        host: &RegistryHost,
+        path: &str,
+        request_line: RequestLine,
+        response: &RegistryResponse,
+    ) -> RegistryError {
+        let login_note = if matches!(response.status.as_u16(), 401 | 403) {
+            self.describe_login_for(host, path).await
         } else {
             None
         };
-        unexpected(asked, host, answer, lookup)
+        unexpected_status_error(request_line, host, response, login_note)
     }
 }
 
 /// The digest in the `Docker-Content-Digest` header, if there is one.
-pub(super) fn named_digest(answer: &Answer, asked: &Asked) -> Result<Option<Digest>, Error> {
-    answer
+pub(super) fn parse_digest_header(
+    response: &RegistryResponse,
+    request_line: &RequestLine,
+) -> Result<Option<Digest>, RegistryError> {
+    response
         .headers
         .get("docker-content-digest")
         .map(|value| {
-            value.to_str().ok().and_then(|text| text.parse().ok()).ok_or_else(|| Error::Malformed {
-                asked: asked.clone(),
+            value.to_str().ok().and_then(|text| text.parse().ok()).ok_or_else(|| RegistryError::Malformed {
+                asked: request_line.clone(),
                 why: "Docker-Content-Digest is not a SHA-256 digest".to_owned(),
             })
         })
@@ -358,8 +389,8 @@ pub(super) fn named_digest(answer: &Answer, asked: &Asked) -> Result<Option<Dige
 
 /// Whether the registry does not know a blob of the manifest. This may be temporary: while two clients upload
 /// the same blob, distribution does not know it, even if it had it before.
-fn is_unknown_blob(error: &Error) -> bool {
-    matches!(error, Error::Refused { reply, .. } if reply.text.contains("MANIFEST_BLOB_UNKNOWN"))
+fn is_unknown_blob(error: &RegistryError) -> bool {
+    matches!(error, RegistryError::Refused { reply, .. } if reply.text.contains("MANIFEST_BLOB_UNKNOWN"))
 }
 
 #[cfg(test)]
@@ -369,10 +400,10 @@ mod tests {
     use quorate_bed::{Answer, Fault, FaultAction, Registry as Bed, RegistryOptions};
 
     use super::*;
-    use crate::registry::Options;
+    use crate::registry::RegistryClientOptions;
 
     /// These tests are here because `put_tag` is not public.
-    struct Case {
+    struct TagWriteFixture {
         bed: Bed,
         registry: Registry,
         repository: Repository,
@@ -380,12 +411,15 @@ mod tests {
         two: Vec<u8>,
     }
 
-    fn case() -> Case {
+    fn start_fixture() -> TagWriteFixture {
         crate::init().unwrap();
         let bed = Bed::start(RegistryOptions::default());
         let repository: Repository = format!("{}/acme/app", bed.host()).parse().unwrap();
-        let registry =
-            Registry::new(Options { deadline: Duration::from_secs(20), ..Options::default() }).unwrap();
+        let registry = Registry::new(RegistryClientOptions {
+            deadline: Duration::from_secs(20),
+            ..RegistryClientOptions::default()
+        })
+        .unwrap();
         let index = |name: &str| {
             format!(
                 r#"{{"schemaVersion":2,"mediaType":"{}","manifests":[],"annotations":{{"a":"{name}"}}}}"#,
@@ -393,95 +427,95 @@ mod tests {
             )
             .into_bytes()
         };
-        Case { bed, registry, repository, one: index("one"), two: index("two") }
+        TagWriteFixture { bed, registry, repository, one: index("one"), two: index("two") }
     }
 
-    fn tag() -> Tag {
+    fn latest_tag() -> Tag {
         "latest".parse().unwrap()
     }
 
-    impl Case {
-        async fn put(&self, bytes: &[u8]) -> Result<(), Error> {
-            self.registry.put_tag(&self.repository, &tag(), media_type::INDEX, bytes).await
+    impl TagWriteFixture {
+        async fn put_latest(&self, bytes: &[u8]) -> Result<(), RegistryError> {
+            self.registry.put_tag(&self.repository, &latest_tag(), media_type::INDEX, bytes).await
         }
 
-        async fn now(&self) -> Option<Vec<u8>> {
-            let reference = self.repository.at_tag(tag());
-            let found = self.registry.manifest_now(&reference).await.unwrap();
+        async fn fetch_latest(&self) -> Option<Vec<u8>> {
+            let reference = self.repository.at_tag(latest_tag());
+            let found = self.registry.fetch_current_manifest(&reference).await.unwrap();
             found.map(|raw| raw.bytes)
         }
 
-        fn requests(&self) -> Vec<String> {
+        fn request_methods(&self) -> Vec<String> {
             self.bed.log().into_iter().map(|r| r.method).collect()
         }
     }
 
     #[tokio::test]
     async fn a_tag_write_is_one_request() {
-        let case = case();
-        case.put(&case.one).await.unwrap();
-        assert_eq!(case.requests(), ["PUT"]);
-        assert_eq!(case.now().await.unwrap(), case.one);
+        let fixture = start_fixture();
+        fixture.put_latest(&fixture.one).await.unwrap();
+        assert_eq!(fixture.request_methods(), ["PUT"]);
+        assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.one);
     }
 
     #[tokio::test]
     async fn a_push_is_retried_while_a_blob_is_unknown() {
-        let case = case();
+        let fixture = start_fixture();
         let body = r#"{"errors":[{"code":"MANIFEST_BLOB_UNKNOWN","message":"blob unknown to registry"}]}"#;
         let unknown = || FaultAction::Status(Answer::status(404).body("application/json", body));
-        case.bed.fault(Fault::new(unknown()).method("PUT").times(1));
-        case.put(&case.one).await.unwrap();
-        assert_eq!(case.requests(), ["PUT", "GET", "PUT"]);
-        case.bed.fault(Fault::new(unknown()).method("PUT").times(9));
-        assert!(matches!(case.put(&case.two).await, Err(Error::Refused { .. })));
+        fixture.bed.fault(Fault::new(unknown()).method("PUT").times(1));
+        fixture.put_latest(&fixture.one).await.unwrap();
+        assert_eq!(fixture.request_methods(), ["PUT", "GET", "PUT"]);
+        fixture.bed.fault(Fault::new(unknown()).method("PUT").times(9));
+        assert!(matches!(fixture.put_latest(&fixture.two).await, Err(RegistryError::Refused { .. })));
     }
 
     #[tokio::test]
     async fn a_successful_write_is_not_repeated() {
-        let case = case();
+        let fixture = start_fixture();
         for action in [
             FaultAction::AfterWriteStatus(Answer::status(500)),
             FaultAction::AfterWriteStatus(Answer::status(429)),
         ] {
-            case.bed.clear_log();
-            case.bed.fault(Fault::new(action).method("PUT").times(1));
-            case.put(&case.one).await.unwrap();
-            assert_eq!(case.requests(), ["PUT", "GET"]);
-            case.put(&case.two).await.unwrap();
+            fixture.bed.clear_log();
+            fixture.bed.fault(Fault::new(action).method("PUT").times(1));
+            fixture.put_latest(&fixture.one).await.unwrap();
+            assert_eq!(fixture.request_methods(), ["PUT", "GET"]);
+            fixture.put_latest(&fixture.two).await.unwrap();
         }
     }
 
     #[tokio::test]
     async fn a_failed_write_is_repeated_after_reading_the_tag() {
-        let case = case();
-        case.put(&case.one).await.unwrap();
+        let fixture = start_fixture();
+        fixture.put_latest(&fixture.one).await.unwrap();
         for action in [FaultAction::Reset, FaultAction::Status(Answer::status(503))] {
-            case.put(&case.one).await.unwrap();
-            case.bed.clear_log();
-            case.bed.fault(Fault::new(action).method("PUT").times(1));
-            case.put(&case.two).await.unwrap();
-            assert_eq!(case.requests(), ["PUT", "GET", "PUT"]);
-            assert_eq!(case.now().await.unwrap(), case.two);
+            fixture.put_latest(&fixture.one).await.unwrap();
+            fixture.bed.clear_log();
+            fixture.bed.fault(Fault::new(action).method("PUT").times(1));
+            fixture.put_latest(&fixture.two).await.unwrap();
+            assert_eq!(fixture.request_methods(), ["PUT", "GET", "PUT"]);
+            assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.two);
         }
-        case.bed.clear_log();
+        fixture.bed.clear_log();
         let refuse = Fault::new(FaultAction::Status(Answer::status(403)));
-        case.bed.fault(refuse.method("PUT"));
-        assert_eq!(case.put(&case.one).await.unwrap_err().reason(), "registry-denied");
-        assert_eq!(case.requests(), ["PUT"]);
-        assert_eq!(case.now().await.unwrap(), case.two);
+        fixture.bed.fault(refuse.method("PUT"));
+        assert_eq!(fixture.put_latest(&fixture.one).await.unwrap_err().reason(), "registry-denied");
+        assert_eq!(fixture.request_methods(), ["PUT"]);
+        assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.two);
     }
 
     #[tokio::test]
     async fn a_write_is_not_repeated_if_the_tag_cannot_be_read() {
-        let case = case();
-        case.put(&case.one).await.unwrap();
-        case.bed.clear_log();
+        let fixture = start_fixture();
+        fixture.put_latest(&fixture.one).await.unwrap();
+        fixture.bed.clear_log();
         for method in ["PUT", "GET"] {
             let fail = Fault::new(FaultAction::Status(Answer::status(500)));
-            case.bed.fault(fail.method(method));
+            fixture.bed.fault(fail.method(method));
         }
-        assert_eq!(case.put(&case.two).await.unwrap_err().reason(), "registry-server-error");
-        let puts = case.requests().iter().filter(|m| *m == "PUT").count();
+        assert_eq!(fixture.put_latest(&fixture.two).await.unwrap_err().reason(), "registry-server-error");
+        let puts = fixture.request_methods().iter().filter(|m| *m == "PUT").count();
         assert_eq!(puts, 1);
     }
 }

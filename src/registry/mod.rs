@@ -20,7 +20,6 @@ mod bundles;
 mod challenge;
 mod downloads;
 mod error;
-mod fallback;
 mod host;
 mod late_tags;
 mod manifest;
@@ -30,6 +29,7 @@ mod presence;
 mod push_rights;
 mod realm;
 mod referrers;
+mod referrers_tag;
 mod relay;
 mod relayed_blob;
 mod retention;
@@ -56,20 +56,20 @@ use crate::limits::MAX_BYTES_IN_MEMORY;
 use crate::oci::Repository;
 use crate::sync::lock;
 
-use host::Host;
+use host::RegistryHost;
 
-pub use bundles::{Attached, Collected, Place, Skipped};
-pub use error::{Asked, Error, Reply};
+pub use bundles::{BundleAttachment, BundleLocation, CollectedBundles, SkippedManifest};
+pub use error::{ErrorResponse, RegistryError, RequestLine};
 pub use host::Access;
-pub use manifest::{Held, RawManifest};
+pub use manifest::{HeldManifests, RawManifest};
 pub use referrers::Referrers;
-pub(crate) use run_error::{is_denied, is_too_much, requested_pause};
-pub use tags::Untagged;
-pub(crate) use transport::Sink;
+pub(crate) use run_error::{find_retry_after, is_denied, is_registry_limit_error};
+pub use tags::UntagResult;
+pub(crate) use transport::BodySink;
 
 /// How a run connects to registries.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct RegistryClientOptions {
     /// Hosts (`host` or `host:port`) that are reached over plain http, as loopback hosts are by default.
     pub plain_http: Vec<String>,
     /// Hosts (`host` or `host:port`) that are reached over TLS, even on loopback.
@@ -87,7 +87,7 @@ pub struct Options {
     pub ca_file: Option<PathBuf>,
 }
 
-impl Default for Options {
+impl Default for RegistryClientOptions {
     fn default() -> Self {
         Self {
             plain_http: Vec::new(),
@@ -106,9 +106,9 @@ impl Default for Options {
 #[derive(Clone)]
 pub struct Registry {
     http: HttpClient,
-    shared: Arc<Shared>,
-    held: Arc<HeldBytes>,
-    downloads: Option<Arc<Mutex<downloads::Downloads>>>,
+    shared: Arc<SharedRegistryState>,
+    held_bytes: Arc<HeldBytes>,
+    downloads: Option<Arc<Mutex<downloads::DownloadCache>>>,
 }
 
 /// Counts the bytes that were returned to the caller, who may hold all of them.
@@ -118,27 +118,34 @@ struct HeldBytes {
 }
 
 impl HeldBytes {
-    fn at_most(max: u64) -> Arc<Self> {
+    fn with_limit(max: u64) -> Arc<Self> {
         Arc::new(Self { bytes: AtomicU64::default(), max })
     }
 }
 
-struct Shared {
+struct SharedRegistryState {
     credentials: Credentials,
     token_realms: Vec<String>,
-    hosts: Mutex<HashMap<String, Arc<Host>>>,
+    hosts: Mutex<HashMap<String, Arc<RegistryHost>>>,
     /// Limits the memory for response bodies. One permit is 1 MiB.
-    memory: Semaphore,
+    body_memory: Semaphore,
 }
 
 impl Registry {
     /// Prepares a client. It sends no request yet.
     ///
     /// # Errors
-    /// [`Error::Setup`] when the CA file cannot be read.
-    pub fn new(options: Options) -> Result<Self, Error> {
-        let Options { plain_http, tls, token_realms, credentials, deadline, request_timeout, ca_file } =
-            options;
+    /// [`RegistryError::Setup`] when the CA file cannot be read.
+    pub fn new(options: RegistryClientOptions) -> Result<Self, RegistryError> {
+        let RegistryClientOptions {
+            plain_http,
+            tls,
+            token_realms,
+            credentials,
+            deadline,
+            request_timeout,
+            ca_file,
+        } = options;
         let http =
             HttpClient::new(HttpOptions { plain_http, tls, ca_file, time_limit: deadline, request_timeout })?;
         Ok(Self::with_client(http, credentials, token_realms))
@@ -146,9 +153,14 @@ impl Registry {
 
     /// A client for registries that uses the connections and the deadline of `http`.
     pub(crate) fn with_client(http: HttpClient, credentials: Credentials, token_realms: Vec<String>) -> Self {
-        let memory = Semaphore::new(transport::MEMORY_MIB);
-        let shared = Arc::new(Shared { credentials, token_realms, hosts: Mutex::default(), memory });
-        Self { http, shared, held: HeldBytes::at_most(MAX_BYTES_IN_MEMORY), downloads: None }
+        let memory = Semaphore::new(transport::BODY_MEMORY_MIB);
+        let shared = Arc::new(SharedRegistryState {
+            credentials,
+            token_realms,
+            hosts: Mutex::default(),
+            body_memory: memory,
+        });
+        Self { http, shared, held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY), downloads: None }
     }
 
     /// A client with its own deadline and memory limit. It shares connections and tokens with this client.
@@ -156,7 +168,7 @@ impl Registry {
     pub fn with_deadline(&self, deadline: Duration) -> Self {
         Self {
             http: self.http.with_time_limit(deadline),
-            held: HeldBytes::at_most(MAX_BYTES_IN_MEMORY),
+            held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY),
             ..self.clone()
         }
     }
@@ -164,33 +176,34 @@ impl Registry {
     /// A client for another run. It shares the connections, but not tokens, logins and knowledge about
     /// registries.
     #[must_use]
-    pub fn renewed(&self) -> Self {
-        let Shared { credentials, token_realms, hosts, .. } = &*self.shared;
+    pub fn for_new_run(&self) -> Self {
+        let SharedRegistryState { credentials, token_realms, hosts, .. } = &*self.shared;
         let renewed = Self::with_client(self.http.clone(), credentials.clone(), token_realms.clone());
-        let hosts = lock(hosts).iter().map(|(name, host)| (name.clone(), Arc::new(host.renewed()))).collect();
+        let hosts =
+            lock(hosts).iter().map(|(name, host)| (name.clone(), Arc::new(host.for_new_run()))).collect();
         *lock(&renewed.shared.hosts) = hosts;
         renewed
     }
 
     /// A client with one of `parts` equal shares of the memory limit, for work on several images at a time.
     #[must_use]
-    pub fn share(&self, parts: usize) -> Self {
-        Self { held: HeldBytes::at_most(MAX_BYTES_IN_MEMORY / parts.max(1) as u64), ..self.clone() }
+    pub fn with_memory_share(&self, parts: usize) -> Self {
+        Self { held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY / parts.max(1) as u64), ..self.clone() }
     }
 
     /// Whether the memory limit was exceeded.
-    pub fn is_used_up(&self) -> bool {
-        self.held.bytes.load(Ordering::Relaxed) > self.held.max
+    pub fn is_over_memory_limit(&self) -> bool {
+        self.held_bytes.bytes.load(Ordering::Relaxed) > self.held_bytes.max
     }
 
     /// Counts bytes that the caller may hold.
-    fn count_held(&self, bytes: &[u8]) -> Result<(), Error> {
+    fn count_held_bytes(&self, bytes: &[u8]) -> Result<(), RegistryError> {
         let length = bytes.len() as u64;
-        if self.held.bytes.fetch_add(length, Ordering::Relaxed) + length > self.held.max {
+        if self.held_bytes.bytes.fetch_add(length, Ordering::Relaxed) + length > self.held_bytes.max {
             // Not `TooLarge`: a caller may skip a single object that is too large.
             let what = "bytes of manifests and attestations in this run".to_owned();
-            let limit = usize::try_from(self.held.max).unwrap_or(usize::MAX);
-            return Err(Error::TooMany { what, limit });
+            let limit = usize::try_from(self.held_bytes.max).unwrap_or(usize::MAX);
+            return Err(RegistryError::TooMany { what, limit });
         }
         Ok(())
     }
@@ -201,9 +214,9 @@ impl Registry {
     /// the run has a single registry.
     ///
     /// # Errors
-    /// [`Error::Setup`] when the host is not valid in a URL.
-    pub fn announce(&self, repository: &Repository, access: Access) -> Result<(), Error> {
-        self.host(repository)?.announce(repository.path(), access);
+    /// [`RegistryError::Setup`] when the host is not valid in a URL.
+    pub fn announce_access(&self, repository: &Repository, access: Access) -> Result<(), RegistryError> {
+        self.host_for(repository)?.announce_access(repository.path(), access);
         Ok(())
     }
 
@@ -218,17 +231,17 @@ impl Registry {
     }
 
     /// The pauses between the attempts of a write that takes several requests.
-    fn backoff(&self) -> Backoff {
+    fn new_backoff(&self) -> Backoff {
         Backoff::new(RetryPolicy::REGISTRY, self.http.deadline())
     }
 
-    fn host(&self, repository: &Repository) -> Result<Arc<Host>, Error> {
+    fn host_for(&self, repository: &Repository) -> Result<Arc<RegistryHost>, RegistryError> {
         let name = repository.host();
         let mut hosts = lock(&self.shared.hosts);
         if let Some(host) = hosts.get(name) {
             return Ok(host.clone());
         }
-        let host = Arc::new(Host::new(name, &self.http)?);
+        let host = Arc::new(RegistryHost::new(name, &self.http)?);
         hosts.insert(name.to_owned(), host.clone());
         Ok(host)
     }

@@ -5,57 +5,70 @@ use std::collections::HashSet;
 use reqwest::header::LINK;
 use url::Url;
 
-use super::error::{Asked, Error};
-use super::transport::{Answer, Call, restore_https};
+use super::error::{RegistryError, RequestLine};
+use super::transport::{RegistryRequest, RegistryResponse, restore_https};
 use crate::limits::MAX_REFERRER_PAGES;
 
 /// The pages of one list. Links to other URLs are refused.
-pub(super) struct Pages {
+pub(super) struct Pagination {
     /// The request for the first page.
-    first: Call,
+    first_request: RegistryRequest,
     /// The name of the list, for errors.
-    what: String,
-    next: Option<Url>,
-    asked: HashSet<Url>,
-    limit: usize,
+    list_name: String,
+    next_url: Option<Url>,
+    requested_urls: HashSet<Url>,
+    max_pages: usize,
 }
 
-impl Pages {
-    pub(super) fn new(first: Call, what: String) -> Self {
-        Self { next: Some(first.url.clone()), first, what, asked: HashSet::new(), limit: MAX_REFERRER_PAGES }
+impl Pagination {
+    pub(super) fn new(first_request: RegistryRequest, list_name: String) -> Self {
+        Self {
+            next_url: Some(first_request.url.clone()),
+            first_request,
+            list_name,
+            requested_urls: HashSet::new(),
+            max_pages: MAX_REFERRER_PAGES,
+        }
     }
 
     /// The same list with another limit of pages.
-    pub(super) fn at_most(self, limit: usize) -> Self {
-        Self { limit, ..self }
+    pub(super) fn with_max_pages(self, max_pages: usize) -> Self {
+        Self { max_pages, ..self }
     }
 
     /// The request for the next page, if there is one.
     ///
     /// # Errors
-    /// [`Error::TooMany`] when the list has more than 20 pages.
-    pub(super) fn next(&mut self) -> Result<Option<Call>, Error> {
-        let Some(url) = self.next.take() else {
+    /// [`RegistryError::TooMany`] when the list has more than 20 pages.
+    pub(super) fn next_request(&mut self) -> Result<Option<RegistryRequest>, RegistryError> {
+        let Some(url) = self.next_url.take() else {
             return Ok(None);
         };
-        if self.asked.len() == self.limit {
-            return Err(Error::TooMany { what: format!("pages of {}", self.what), limit: self.limit });
+        if self.requested_urls.len() == self.max_pages {
+            return Err(RegistryError::TooMany {
+                what: format!("pages of {}", self.list_name),
+                limit: self.max_pages,
+            });
         }
-        self.asked.insert(url.clone());
-        Ok(Some(Call { url, ..self.first.clone() }))
+        self.requested_urls.insert(url.clone());
+        Ok(Some(RegistryRequest { url, ..self.first_request.clone() }))
     }
 
     /// Whether at most one page was requested.
-    pub(super) fn is_first(&self) -> bool {
-        self.asked.len() == 1
+    pub(super) fn is_first_page(&self) -> bool {
+        self.requested_urls.len() == 1
     }
 
     /// Finds the next page in a response.
-    pub(super) fn turn(&mut self, answer: &Answer, asked: &Asked) -> Result<(), Error> {
-        self.next = next_page(&self.first.url, answer, asked)?;
-        match &self.next {
-            Some(url) if self.asked.contains(url) => Err(Error::Malformed {
-                asked: asked.clone(),
+    pub(super) fn follow_next_link(
+        &mut self,
+        response: &RegistryResponse,
+        request_line: &RequestLine,
+    ) -> Result<(), RegistryError> {
+        self.next_url = find_next_page(&self.first_request.url, response, request_line)?;
+        match &self.next_url {
+            Some(url) if self.requested_urls.contains(url) => Err(RegistryError::Malformed {
+                asked: request_line.clone(),
                 why: "the link to the next page leads back to an earlier page".to_owned(),
             }),
             _ => Ok(()),
@@ -66,7 +79,7 @@ impl Pages {
 /// The links in a header value, each with its target and parameters; `None` if it is malformed.
 ///
 /// A target or a quoted parameter may contain a comma. Some registries omit the brackets around the target.
-fn links(mut text: &str) -> Option<Vec<(&str, Vec<&str>)>> {
+fn parse_link_header(mut text: &str) -> Option<Vec<(&str, Vec<&str>)>> {
     let mut links = Vec::new();
     loop {
         text = text.trim_start_matches([' ', '\t', ',']);
@@ -113,10 +126,18 @@ fn links(mut text: &str) -> Option<Vec<(&str, Vec<&str>)>> {
 }
 
 /// The URL in `Link: <…>; rel="next"` (RFC 8288). It must belong to the same list.
-fn next_page(first: &Url, answer: &Answer, asked: &Asked) -> Result<Option<Url>, Error> {
-    let none = || Error::Malformed { asked: asked.clone(), why: "the Link header is malformed".to_owned() };
-    let values = answer.headers.get_all(LINK).iter().map(|value| value.to_str().ok().and_then(links));
-    for (target, parameters) in values.collect::<Option<Vec<_>>>().ok_or_else(none)?.concat() {
+fn find_next_page(
+    first_url: &Url,
+    response: &RegistryResponse,
+    request_line: &RequestLine,
+) -> Result<Option<Url>, RegistryError> {
+    let malformed = || RegistryError::Malformed {
+        asked: request_line.clone(),
+        why: "the Link header is malformed".to_owned(),
+    };
+    let values =
+        response.headers.get_all(LINK).iter().map(|value| value.to_str().ok().and_then(parse_link_header));
+    for (target, parameters) in values.collect::<Option<Vec<_>>>().ok_or_else(malformed)?.concat() {
         let is_next = parameters.iter().any(|parameter| {
             let (name, value) = parameter.split_once('=').unwrap_or((*parameter, ""));
             name.trim().eq_ignore_ascii_case("rel")
@@ -129,18 +150,18 @@ fn next_page(first: &Url, answer: &Answer, asked: &Asked) -> Result<Option<Url>,
         if !is_next {
             continue;
         }
-        let next = first.join(target).map_err(|_| Error::Malformed {
-            asked: asked.clone(),
+        let next = first_url.join(target).map_err(|_| RegistryError::Malformed {
+            asked: request_line.clone(),
             why: "the link to the next page is not a valid URL".to_owned(),
         })?;
-        let next = restore_https(next, first);
-        if next.origin() != first.origin()
-            || next.path() != first.path()
+        let next = restore_https(next, first_url);
+        if next.origin() != first_url.origin()
+            || next.path() != first_url.path()
             || !next.username().is_empty()
             || next.password().is_some()
         {
-            return Err(Error::Redirect {
-                asked: asked.clone(),
+            return Err(RegistryError::Redirect {
+                asked: request_line.clone(),
                 to: format!("{}://{}", next.scheme(), next.host_str().unwrap_or_default()),
                 why: "the next page of a list must belong to the same list",
             });
@@ -152,7 +173,7 @@ fn next_page(first: &Url, answer: &Answer, asked: &Asked) -> Result<Option<Url>,
 
 #[cfg(test)]
 mod tests {
-    use super::links;
+    use super::parse_link_header;
 
     #[test]
     fn all_forms_of_links_are_parsed() {
@@ -162,18 +183,18 @@ mod tests {
             "</a?x=1,2>; rel=\"last\", </b>; rel=next",
             ", </a?x=1,2>; rel=\"last\",\t</b>; rel=next,",
         ] {
-            assert_eq!(links(written), two, "{written}");
+            assert_eq!(parse_link_header(written), two, "{written}");
         }
         // Quoted text contains neither parameters nor links.
         for title in ["title=\"b, <c>; rel=next\"", r#"title="b\", <c>; rel=next""#] {
             let titled = format!("</a>; {title}; rel=prev");
             let parameter = format!(" {title}");
-            let read = links(&titled).unwrap();
+            let read = parse_link_header(&titled).unwrap();
             assert_eq!(read, [("/a", vec!["", &parameter, " rel=prev"])]);
         }
         let bare = Some(vec![("https://r.example/a?n=1&last=b", vec!["", " rel=next"])]);
-        assert_eq!(links("https://r.example/a?n=1&last=b; rel=next"), bare);
-        assert_eq!(links(""), Some(Vec::new()));
+        assert_eq!(parse_link_header("https://r.example/a?n=1&last=b; rel=next"), bare);
+        assert_eq!(parse_link_header(""), Some(Vec::new()));
         for bad in [
             "rel=next",
             "/a>; rel=next",
@@ -181,7 +202,7 @@ mod tests {
             "</a>; rel=prev, rel=next",
             "</a>; title=\"b, </c>; rel=next",
         ] {
-            assert_eq!(links(bad), None, "{bad}");
+            assert_eq!(parse_link_header(bad), None, "{bad}");
         }
     }
 }

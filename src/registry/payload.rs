@@ -19,7 +19,7 @@ const READ_SIZE: u64 = 256 * 1024;
 
 /// The body of a request.
 #[derive(Clone)]
-pub(super) enum Payload {
+pub(super) enum RequestPayload {
     /// Bytes in memory.
     Bytes(Bytes),
     /// A part of a file. It may be large, so only the time limit of the run applies.
@@ -29,7 +29,7 @@ pub(super) enum Payload {
     Relay(Arc<Mutex<Option<RelayedBlob>>>, u64),
 }
 
-impl Payload {
+impl RequestPayload {
     /// The length in bytes.
     pub(super) fn length(&self) -> u64 {
         match self {
@@ -40,7 +40,7 @@ impl Payload {
     }
 
     /// A part of the body; `None` for a blob that is being copied.
-    pub(super) fn part(&self, part: Range<u64>) -> Option<Self> {
+    pub(super) fn slice(&self, part: Range<u64>) -> Option<Self> {
         match self {
             Self::Bytes(bytes) => {
                 let (start, end) = (usize::try_from(part.start).ok()?, usize::try_from(part.end).ok()?);
@@ -53,13 +53,13 @@ impl Payload {
         }
     }
 
-    pub(super) fn attach(&self, request: RequestBuilder) -> io::Result<RequestBuilder> {
+    pub(super) fn attach_to(&self, request: RequestBuilder) -> io::Result<RequestBuilder> {
         Ok(match self {
             Self::Bytes(bytes) => request.body(bytes.clone()),
             Self::File(file, part) => {
                 let pieces = stream::try_unfold((file.clone(), part.clone()), |(file, rest)| async move {
                     let piece = read_piece(file.clone(), rest.clone()).await?;
-                    traffic::SENT.add(piece.len());
+                    traffic::BYTES_SENT.add(piece.len());
                     let rest = rest.start + piece.len() as u64..rest.end;
                     Ok::<_, io::Error>((!piece.is_empty()).then_some((piece, (file, rest))))
                 });
@@ -69,8 +69,8 @@ impl Payload {
                 let relay = lock(relay).take();
                 let relay = relay.ok_or_else(|| io::Error::other("a copied blob can only be sent once"))?;
                 let pieces = stream::try_unfold(relay, |mut relay| async {
-                    let piece = relay.next().await?;
-                    traffic::SENT.add(piece.as_ref().map_or(0, Bytes::len));
+                    let piece = relay.next_piece().await?;
+                    traffic::BYTES_SENT.add(piece.as_ref().map_or(0, Bytes::len));
                     Ok::<_, io::Error>(piece.map(|piece| (piece, relay)))
                 });
                 request.header(CONTENT_LENGTH, *length).body(reqwest::Body::wrap_stream(pieces))

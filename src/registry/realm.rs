@@ -57,10 +57,11 @@ const SHARED_DOMAINS: &[&str] = &[
 
 /// Parses the URL of a token service. A registry behind a TLS proxy may return http and the wrong port; both
 /// are corrected.
-pub(super) fn parse(api: &Url, written: &str) -> Option<Url> {
+pub(super) fn parse_realm(api: &Url, written: &str) -> Option<Url> {
     let mut realm = Url::parse(written).ok()?;
-    let unaware = api.scheme() == "https" && realm.scheme() == "http" && realm.host() == api.host();
-    if unaware && (realm.port().is_none() || realm.port() == api.port()) {
+    let is_behind_tls_proxy =
+        api.scheme() == "https" && realm.scheme() == "http" && realm.host() == api.host();
+    if is_behind_tls_proxy && (realm.port().is_none() || realm.port() == api.port()) {
         realm.set_scheme(api.scheme()).ok()?;
         realm.set_port(api.port()).ok()?;
     }
@@ -69,20 +70,20 @@ pub(super) fn parse(api: &Url, written: &str) -> Option<Url> {
 
 /// Checks whether `realm` may receive token requests for a registry.
 ///
-/// `host` is the registry as written in references, and `api` the URL of its API. `named` are the token
+/// `host` is the registry as written in references, and `api` the URL of its API. `trusted_realms` are the token
 /// services (`host` or `host:port`) that the user trusts.
 ///
-/// Without credentials (`anonymous`), any https host is allowed here. The transport refuses internal
+/// Without credentials (`is_anonymous`), any https host is allowed here. The transport refuses internal
 /// addresses.
 ///
 /// # Errors
 /// The reason for a refusal, as text.
-pub(super) fn check(
+pub(super) fn check_realm(
     host: &str,
     api: &Url,
     realm: &Url,
-    named: &[String],
-    anonymous: bool,
+    trusted_realms: &[String],
+    is_anonymous: bool,
 ) -> Result<(), &'static str> {
     if !realm.username().is_empty() || realm.password().is_some() {
         return Err("its URL contains a user or password");
@@ -101,37 +102,38 @@ pub(super) fn check(
     if same_host && (same_port || is_loopback_host(host)) {
         return Ok(());
     }
-    let written = match realm.port() {
+    let realm_authority = match realm.port() {
         Some(port) => format!("{realm_host}:{port}"),
         None => realm_host.to_string(),
     };
-    if named.iter().any(|n| n.eq_ignore_ascii_case(&written)) {
+    if trusted_realms.iter().any(|n| n.eq_ignore_ascii_case(&realm_authority)) {
         return Ok(());
     }
     if api.scheme() == "http" || realm.port().is_some() {
         return Err("its host or port differs from the registry");
     }
-    let known =
-        TOKEN_SERVICES.iter().any(|(registry, service)| matches(host, registry) && written == *service);
-    if known || is_alibaba(host, &written) {
+    let is_known_service = TOKEN_SERVICES
+        .iter()
+        .any(|(registry, service)| matches_host_pattern(host, registry) && realm_authority == *service);
+    if is_known_service || is_alibaba_token_service(host, &realm_authority) {
         return Ok(());
     }
     match (api_host, realm_host) {
-        _ if same_host || anonymous => Ok(()),
-        (Host::Domain(api), Host::Domain(realm)) if same_site(api, realm) => Ok(()),
+        _ if same_host || is_anonymous => Ok(()),
+        (Host::Domain(api), Host::Domain(realm)) if is_same_site(api, realm) => Ok(()),
         _ => Err("it belongs to another site than the registry"),
     }
 }
 
 /// Whether a host name matches a pattern, in which `*` stands for one label.
-fn matches(host: &str, pattern: &str) -> bool {
+fn matches_host_pattern(host: &str, pattern: &str) -> bool {
     let (host, pattern) = (host.split('.'), pattern.split('.'));
     host.clone().count() == pattern.clone().count() && host.zip(pattern).all(|(h, p)| p == "*" || h == p)
 }
 
 /// Whether `service` is Alibaba's token service for the region of `registry`, such as
 /// `dockerauth-ee.cn-hangzhou.aliyuncs.com`.
-fn is_alibaba(registry: &str, service: &str) -> bool {
+fn is_alibaba_token_service(registry: &str, service: &str) -> bool {
     let labels = |host: &str| -> Option<Vec<String>> {
         Some(host.strip_suffix(".aliyuncs.com")?.split('.').map(str::to_owned).collect())
     };
@@ -153,31 +155,31 @@ fn is_alibaba(registry: &str, service: &str) -> bool {
 }
 
 /// Whether `realm` is in the parent domain of `registry`, and that domain has a single owner.
-fn same_site(registry: &str, realm: &str) -> bool {
+fn is_same_site(registry: &str, realm: &str) -> bool {
     let Some((_, site)) = registry.split_once('.') else {
         return false;
     };
-    let below = |name: &str, domain: &str| {
+    let is_in_domain = |name: &str, domain: &str| {
         name == domain || name.strip_suffix(domain).is_some_and(|front| front.ends_with('.'))
     };
-    psl::domain_str(registry).is_some_and(|owned| below(site, owned))
-        && !SHARED_DOMAINS.iter().any(|shared| below(site, shared))
-        && below(realm, site)
+    psl::domain_str(registry).is_some_and(|owned| is_in_domain(site, owned))
+        && !SHARED_DOMAINS.iter().any(|shared| is_in_domain(site, shared))
+        && is_in_domain(realm, site)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn allowed(host: &str, api: &str, realm: &str) -> bool {
+    fn is_realm_allowed(host: &str, api: &str, realm: &str) -> bool {
         let named = ["auth.named.example:5001".to_owned()];
-        check(host, &api.parse().unwrap(), &realm.parse().unwrap(), &named, false).is_ok()
+        check_realm(host, &api.parse().unwrap(), &realm.parse().unwrap(), &named, false).is_ok()
     }
 
     #[test]
     fn anonymous_requests_may_go_to_any_https_host() {
         let allowed = |api: &str, realm: &str| {
-            check("r.example", &api.parse().unwrap(), &realm.parse().unwrap(), &[], true).is_ok()
+            check_realm("r.example", &api.parse().unwrap(), &realm.parse().unwrap(), &[], true).is_ok()
         };
         assert!(allowed("https://r.example/", "https://auth.elsewhere.test/token"));
         for (api, realm) in [
@@ -214,7 +216,7 @@ mod tests {
             ("127.0.0.1:5000", "http://127.0.0.1:5000/", "http://127.0.0.1:5001/token"),
             ("plain.example:5000", "http://plain.example:5000/", "http://plain.example:5000/token"),
         ] {
-            assert!(allowed(host, api, realm), "{host} {realm}");
+            assert!(is_realm_allowed(host, api, realm), "{host} {realm}");
         }
     }
 
@@ -228,7 +230,7 @@ mod tests {
             ("https://git.example/", "http://other.example/t", "http://other.example/t"),
             ("http://git.example/", "http://git.example/t", "http://git.example/t"),
         ] {
-            assert_eq!(parse(&api.parse().unwrap(), written).unwrap().as_str(), url, "{api} {written}");
+            assert_eq!(parse_realm(&api.parse().unwrap(), written).unwrap().as_str(), url, "{api} {written}");
         }
     }
 
@@ -249,7 +251,7 @@ mod tests {
         ] {
             let [host, realm] = [registry, service].map(|name| format!("{name}.aliyuncs.com"));
             let (api, url) = (format!("https://{host}/"), format!("https://{realm}/auth"));
-            assert_eq!(allowed(&host, &api, &url), expected, "{host} {realm}");
+            assert_eq!(is_realm_allowed(&host, &api, &url), expected, "{host} {realm}");
         }
     }
 
@@ -299,7 +301,7 @@ mod tests {
         ];
         let neighbours = |domain: &str| {
             let (host, realm) = (format!("registry.{domain}"), format!("https://evil.{domain}/token"));
-            allowed(&host, &format!("https://{host}/"), &realm)
+            is_realm_allowed(&host, &format!("https://{host}/"), &realm)
         };
         for domain in listed.iter().chain(SHARED_DOMAINS) {
             assert!(!neighbours(domain), "{domain}");
@@ -332,7 +334,7 @@ mod tests {
             ("127.0.0.1:5000", "http://127.0.0.1:5000/", "http://localhost:5001/token"),
             ("ghcr.io", "https://ghcr.io/", "ftp://ghcr.io/token"),
         ] {
-            assert!(!allowed(host, api, realm), "{host} {realm}");
+            assert!(!is_realm_allowed(host, api, realm), "{host} {realm}");
         }
     }
 }

@@ -8,10 +8,10 @@ use crate::oci::json::{JsonShape, parse_strict};
 use crate::oci::{Descriptor, Digest, Repository, media_type};
 
 use super::Registry;
-use super::error::Error;
+use super::error::RegistryError;
 use super::host::Access;
-use super::pages::Pages;
-use super::transport::{Answer, Call, Follow};
+use super::pages::Pagination;
+use super::transport::{FollowRedirects, RegistryRequest, RegistryResponse};
 
 /// The response of the referrers API.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,50 +27,57 @@ impl Registry {
     ///
     /// The status codes 303, 400, 404, 405, 406 and 501, or an HTML page, mean that the registry does not have the
     /// API. Any other failure is an error, never an empty list.
-    pub async fn referrers(&self, repository: &Repository, digest: Digest) -> Result<Referrers, Error> {
-        let host = self.host(repository)?;
+    pub async fn fetch_referrers(
+        &self,
+        repository: &Repository,
+        digest: Digest,
+    ) -> Result<Referrers, RegistryError> {
+        let host = self.host_for(repository)?;
         let path = repository.path();
-        if host.lacks_referrers(path) {
+        if host.lacks_referrers_api(path) {
             return Ok(Referrers::Unsupported);
         }
-        let what = format!("referrers of {repository}@{digest}");
-        let call = Call {
+        let list_name = format!("referrers of {repository}@{digest}");
+        let request = RegistryRequest {
             accept: Some(media_type::INDEX),
-            limit: MAX_MANIFEST_BYTES,
-            follow: Follow::SameOrigin,
-            fresh: true,
-            ..host.call(Method::GET, path, &format!("referrers/{digest}"), Access::Pull)?
+            max_response_bytes: MAX_MANIFEST_BYTES,
+            redirects: FollowRedirects::SameOrigin,
+            bypass_caches: true,
+            ..host.new_request(Method::GET, path, &format!("referrers/{digest}"), Access::Pull)?
         };
-        let mut pages = Pages::new(call, what.clone());
+        let mut pages = Pagination::new(request, list_name.clone());
         let mut listed = Vec::new();
-        while let Some(call) = pages.next()? {
-            let asked = call.asked(&host);
-            let answer = self.send(&host, call).await?;
-            if pages.is_first() && is_unsupported(&answer) {
-                host.remember_no_referrers(path);
+        while let Some(request) = pages.next_request()? {
+            let request_line = request.request_line(&host);
+            let response = self.send(&host, request).await?;
+            if pages.is_first_page() && means_no_referrers_api(&response) {
+                host.remember_no_referrers_api(path);
                 return Ok(Referrers::Unsupported);
             }
-            if answer.status != StatusCode::OK {
-                return Err(self.refusal(&host, path, asked, &answer).await);
+            if response.status != StatusCode::OK {
+                return Err(self.error_for_response(&host, path, request_line, &response).await);
             }
-            pages.turn(&answer, &asked)?;
-            self.count_held(&answer.body)?;
-            listed.extend(entries(&answer.body).map_err(|why| Error::Malformed { asked, why })?);
+            pages.follow_next_link(&response, &request_line)?;
+            self.count_held_bytes(&response.body)?;
+            listed.extend(
+                parse_index_entries(&response.body)
+                    .map_err(|why| RegistryError::Malformed { asked: request_line, why })?,
+            );
             if listed.len() > MAX_REFERRERS {
-                return Err(Error::TooMany { what, limit: MAX_REFERRERS });
+                return Err(RegistryError::TooMany { what: list_name, limit: MAX_REFERRERS });
             }
         }
         Ok(Referrers::Listed(listed))
     }
 }
 
-fn is_unsupported(answer: &Answer) -> bool {
-    match answer.status.as_u16() {
+fn means_no_referrers_api(response: &RegistryResponse) -> bool {
+    match response.status.as_u16() {
         // Older versions of Artifactory return 406.
         303 | 400 | 404 | 405 | 406 | 501 => true,
         200 => {
-            answer.content_type().as_deref() == Some("text/html")
-                || answer.body.trim_ascii_start().starts_with(b"<")
+            response.content_type().as_deref() == Some("text/html")
+                || response.body.trim_ascii_start().starts_with(b"<")
         }
         _ => false,
     }
@@ -83,11 +90,11 @@ fn is_unsupported(answer: &Answer) -> bool {
 ///
 /// # Errors
 /// The reason as text, when the document is not an index.
-pub(super) fn entries(list: &[u8]) -> Result<Vec<Descriptor>, String> {
+pub(super) fn parse_index_entries(list: &[u8]) -> Result<Vec<Descriptor>, String> {
     let list = parse_strict(list, &JsonShape::Any).map_err(|error| error.to_string())?;
     let list = list.as_object().ok_or("it is not a list of manifests")?;
     match list.get("manifests") {
-        Some(Value::Array(entries)) => Ok(entries.iter().filter_map(entry).collect()),
+        Some(Value::Array(entries)) => Ok(entries.iter().filter_map(parse_index_entry).collect()),
         Some(Value::Null) => Ok(Vec::new()),
         // Harbor returns `{}` for an image that it does not have.
         None if list.is_empty() => Ok(Vec::new()),
@@ -95,7 +102,7 @@ pub(super) fn entries(list: &[u8]) -> Result<Vec<Descriptor>, String> {
     }
 }
 
-fn entry(entry: &Value) -> Option<Descriptor> {
+fn parse_index_entry(entry: &Value) -> Option<Descriptor> {
     let text = |key: &str| entry.get(key).and_then(Value::as_str);
     let annotations = entry.get("annotations").and_then(Value::as_object);
     let annotations = annotations.into_iter().flatten();
@@ -120,7 +127,7 @@ mod tests {
     #[test]
     fn lists_of_all_known_registries_are_read() {
         let digest = Digest::of(b"x");
-        let read = |list: Value| entries(list.to_string().as_bytes());
+        let read = |list: Value| parse_index_entries(list.to_string().as_bytes());
         let bare = json!({"mediaType": media_type::MANIFEST, "digest": digest, "size": 7});
         let one = read(json!({"schemaVersion": 2, "manifests": [bare]})).unwrap().remove(0);
         assert_eq!((one.digest, one.size, one.annotations.len()), (digest, 7, 0));
@@ -149,6 +156,6 @@ mod tests {
         for bad in [json!([]), json!({"manifests": "x"}), json!({"layers": []}), json!(null)] {
             assert!(read(bad.clone()).is_err(), "{bad}");
         }
-        assert!(entries(b"<html>").is_err() && entries(b"").is_err());
+        assert!(parse_index_entries(b"<html>").is_err() && parse_index_entries(b"").is_err());
     }
 }

@@ -9,10 +9,10 @@ use reqwest::{Method, StatusCode};
 use crate::oci::{Descriptor, Repository};
 
 use super::Registry;
-use super::error::Error;
+use super::error::RegistryError;
 use super::host::Access;
 use super::relayed_blob::RelayedBlob;
-use super::transport::{Call, Follow, Outlet, Payload};
+use super::transport::{BodyReceiver, FollowRedirects, RegistryRequest, RequestPayload};
 
 impl Registry {
     /// Copies a blob to a repository of another registry while it is being read. It does not check whether
@@ -22,48 +22,65 @@ impl Registry {
     /// too, its error has the reason.
     ///
     /// # Errors
-    /// [`Error::DigestMismatch`], [`Error::SizeMismatch`] and [`Error::TooLarge`] when the source registry
+    /// [`RegistryError::DigestMismatch`], [`RegistryError::SizeMismatch`] and [`RegistryError::TooLarge`] when the source registry
     /// returns wrong bytes. The target has no complete blob then.
     pub(crate) async fn relay_blob(
         &self,
         from: &Repository,
         to: &Repository,
         blob: &Descriptor,
-    ) -> Result<bool, Error> {
-        let (source, target) = (self.host(from)?, self.host(to)?);
-        let call = source.call(Method::GET, from.path(), &format!("blobs/{}", blob.digest), Access::Pull)?;
-        let asked = call.asked(&source);
-        let other = Arc::new(OnceLock::new());
-        let (pieces, relay) = RelayedBlob::new(blob, other.clone());
-        let outlet = Some(Outlet::Pipe(pieces.clone()));
-        let call = Call { limit: blob.size, outlet, follow: Follow::Anywhere, retry: false, ..call };
-        let read = async {
-            let answer = self.send(&source, call).await?;
-            match answer.status {
+    ) -> Result<bool, RegistryError> {
+        let (source, destination) = (self.host_for(from)?, self.host_for(to)?);
+        let request =
+            source.new_request(Method::GET, from.path(), &format!("blobs/{}", blob.digest), Access::Pull)?;
+        let request_line = request.request_line(&source);
+        let mismatch = Arc::new(OnceLock::new());
+        let (pieces, relay) = RelayedBlob::new(blob, mismatch.clone());
+        let outlet = Some(BodyReceiver::Pipe(pieces.clone()));
+        let request = RegistryRequest {
+            max_response_bytes: blob.size,
+            receiver: outlet,
+            redirects: FollowRedirects::Anywhere,
+            may_retry: false,
+            ..request
+        };
+        let download = async {
+            let response = self.send(&source, request).await?;
+            match response.status {
                 StatusCode::OK => {
                     // If sending has failed, that error is reported instead.
                     let _ = pieces.send(Bytes::new()).await;
                     Ok(())
                 }
-                _ => Err(self.refusal(&source, from.path(), asked.clone(), &answer).await),
+                _ => {
+                    Err(self.error_for_response(&source, from.path(), request_line.clone(), &response).await)
+                }
             }
         };
-        let payload = Payload::Relay(Arc::new(Mutex::new(Some(relay))), blob.size);
-        let sent = async {
-            self.upload(&target, to.path(), payload, blob.digest).await.map_err(|error| match other.get() {
-                Some((found, _)) if *found != blob.digest => {
-                    Error::DigestMismatch { asked: asked.clone(), expected: blob.digest, found: *found }
+        let payload = RequestPayload::Relay(Arc::new(Mutex::new(Some(relay))), blob.size);
+        let upload = async {
+            self.upload_once(&destination, to.path(), payload, blob.digest).await.map_err(|error| {
+                match mismatch.get() {
+                    Some((found, _)) if *found != blob.digest => RegistryError::DigestMismatch {
+                        asked: request_line.clone(),
+                        expected: blob.digest,
+                        found: *found,
+                    },
+                    Some((_, found)) => RegistryError::SizeMismatch {
+                        asked: request_line.clone(),
+                        expected: blob.size,
+                        found: *found,
+                    },
+                    None => error,
                 }
-                Some((_, found)) => {
-                    Error::SizeMismatch { asked: asked.clone(), expected: blob.size, found: *found }
-                }
-                None => error,
             })
         };
-        match try_join(read, sent).await {
+        match try_join(download, upload).await {
             Ok(_) => Ok(true),
             Err(
-                error @ (Error::DigestMismatch { .. } | Error::SizeMismatch { .. } | Error::TooLarge { .. }),
+                error @ (RegistryError::DigestMismatch { .. }
+                | RegistryError::SizeMismatch { .. }
+                | RegistryError::TooLarge { .. }),
             ) => Err(error),
             Err(error) => {
                 tracing::debug!(digest = %blob.digest, error = error.reason(), "blob was not copied directly");

@@ -13,26 +13,29 @@ use crate::oci::{Descriptor, Digest};
 const MAX_QUEUED_PIECES: usize = 4;
 
 /// The digest and length of the received bytes.
-type Received = (Digest, u64);
+type DigestAndLength = (Digest, u64);
 
 /// The content of a blob that is being copied. The last piece is held back until size and digest are
 /// verified, so that the target never stores a wrong blob.
 pub(super) struct RelayedBlob {
     pieces: mpsc::Receiver<Bytes>,
-    held: Bytes,
+    last_piece: Bytes,
     hash: HashingWriter,
-    named: Received,
-    ended: bool,
+    expected: DigestAndLength,
+    has_ended: bool,
     /// Digest and length of the received bytes, if they are not those of the blob.
-    other: Arc<OnceLock<Received>>,
+    mismatch: Arc<OnceLock<DigestAndLength>>,
 }
 
 impl RelayedBlob {
-    pub(super) fn new(named: &Descriptor, other: Arc<OnceLock<Received>>) -> (mpsc::Sender<Bytes>, Self) {
+    pub(super) fn new(
+        blob: &Descriptor,
+        mismatch: Arc<OnceLock<DigestAndLength>>,
+    ) -> (mpsc::Sender<Bytes>, Self) {
         let (sender, pieces) = mpsc::channel(MAX_QUEUED_PIECES);
-        let (held, hash) = (Bytes::new(), HashingWriter::default());
-        let named = (named.digest, named.size);
-        (sender, Self { pieces, held, hash, named, ended: false, other })
+        let (last_piece, hash) = (Bytes::new(), HashingWriter::default());
+        let expected = (blob.digest, blob.size);
+        (sender, Self { pieces, last_piece, hash, expected, has_ended: false, mismatch })
     }
 
     /// The next bytes to send.
@@ -42,8 +45,8 @@ impl RelayedBlob {
     ///
     /// # Errors
     /// At the end, when size or digest are wrong.
-    pub(super) async fn next(&mut self) -> io::Result<Option<Bytes>> {
-        if self.ended {
+    pub(super) async fn next_piece(&mut self) -> io::Result<Option<Bytes>> {
+        if self.has_ended {
             return Ok(None);
         }
         loop {
@@ -53,17 +56,17 @@ impl RelayedBlob {
                 break;
             }
             self.hash.update(&piece);
-            let before = std::mem::replace(&mut self.held, piece);
-            if !before.is_empty() {
-                return Ok(Some(before));
+            let previous_piece = std::mem::replace(&mut self.last_piece, piece);
+            if !previous_piece.is_empty() {
+                return Ok(Some(previous_piece));
             }
         }
         let found = (self.hash.digest(), self.hash.length());
-        if found != self.named {
-            let _ = self.other.set(found);
+        if found != self.expected {
+            let _ = self.mismatch.set(found);
             return Err(io::Error::other("the received bytes are not the blob"));
         }
-        self.ended = true;
-        Ok(Some(std::mem::take(&mut self.held)).filter(|last| !last.is_empty()))
+        self.has_ended = true;
+        Ok(Some(std::mem::take(&mut self.last_piece)).filter(|last| !last.is_empty()))
     }
 }

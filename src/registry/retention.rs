@@ -4,8 +4,8 @@
 //! images. A copy that was pushed by digest stays.
 
 use super::Registry;
-use super::challenge::Challenge;
-use super::error::Error;
+use super::challenge::AuthChallenge;
+use super::error::RegistryError;
 use super::host::Authentication;
 use crate::oci::{Digest, Repository};
 
@@ -18,15 +18,15 @@ impl Registry {
         repository: &Repository,
         media_type: &str,
         bytes: &[u8],
-    ) -> Result<(), Error> {
+    ) -> Result<(), RegistryError> {
         let Err(error) = self.push_manifest(repository, media_type, bytes).await else { return Ok(()) };
         // A registry that takes no manifest twice stores manifests by digest.
         let is_duplicate = match &error {
-            Error::Refused { reply, .. } => !reply.text.contains("_UNKNOWN"),
-            Error::Denied { reply, .. } => reply.is_immutable_tag(),
+            RegistryError::Refused { reply, .. } => !reply.text.contains("_UNKNOWN"),
+            RegistryError::Denied { reply, .. } => reply.is_immutable_tag(),
             _ => false,
         };
-        if is_duplicate && self.has(&repository.at_digest(Digest::of(bytes))).await? {
+        if is_duplicate && self.has_manifest(&repository.at_digest(Digest::of(bytes))).await? {
             Ok(())
         } else {
             Err(error)
@@ -36,10 +36,10 @@ impl Registry {
     /// Whether the registry is known to delete a manifest with its last tag. Gitea and Forgejo are recognised by their
     /// token service, after the first request.
     pub(crate) fn drops_untagged_manifests(&self, repository: &Repository) -> bool {
-        let authentication = self.host(repository).ok().and_then(|host| host.authentication());
+        let authentication = self.host_for(repository).ok().and_then(|host| host.authentication());
         matches!(
             authentication,
-            Some(Authentication::Required(Challenge::Bearer { realm, service }))
+            Some(Authentication::Required(AuthChallenge::Bearer { realm, service }))
                 if realm.ends_with("/v2/token") && service.as_deref() == Some("container_registry")
         )
     }

@@ -3,36 +3,36 @@
 use std::error::Error as StdError;
 use std::time::Duration;
 
-use super::error::Error;
+use super::error::RegistryError;
 
-impl From<Error> for crate::error::Error {
-    fn from(error: Error) -> Self {
+impl From<RegistryError> for crate::error::Error {
+    fn from(error: RegistryError) -> Self {
         let hint = error.hint();
         let message = format!("the registry request failed ({})", error.reason());
-        let outcome = if error.may_pass() { Self::outage(message) } else { Self::undecided(message) };
+        let outcome = if error.is_outage() { Self::outage(message) } else { Self::undecided(message) };
         outcome.caused_by(error).hint(hint)
     }
 }
 
 /// Whether the registry returned more data than a limit allows.
-pub(crate) fn is_too_much(error: &crate::error::Error) -> bool {
+pub(crate) fn is_registry_limit_error(error: &crate::error::Error) -> bool {
     let source = error.source().and_then(|source| source.downcast_ref());
-    matches!(source, Some(Error::TooLarge { .. } | Error::TooMany { .. }))
+    matches!(source, Some(RegistryError::TooLarge { .. } | RegistryError::TooMany { .. }))
 }
 
 /// Whether a registry denied access, in the error or in one of its causes.
 pub(crate) fn is_denied(error: &crate::error::Error) -> bool {
     let mut causes =
         std::iter::successors(error.source(), |&cause: &&(dyn StdError + 'static)| cause.source());
-    causes.any(|cause| matches!(cause.downcast_ref(), Some(Error::Denied { .. })))
+    causes.any(|cause| matches!(cause.downcast_ref(), Some(RegistryError::Denied { .. })))
 }
 
 /// The pause that a registry requires with `Retry-After`, if its rate limit caused the error.
-pub(crate) fn requested_pause(error: &crate::error::Error) -> Option<Duration> {
+pub(crate) fn find_retry_after(error: &crate::error::Error) -> Option<Duration> {
     let mut causes =
         std::iter::successors(error.source(), |&cause: &&(dyn StdError + 'static)| cause.source());
     causes.find_map(|cause| match cause.downcast_ref() {
-        Some(Error::Throttled { retry_after, .. }) => *retry_after,
+        Some(RegistryError::Throttled { retry_after, .. }) => *retry_after,
         _ => None,
     })
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::future::{join_all, try_join_all};
 
 use super::manifest::TagPutRequest;
-use super::{Error as RegistryError, RawManifest, Registry, Untagged};
+use super::{RawManifest, Registry, RegistryError, UntagResult};
 use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Repository, Tag};
@@ -23,16 +23,16 @@ pub struct CandidateTag {
 
 /// Permission to restore the previous image of a tag.
 #[derive(Debug, Clone)]
-pub struct Restore {
+pub struct TagRollback {
     repository: Repository,
     tag: Tag,
-    before: Arc<RawManifest>,
-    ours: Digest,
+    previous: Arc<RawManifest>,
+    written: Digest,
 }
 
 /// The result of restoring a tag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Restored {
+pub enum RollbackResult {
     /// The tag names its previous image again.
     Back,
     /// The tag names this image. Either another client had moved it, and it was left alone, or it could not
@@ -46,16 +46,16 @@ impl CandidateTag {
     pub fn new<'a>(tag: Tag, rules: impl IntoIterator<Item = &'a ImageRule>) -> Result<Self, Error> {
         let mut rules = rules.into_iter().peekable();
         let is_version = rules.peek().is_none() && tag::is_version_tag(&tag);
-        let why = if rules.any(|rule| rule.find_tag_kind(&tag).is_some()) {
+        let refusal = if rules.any(|rule| rule.find_tag_kind(&tag).is_some()) {
             Some("the policy governs it")
         } else if tag.as_str() == "latest" {
             Some("`latest` names releases")
-        } else if is_of_evidence(&tag) {
+        } else if is_attachment_tag(&tag) {
             Some("votes are stored under such tags")
         } else {
             None
         };
-        if let Some(why) = why {
+        if let Some(why) = refusal {
             return Err(Error::invalid_request(format!(
                 "this command does not write the tag `{tag}`: {why}"
             ))
@@ -71,7 +71,7 @@ impl CandidateTag {
 }
 
 /// Whether a tag may store votes (`sha256-…`). No image may have such a tag, whatever a policy allows.
-pub fn is_of_evidence(tag: &Tag) -> bool {
+pub fn is_attachment_tag(tag: &Tag) -> bool {
     tag.as_str().starts_with("sha256-")
 }
 
@@ -89,16 +89,16 @@ pub(crate) struct CandidateTagWrites {
 /// refuse to write the same image again; a tag that already names the image counts as written.
 ///
 /// If a version tag names another image, no tag is written.
-pub(crate) async fn name_candidates(
+pub(crate) async fn write_candidate_tags(
     registry: &Registry,
     repository: &Repository,
     tags: &[CandidateTag],
     media_type: &str,
     bytes: &[u8],
 ) -> CandidateTagWrites {
-    match new_versions(registry, repository, tags, Digest::of(bytes)).await {
+    match fetch_unused_version_tags(registry, repository, tags, Digest::of(bytes)).await {
         Ok(new_versions) => {
-            let results = write_all(registry, repository, tags, media_type, bytes).await;
+            let results = write_all_tags(registry, repository, tags, media_type, bytes).await;
             CandidateTagWrites { results, new_versions }
         }
         Err(error) => {
@@ -109,17 +109,17 @@ pub(crate) async fn name_candidates(
 }
 
 /// The version tags that do not exist yet. It is an error if one names another image than `digest`.
-async fn new_versions(
+async fn fetch_unused_version_tags(
     registry: &Registry,
     repository: &Repository,
     tags: &[CandidateTag],
     digest: Digest,
 ) -> Result<Vec<Tag>, Error> {
     let versions = tags.iter().filter(|tag| tag.is_version).map(|CandidateTag { tag, .. }| async move {
-        match registry.digest_now(&repository.at_tag(tag.clone())).await {
+        match registry.fetch_current_digest(&repository.at_tag(tag.clone())).await {
             Ok(None) => Ok(Some(tag.clone())),
-            Ok(Some(now)) if now == digest => Ok(None),
-            Ok(Some(now)) => Err(Error::refusal(format!("`{tag}` names {now}, and is not moved: it may be a release"))
+            Ok(Some(current)) if current == digest => Ok(None),
+            Ok(Some(current)) => Err(Error::refusal(format!("`{tag}` names {current}, and is not moved: it may be a release"))
                 .hint(
                     "choose a new version; or write a candidate tag such as `git-<commit>`, and `quorate promote` it",
                 )),
@@ -131,7 +131,7 @@ async fn new_versions(
     Ok(try_join_all(versions).await?.into_iter().flatten().collect())
 }
 
-async fn write_all(
+async fn write_all_tags(
     registry: &Registry,
     repository: &Repository,
     tags: &[CandidateTag],
@@ -142,7 +142,9 @@ async fn write_all(
     let written = match names.as_slice() {
         [] | [_] => BTreeSet::new(),
         // After an error, each tag is written in a request of its own below.
-        several => registry.push_tagged(repository, several, media_type, bytes).await.unwrap_or_default(),
+        several => {
+            registry.push_manifest_with_tags(repository, several, media_type, bytes).await.unwrap_or_default()
+        }
     };
     join_all(names.iter().copied().map(|tag| async {
         if written.contains(tag) {
@@ -152,8 +154,8 @@ async fn write_all(
             Err(error @ (RegistryError::Refused { .. } | RegistryError::Denied { .. })) => error,
             written => return Ok(written?),
         };
-        match registry.digest_now(&repository.at_tag(tag.clone())).await {
-            Ok(Some(now)) if now == Digest::of(bytes) => Ok(()),
+        match registry.fetch_current_digest(&repository.at_tag(tag.clone())).await {
+            Ok(Some(current)) if current == Digest::of(bytes) => Ok(()),
             _ => Err(refused.into()),
         }
     }))
@@ -161,18 +163,18 @@ async fn write_all(
 }
 
 /// Removes a candidate tag if it names `digest`. The manifest stays.
-pub async fn remove_candidate(
+pub async fn remove_candidate_tag(
     registry: &Registry,
     repository: &Repository,
     tag: &CandidateTag,
     digest: Digest,
-) -> Result<Untagged, Error> {
+) -> Result<UntagResult, Error> {
     Ok(registry.untag(repository, tag.tag(), digest).await?)
 }
 
 /// Moves `tag` from `before` to the approved image. It writes exactly the bytes that were approved. An
 /// interrupt stops retries.
-pub async fn write_approved(
+pub async fn write_approved_tag(
     registry: &Registry,
     approval: &Approval,
     tag: &Tag,
@@ -192,10 +194,10 @@ pub async fn write_approved(
     Ok(())
 }
 
-impl Restore {
-    /// Records the image that the tag names now. Call this before the tag is moved to `ours`.
-    pub fn new(repository: &Repository, tag: &Tag, before: Arc<RawManifest>, ours: Digest) -> Self {
-        Self { repository: repository.clone(), tag: tag.clone(), before, ours }
+impl TagRollback {
+    /// Records the image that the tag names now. Call this before the tag is moved to `written`.
+    pub fn new(repository: &Repository, tag: &Tag, previous: Arc<RawManifest>, written: Digest) -> Self {
+        Self { repository: repository.clone(), tag: tag.clone(), previous, written }
     }
 
     /// The tag.
@@ -204,19 +206,23 @@ impl Restore {
     }
 
     /// Restores the previous image if the tag still names `ours`, and reads the tag again.
-    pub async fn put_back(&self, registry: &Registry) -> Result<Restored, Error> {
+    pub async fn roll_back(&self, registry: &Registry) -> Result<RollbackResult, Error> {
         let reference = self.repository.at_tag(self.tag.clone());
-        let now = registry.digest_now(&reference).await?;
-        if now != Some(self.ours) {
-            return Ok(Restored::Elsewhere(now));
+        let current = registry.fetch_current_digest(&reference).await?;
+        if current != Some(self.written) {
+            return Ok(RollbackResult::Elsewhere(current));
         }
         // The result of the write does not matter, because the tag is read again. Restoring ignores
         // interrupts.
-        let (before, never_interrupted) = (&self.before, Interrupt::default());
-        let (media_type, bytes) = (&before.media_type, &before.bytes);
+        let (previous, never_interrupted) = (&self.previous, Interrupt::default());
+        let (media_type, bytes) = (&previous.media_type, &previous.bytes);
         let write = TagPutRequest { repository: &self.repository, tag: &self.tag, media_type, bytes };
-        let _ = registry.move_tag(now, write, &never_interrupted).await;
-        let now = registry.digest_now(&reference).await?;
-        Ok(if now == Some(self.before.digest) { Restored::Back } else { Restored::Elsewhere(now) })
+        let _ = registry.move_tag(current, write, &never_interrupted).await;
+        let current = registry.fetch_current_digest(&reference).await?;
+        Ok(if current == Some(self.previous.digest) {
+            RollbackResult::Back
+        } else {
+            RollbackResult::Elsewhere(current)
+        })
     }
 }

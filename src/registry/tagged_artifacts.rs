@@ -8,63 +8,74 @@ use crate::oci::reference::ReferenceError;
 use crate::oci::{Digest, Manifest, Reference, Repository, Tag};
 
 use super::Registry;
-use super::error::{Asked, Error};
+use super::error::{RegistryError, RequestLine};
 use super::host::Access;
 
 impl Registry {
     /// The offline bundle that is attached to an image, unchanged. `Ok(None)` only if the registry returns
     /// 404.
-    pub async fn pack(&self, repository: &Repository, image: Digest) -> Result<Option<Vec<u8>>, Error> {
-        self.kept(&repository.at_tag(artifact_tag(image, "pack")?)).await
+    pub async fn fetch_pack(
+        &self,
+        repository: &Repository,
+        image: Digest,
+    ) -> Result<Option<Vec<u8>>, RegistryError> {
+        self.fetch_tagged_artifact(&repository.at_tag(artifact_tag(image, "pack")?)).await
     }
 
     /// Attaches an offline bundle to its image, replaces an older one, and reads it back.
     ///
     /// # Errors
-    /// [`Error::Malformed`] when the tag names another manifest afterwards.
+    /// [`RegistryError::Malformed`] when the tag names another manifest afterwards.
     pub async fn attach_pack(
         &self,
         repository: &Repository,
         image: Digest,
         pack: &Manifest,
-    ) -> Result<Tag, Error> {
+    ) -> Result<Tag, RegistryError> {
         self.attach_by_tag(repository, artifact_tag(image, "pack")?, pack).await
     }
 
     /// The release log proofs that are attached to an image.
-    pub async fn proofs(&self, repository: &Repository, image: Digest) -> Result<Option<Vec<u8>>, Error> {
-        self.kept(&repository.at_tag(artifact_tag(image, "proof")?)).await
+    pub async fn fetch_proofs(
+        &self,
+        repository: &Repository,
+        image: Digest,
+    ) -> Result<Option<Vec<u8>>, RegistryError> {
+        self.fetch_tagged_artifact(&repository.at_tag(artifact_tag(image, "proof")?)).await
     }
 
     /// Attaches release log proofs to an image, replaces older ones, and reads them back.
     ///
     /// # Errors
-    /// [`Error::Malformed`] when the tag names another manifest afterwards.
+    /// [`RegistryError::Malformed`] when the tag names another manifest afterwards.
     pub async fn attach_proofs(
         &self,
         repository: &Repository,
         image: Digest,
         proofs: &Manifest,
-    ) -> Result<Tag, Error> {
+    ) -> Result<Tag, RegistryError> {
         self.attach_by_tag(repository, artifact_tag(image, "proof")?, proofs).await
     }
 
     /// The current manifest of a tag, without checks of its type.
-    pub async fn kept(&self, reference: &Reference) -> Result<Option<Vec<u8>>, Error> {
+    pub async fn fetch_tagged_artifact(
+        &self,
+        reference: &Reference,
+    ) -> Result<Option<Vec<u8>>, RegistryError> {
         let Some(fetched) = self.fetch_tag_or_late_write(reference).await? else { return Ok(None) };
-        self.count_held(&fetched.bytes)?;
+        self.count_held_bytes(&fetched.bytes)?;
         Ok(Some(fetched.bytes))
     }
 
     /// Uploads a manifest and its `parts`, and sets the tag.
-    pub async fn keep_as(
+    pub async fn push_tagged_artifact(
         &self,
         repository: &Repository,
         tag: &Tag,
         manifest: &Manifest,
         parts: Vec<Vec<u8>>,
-    ) -> Result<(), Error> {
-        self.announce(repository, Access::Push)?;
+    ) -> Result<(), RegistryError> {
+        self.announce_access(repository, Access::Push)?;
         // Registries require all blobs of a manifest, even if their data is inlined.
         let parts = parts.into_iter().chain([b"{}".to_vec()]);
         try_join_all(parts.map(|bytes| self.push_blob(repository, bytes))).await?;
@@ -76,9 +87,9 @@ impl Registry {
         repository: &Repository,
         tag: Tag,
         manifest: &Manifest,
-    ) -> Result<Tag, Error> {
+    ) -> Result<Tag, RegistryError> {
         let parts = manifest.layers.iter().filter_map(|part| part.data.clone());
-        self.keep_as(repository, &tag, manifest, parts.collect()).await?;
+        self.push_tagged_artifact(repository, &tag, manifest, parts.collect()).await?;
         let (reference, mut delays) = (repository.at_tag(tag.clone()), RetryPolicy::REGISTRY.delays());
         loop {
             // A new tag that the registry has confirmed may appear late.
@@ -91,10 +102,11 @@ impl Registry {
             }
             let Some(delay) = delays.next() else {
                 let url = format!("{repository}:{tag}");
-                let asked = Asked { method: "GET".into(), url: url.into(), host: repository.host().into() };
+                let request_line =
+                    RequestLine { method: "GET".into(), url: url.into(), host: repository.host().into() };
                 let why =
                     "the tag names another manifest after the write; another client writes it too".to_owned();
-                return Err(Error::Malformed { asked, why });
+                return Err(RegistryError::Malformed { asked: request_line, why });
             };
             tokio::time::sleep(delay).await;
         }
@@ -102,8 +114,8 @@ impl Registry {
 }
 
 /// `sha256-<hex>.q-<what>`.
-fn artifact_tag(image: Digest, what: &str) -> Result<Tag, Error> {
-    format!("sha256-{}.q-{what}", image.to_hex())
+fn artifact_tag(image: Digest, suffix: &str) -> Result<Tag, RegistryError> {
+    format!("sha256-{}.q-{suffix}", image.to_hex())
         .parse()
-        .map_err(|error: ReferenceError| Error::Setup(error.to_string()))
+        .map_err(|error: ReferenceError| RegistryError::Setup(error.to_string()))
 }

@@ -15,28 +15,28 @@ use tokio::sync::mpsc;
 use url::Url;
 
 use super::Registry;
-use super::error::{Asked, Error, Reply, shown};
-use super::host::{Access, Host};
-pub(super) use super::payload::Payload;
-use crate::http::address::Reach;
-use crate::http::retry::{self, FailedAttempt, Retry, RetryPolicy};
-use crate::http::{Route, tls, traffic};
+use super::error::{ErrorResponse, RegistryError, RequestLine, sanitize_server_text};
+use super::host::{Access, RegistryHost};
+pub(super) use super::payload::RequestPayload;
+use crate::http::address::NetworkScope;
+use crate::http::retry::{self, FailedAttempt, RetryAdvice, RetryPolicy};
+use crate::http::{ConnectionRoute, tls, traffic};
 
 /// The most redirects that are followed for one request.
 const MAX_REDIRECTS: usize = 3;
 /// The most bytes read from an error response or a token response.
-pub(super) const MAX_ERROR_BODY: u64 = 64 * 1024;
+pub(super) const MAX_ERROR_BODY_BYTES: u64 = 64 * 1024;
 const MIB: u64 = 1024 * 1024;
 /// How long other requests wait for the first request to a registry.
 const MAX_WAIT_FOR_FIRST_REQUEST: Duration = Duration::from_secs(3);
-/// Smaller bodies are read without a share of `MEMORY_MIB`.
-const SMALL_BODY: u64 = 64 * 1024;
+/// Smaller bodies are read without a share of `BODY_MEMORY_MIB`.
+const SMALL_BODY_BYTES: u64 = 64 * 1024;
 /// The memory for all larger response bodies together, in MiB.
-pub(super) const MEMORY_MIB: usize = 8;
+pub(super) const BODY_MEMORY_MIB: usize = 8;
 
 /// Where redirects may lead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Follow {
+pub(super) enum FollowRedirects {
     /// No redirect is followed. The 3xx response is returned.
     Nowhere,
     /// To another path of the same server.
@@ -47,62 +47,62 @@ pub(super) enum Follow {
 
 /// The authentication of a request.
 #[derive(Clone)]
-pub(super) enum Authorization {
+pub(super) enum RequestAuthorization {
     /// The scheme that the registry requires, for this access to this repository.
     Registry { path: String, access: Access },
     /// This header, or none.
-    Given(Option<HeaderValue>),
+    Header(Option<HeaderValue>),
 }
 
 /// Receives the body of a successful response: `None` when it begins, then its pieces.
-pub(crate) type Sink = Arc<Mutex<dyn FnMut(Option<&[u8]>) + Send>>;
+pub(crate) type BodySink = Arc<Mutex<dyn FnMut(Option<&[u8]>) + Send>>;
 
 /// A receiver for the body of a successful response.
 #[derive(Clone)]
-pub(super) enum Outlet {
-    Sink(Sink),
+pub(super) enum BodyReceiver {
+    Sink(BodySink),
     /// A channel for the pieces of one body. It waits until they are taken. No piece is empty.
     Pipe(mpsc::Sender<Bytes>),
 }
 
 /// A request.
 #[derive(Clone)]
-pub(super) struct Call {
+pub(super) struct RegistryRequest {
     pub(super) method: Method,
     pub(super) url: Url,
     pub(super) accept: Option<&'static str>,
     /// The media type and the content.
-    pub(super) body: Option<(String, Payload)>,
+    pub(super) body: Option<(String, RequestPayload)>,
     /// The most bytes in the body of a successful response.
-    pub(super) limit: u64,
-    /// Receives the body of a successful response instead of [`Answer::body`]. Only the time limit of the run
+    pub(super) max_response_bytes: u64,
+    /// Receives the body of a successful response instead of [`RegistryResponse::body`]. Only the time limit of the run
     /// applies, because it may be large.
-    pub(super) outlet: Option<Outlet>,
-    pub(super) follow: Follow,
+    pub(super) receiver: Option<BodyReceiver>,
+    pub(super) redirects: FollowRedirects,
     /// Whether the request can be repeated without harm.
-    pub(super) retry: bool,
-    pub(super) authorization: Authorization,
+    pub(super) may_retry: bool,
+    pub(super) authorization: RequestAuthorization,
     /// Whether caches on the way must ask the registry again.
-    pub(super) fresh: bool,
+    pub(super) bypass_caches: bool,
     /// Whether the registry named the host of this URL.
-    pub(super) named_by_registry: bool,
+    pub(super) is_named_by_registry: bool,
     /// The part of a blob in this request, if it is a chunk (distribution-spec, "Pushing a blob in chunks").
     pub(super) range: Option<Range<u64>>,
 }
 
-impl Call {
+impl RegistryRequest {
     /// A request without a body, for a short response. It follows no redirect. Only GET and HEAD are retried.
-    pub(super) fn new(method: Method, url: Url, authorization: Authorization) -> Self {
+    pub(super) fn new(method: Method, url: Url, authorization: RequestAuthorization) -> Self {
         Self {
             accept: None,
             body: None,
-            limit: MAX_ERROR_BODY,
-            outlet: None,
-            follow: Follow::Nowhere,
-            retry: method == Method::GET || method == Method::HEAD,
+            max_response_bytes: MAX_ERROR_BODY_BYTES,
+            receiver: None,
+            redirects: FollowRedirects::Nowhere,
+            may_retry: method == Method::GET || method == Method::HEAD,
             authorization,
-            fresh: false,
-            named_by_registry: false,
+            bypass_caches: false,
+            is_named_by_registry: false,
             range: None,
             method,
             url,
@@ -110,35 +110,45 @@ impl Call {
     }
 
     /// The request, as it is shown in errors and logs.
-    pub(super) fn asked(&self, host: &Host) -> Asked {
-        asked(host, &self.method, &self.url)
+    pub(super) fn request_line(&self, host: &RegistryHost) -> RequestLine {
+        to_request_line(host, &self.method, &self.url)
     }
 }
 
-impl Host {
+impl RegistryHost {
     /// A request for `/v2/<path>/<rest>`, with the authentication for this access.
-    pub(super) fn call(&self, method: Method, path: &str, rest: &str, access: Access) -> Result<Call, Error> {
+    pub(super) fn new_request(
+        &self,
+        method: Method,
+        path: &str,
+        endpoint: &str,
+        access: Access,
+    ) -> Result<RegistryRequest, RegistryError> {
         // Repositories, tags and digests need no escaping in URLs.
         let url = self
-            .api
-            .join(&format!("v2/{path}/{rest}"))
-            .map_err(|error| Error::Setup(format!("{}/{path}: {error}", self.name)))?;
-        Ok(Call::new(method, url, Authorization::Registry { path: path.to_owned(), access }))
+            .api_url
+            .join(&format!("v2/{path}/{endpoint}"))
+            .map_err(|error| RegistryError::Setup(format!("{}/{path}: {error}", self.name)))?;
+        Ok(RegistryRequest::new(
+            method,
+            url,
+            RequestAuthorization::Registry { path: path.to_owned(), access },
+        ))
     }
 }
 
 /// A response with its complete body.
-pub(super) struct Answer {
+pub(super) struct RegistryResponse {
     pub(super) status: StatusCode,
     pub(super) headers: HeaderMap,
     pub(super) body: Vec<u8>,
     /// Whether the response came from another server than the registry.
-    pub(super) foreign: bool,
+    pub(super) is_from_other_host: bool,
     /// The URL of the response, after all redirects.
     pub(super) url: Url,
 }
 
-impl Answer {
+impl RegistryResponse {
     /// A header as text.
     pub(super) fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name)?.to_str().ok()
@@ -162,15 +172,15 @@ impl Answer {
 }
 
 /// Why an attempt failed.
-enum Failure {
+enum AttemptError {
     /// A retry does not help.
-    Final(Error),
+    Final(RegistryError),
     /// The connection broke.
-    Broken { source: reqwest::Error },
+    ConnectionBroken { source: reqwest::Error },
 }
 
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
+impl From<RegistryError> for AttemptError {
+    fn from(error: RegistryError) -> Self {
         Self::Final(error)
     }
 }
@@ -179,48 +189,63 @@ impl Registry {
     /// Sends a request, with retries where they are safe and may help.
     ///
     /// Every status is returned, except 408, 5xx and rate limits. 401 is returned if credentials did not help.
-    pub(super) async fn send(&self, host: &Host, call: Call) -> Result<Answer, Error> {
-        let policy = if call.retry { RetryPolicy::REGISTRY } else { RetryPolicy::ONE_ATTEMPT };
-        let attempt = |number| self.attempt(host, &call, number);
-        let timeout = || Error::Timeout { asked: call.asked(host), whole_run: true };
+    pub(super) async fn send(
+        &self,
+        host: &RegistryHost,
+        request: RegistryRequest,
+    ) -> Result<RegistryResponse, RegistryError> {
+        let policy = if request.may_retry { RetryPolicy::REGISTRY } else { RetryPolicy::ONE_ATTEMPT };
+        let attempt = |number| self.send_attempt(host, &request, number);
+        let timeout = || RegistryError::Timeout { asked: request.request_line(host), whole_run: true };
         retry::send_with_retries(policy, self.http.deadline(), attempt, timeout).await
     }
 
     /// Sends a request, and finds out whether a retry may help. `attempts` includes this one.
-    async fn attempt(&self, host: &Host, call: &Call, attempts: u32) -> Result<Answer, FailedAttempt<Error>> {
-        let outcome = match &call.authorization {
-            Authorization::Given(header) => self.once(host, call, header.as_ref()).await,
+    async fn send_attempt(
+        &self,
+        host: &RegistryHost,
+        request: &RegistryRequest,
+        attempts: u32,
+    ) -> Result<RegistryResponse, FailedAttempt<RegistryError>> {
+        let outcome = match &request.authorization {
+            RequestAuthorization::Header(header) => {
+                self.send_following_redirects(host, request, header.as_ref()).await
+            }
             // Boxed because it is large, and every caller would reserve space for it.
-            Authorization::Registry { path, access } => {
-                Box::pin(self.authorized(host, call, path, *access)).await
+            RequestAuthorization::Registry { path, access } => {
+                Box::pin(self.send_authorized(host, request, path, *access)).await
             }
         };
         let (retry, error) = match outcome {
-            Ok(answer) if retry::is_transient(answer.status) || answer.is_rate_limit() => {
-                let pause = retry::retry_after(&answer.headers, SystemTime::now());
-                let error = transient(call.asked(host), host, &answer, attempts, pause);
-                (pause.map_or(Retry::Soon, Retry::After), error)
+            Ok(response) if retry::is_transient_status(response.status) || response.is_rate_limit() => {
+                let pause = retry::parse_retry_after(&response.headers, SystemTime::now());
+                let error =
+                    transient_status_error(request.request_line(host), host, &response, attempts, pause);
+                (pause.map_or(RetryAdvice::Soon, RetryAdvice::After), error)
             }
-            Ok(answer) => return Ok(answer),
-            Err(Failure::Final(error)) => (Retry::Never, error),
-            Err(Failure::Broken { source }) => {
-                let retry = if is_permanent(&source) { Retry::Never } else { Retry::Soon };
-                let (tls, source) = (tls::find_problem(&source), Box::new(source.without_url()));
-                (retry, Error::Unreachable { asked: call.asked(host), attempts, tls, source })
+            Ok(response) => return Ok(response),
+            Err(AttemptError::Final(error)) => (RetryAdvice::Never, error),
+            Err(AttemptError::ConnectionBroken { source }) => {
+                let retry = if is_permanent_error(&source) { RetryAdvice::Never } else { RetryAdvice::Soon };
+                let (tls, source) = (tls::find_tls_problem(&source), Box::new(source.without_url()));
+                (
+                    retry,
+                    RegistryError::Unreachable { asked: request.request_line(host), attempts, tls, source },
+                )
             }
         };
         Err(FailedAttempt { error, retry })
     }
 
     /// Sends a request with the required credentials. A rejected token is renewed once.
-    async fn authorized(
+    async fn send_authorized(
         &self,
-        host: &Host,
-        call: &Call,
+        host: &RegistryHost,
+        request: &RegistryRequest,
         path: &str,
         access: Access,
-    ) -> Result<Answer, Failure> {
-        let (mut challenged, mut renewed) = (false, false);
+    ) -> Result<RegistryResponse, AttemptError> {
+        let (mut was_challenged, mut has_renewed_token) = (false, false);
         loop {
             // The first request goes alone, so that many requests at the start cause a single 401.
             let mut first_request = None;
@@ -231,72 +256,80 @@ impl Registry {
                     first_request = None;
                 }
             }
-            let authorized = self.authorize(host, path, access).await?;
-            let answer = self.once(host, call, authorized.header.as_ref()).await?;
-            if answer.status == StatusCode::UNAUTHORIZED && !answer.foreign {
-                let known = host.remember_challenge(&answer.headers);
+            let authorization = self.authorization_header(host, path, access).await?;
+            let response =
+                self.send_following_redirects(host, request, authorization.header.as_ref()).await?;
+            if response.status == StatusCode::UNAUTHORIZED && !response.is_from_other_host {
+                let has_challenge = host.remember_challenge(&response.headers);
                 drop(first_request);
-                if known && authorized.header.is_none() && !challenged {
-                    challenged = true;
+                if has_challenge && authorization.header.is_none() && !was_challenged {
+                    was_challenged = true;
                     continue;
                 }
-                if let Some(token) = authorized.token
-                    && !renewed
+                if let Some(token) = authorization.token
+                    && !has_renewed_token
                 {
-                    renewed = true;
-                    self.forget(host, &token).await;
+                    has_renewed_token = true;
+                    self.forget_token(host, &token).await;
                     continue;
                 }
             } else if host.authentication().is_none() {
                 host.set_authentication(super::host::Authentication::NotRequired);
             }
-            return Ok(answer);
+            return Ok(response);
         }
     }
 
     /// Sends a request, and follows redirects as far as the call allows.
-    async fn once(
+    async fn send_following_redirects(
         &self,
-        host: &Host,
-        call: &Call,
+        host: &RegistryHost,
+        request: &RegistryRequest,
         authorization: Option<&HeaderValue>,
-    ) -> Result<Answer, Failure> {
-        let asked = call.asked(host);
-        let mut url = call.url.clone();
-        let mut route =
-            if call.named_by_registry { self.route_to(host, &url, &asked).await? } else { host.route };
-        let mut foreign = false;
+    ) -> Result<RegistryResponse, AttemptError> {
+        let request_line = request.request_line(host);
+        let mut url = request.url.clone();
+        let mut route = if request.is_named_by_registry {
+            self.route_for_redirect(host, &url, &request_line).await?
+        } else {
+            host.route
+        };
+        let mut is_on_other_host = false;
         for _ in 0..=MAX_REDIRECTS {
-            let header = authorization.filter(|_| !foreign);
-            let outcome = self.exchange(&asked, call, &url, route, header).await;
+            let header = authorization.filter(|_| !is_on_other_host);
+            let outcome = self.send_single_request(&request_line, request, &url, route, header).await;
             // A query, and the path at another host, can contain a signature that grants access.
-            let path = if foreign { "/…" } else { url.path() };
-            let status = outcome.as_ref().map_or("failed", |answer| answer.status.as_str());
-            tracing::debug!("{} {}{path} {status}", call.method, origin(&url));
-            let mut answer = outcome?;
-            answer.foreign = foreign;
-            let follows = match answer.status.as_u16() {
+            let path = if is_on_other_host { "/…" } else { url.path() };
+            let status = outcome.as_ref().map_or("failed", |response| response.status.as_str());
+            tracing::debug!("{} {}{path} {status}", request.method, format_origin(&url));
+            let mut response = outcome?;
+            response.is_from_other_host = is_on_other_host;
+            let is_followed = match response.status.as_u16() {
                 // These two statuses keep the method and body of the request.
-                307 | 308 => call.follow != Follow::Nowhere,
-                301 | 302 => call.follow != Follow::Nowhere && call.body.is_none(),
+                307 | 308 => request.redirects != FollowRedirects::Nowhere,
+                301 | 302 => request.redirects != FollowRedirects::Nowhere && request.body.is_none(),
                 // 303 leads to another resource. Only a digest proves that its content is the requested one.
-                303 => call.follow == Follow::Anywhere,
+                303 => request.redirects == FollowRedirects::Anywhere,
                 _ => false,
             };
-            if !follows {
-                return Ok(answer);
+            if !is_followed {
+                return Ok(response);
             }
-            let location = answer
+            let location = response
                 .headers
                 .get(LOCATION)
                 .and_then(|value| value.to_str().ok())
                 .and_then(|value| url.join(value).ok())
                 .map(|location| restore_https(location, &url))
-                .ok_or_else(|| Error::Malformed {
-                    asked: asked.clone(),
+                .ok_or_else(|| RegistryError::Malformed {
+                    asked: request_line.clone(),
                     why: "a redirect without a valid Location".to_owned(),
                 })?;
-            let refuse = |why| Error::Redirect { asked: asked.clone(), to: origin(&location), why };
+            let refuse = |why| RegistryError::Redirect {
+                asked: request_line.clone(),
+                to: format_origin(&location),
+                why,
+            };
             if !matches!(location.scheme(), "http" | "https") || !location.has_host() {
                 return Err(refuse("it is not a web address").into());
             }
@@ -306,164 +339,190 @@ impl Registry {
             if !location.username().is_empty() || location.password().is_some() {
                 return Err(refuse("it contains a user or password").into());
             }
-            if location.origin() != url.origin() || foreign {
-                if call.follow != Follow::Anywhere {
+            if location.origin() != url.origin() || is_on_other_host {
+                if request.redirects != FollowRedirects::Anywhere {
                     return Err(refuse("it leads to another host").into());
                 }
-                foreign = true;
-                route = self.route_to(host, &location, &asked).await?;
+                is_on_other_host = true;
+                route = self.route_for_redirect(host, &location, &request_line).await?;
             }
             url = location;
         }
-        Err(Error::Redirect { asked, to: origin(&url), why: "it is the fourth redirect" }.into())
+        Err(RegistryError::Redirect {
+            asked: request_line,
+            to: format_origin(&url),
+            why: "it is the fourth redirect",
+        }
+        .into())
     }
 
     /// Checks whether the registry may redirect to this server, and selects the HTTP client for it.
-    async fn route_to(&self, host: &Host, target: &Url, asked: &Asked) -> Result<Route, Error> {
-        let (api, to) = (host.api.clone(), target.clone());
-        let (from, to) = tokio::task::spawn_blocking(move || (Reach::of_host(&api), Reach::of_host(&to)))
-            .await
-            .unwrap_or((Reach::Global, Reach::Link));
-        if !from.may_lead_to(to) {
-            return Err(Error::Redirect {
-                asked: asked.clone(),
-                to: origin(target),
+    async fn route_for_redirect(
+        &self,
+        host: &RegistryHost,
+        target: &Url,
+        request_line: &RequestLine,
+    ) -> Result<ConnectionRoute, RegistryError> {
+        let (api, to) = (host.api_url.clone(), target.clone());
+        let (from, to) = tokio::task::spawn_blocking(move || {
+            (NetworkScope::resolve_host(&api), NetworkScope::resolve_host(&to))
+        })
+        .await
+        .unwrap_or((NetworkScope::Global, NetworkScope::LinkLocalOrReserved));
+        if !from.can_redirect_to(to) {
+            return Err(RegistryError::Redirect {
+                asked: request_line.clone(),
+                to: format_origin(target),
                 why: "a registry may not redirect to an internal address",
             });
         }
         Ok(match (from, to) {
-            (_, Reach::Loopback) => Route::Loopback,
+            (_, NetworkScope::Loopback) => ConnectionRoute::Loopback,
             // A public registry may only lead to public addresses. This client checks them again when it
             // connects.
-            (Reach::Global, _) => Route::NamedByRegistry,
-            _ => Route::NamedByUser,
+            (NetworkScope::Global, _) => ConnectionRoute::NamedByRegistry,
+            _ => ConnectionRoute::NamedByUser,
         })
     }
 
     /// Sends one request within the time and size limits.
-    async fn exchange(
+    async fn send_single_request(
         &self,
-        asked: &Asked,
-        call: &Call,
+        request_line: &RequestLine,
+        request: &RegistryRequest,
         url: &Url,
-        route: Route,
+        route: ConnectionRoute,
         authorization: Option<&HeaderValue>,
-    ) -> Result<Answer, Failure> {
-        let client = self.http.client_for(route, url).await.map_err(Error::from)?;
-        let mut request = client.request(call.method.clone(), url.clone());
-        if let Some(accept) = call.accept {
-            request = request.header(ACCEPT, accept);
+    ) -> Result<RegistryResponse, AttemptError> {
+        let client = self.http.client_for(route, url).await.map_err(RegistryError::from)?;
+        let mut builder = client.request(request.method.clone(), url.clone());
+        if let Some(accept) = request.accept {
+            builder = builder.header(ACCEPT, accept);
         }
-        if call.fresh {
-            request = request.header(CACHE_CONTROL, "no-cache");
+        if request.bypass_caches {
+            builder = builder.header(CACHE_CONTROL, "no-cache");
         }
         if let Some(authorization) = authorization {
-            request = request.header(AUTHORIZATION, authorization.clone());
+            builder = builder.header(AUTHORIZATION, authorization.clone());
         }
-        if let Some(range) = &call.range {
-            request =
-                request.header(CONTENT_RANGE, format!("{}-{}", range.start, range.end.saturating_sub(1)));
+        if let Some(range) = &request.range {
+            builder =
+                builder.header(CONTENT_RANGE, format!("{}-{}", range.start, range.end.saturating_sub(1)));
         }
-        if let Some((content_type, body)) = &call.body {
-            request = body
-                .attach(request.header(CONTENT_TYPE, content_type))
-                .map_err(|error| Error::Setup(format!("cannot read the request body: {error}")))?;
-        } else if call.method == Method::POST {
+        if let Some((content_type, body)) = &request.body {
+            builder = body
+                .attach_to(builder.header(CONTENT_TYPE, content_type))
+                .map_err(|error| RegistryError::Setup(format!("cannot read the request body: {error}")))?;
+        } else if request.method == Method::POST {
             // Some registries require a length for every POST.
-            request = request.header(CONTENT_LENGTH, "0");
+            builder = builder.header(CONTENT_LENGTH, "0");
         }
-        let limit = match (&call.outlet, &call.body) {
-            (Some(_), _) | (_, Some((_, Payload::File(..) | Payload::Relay(..)))) => self.time_left(),
+        let time_limit = match (&request.receiver, &request.body) {
+            (Some(_), _) | (_, Some((_, RequestPayload::File(..) | RequestPayload::Relay(..)))) => {
+                self.time_left()
+            }
             _ => self.http.request_timeout(),
         };
-        match tokio::time::timeout(limit, self.receive(request, call, asked)).await {
+        match tokio::time::timeout(time_limit, self.receive_response(builder, request, request_line)).await {
             Ok(result) => result,
-            Err(_) => Err(Error::Timeout { asked: asked.clone(), whole_run: false }.into()),
+            Err(_) => Err(RegistryError::Timeout { asked: request_line.clone(), whole_run: false }.into()),
         }
     }
 
     /// Sends a request and reads the body up to its limit, whatever `Content-Length` is.
-    async fn receive(&self, request: RequestBuilder, call: &Call, asked: &Asked) -> Result<Answer, Failure> {
-        let broken = |source| Failure::Broken { source };
-        let mut response = request.send().await.map_err(broken)?;
-        let (status, url) = (response.status(), response.url().clone());
-        let headers = response.headers().clone();
-        let encoded = headers.get_all(CONTENT_ENCODING).iter().any(|value| value.as_bytes() != b"identity");
-        if encoded && status.is_success() {
-            return Err(Error::Malformed {
-                asked: asked.clone(),
+    async fn receive_response(
+        &self,
+        builder: RequestBuilder,
+        request: &RegistryRequest,
+        request_line: &RequestLine,
+    ) -> Result<RegistryResponse, AttemptError> {
+        let broken = |source| AttemptError::ConnectionBroken { source };
+        let mut incoming = builder.send().await.map_err(broken)?;
+        let (status, url) = (incoming.status(), incoming.url().clone());
+        let headers = incoming.headers().clone();
+        let is_encoded =
+            headers.get_all(CONTENT_ENCODING).iter().any(|value| value.as_bytes() != b"identity");
+        if is_encoded && status.is_success() {
+            return Err(RegistryError::Malformed {
+                asked: request_line.clone(),
                 why: "the body is compressed, but the request did not allow that".to_owned(),
             }
             .into());
         }
-        let (limit, cut) = if status.is_success() { (call.limit, false) } else { (MAX_ERROR_BODY, true) };
-        let too_large = || Failure::Final(Error::TooLarge { what: asked.to_string(), limit });
-        let announced = response.content_length().unwrap_or(0);
-        if announced > limit && !cut && &*asked.method != "HEAD" {
+        let (limit, may_truncate) = if status.is_success() {
+            (request.max_response_bytes, false)
+        } else {
+            (MAX_ERROR_BODY_BYTES, true)
+        };
+        let too_large =
+            || AttemptError::Final(RegistryError::TooLarge { what: request_line.to_string(), limit });
+        let content_length = incoming.content_length().unwrap_or(0);
+        if content_length > limit && !may_truncate && &*request_line.method != "HEAD" {
             return Err(too_large());
         }
         // Takes the whole share at once. Otherwise two bodies could wait for each other.
-        let share = u32::try_from(limit.div_ceil(MIB).clamp(1, MEMORY_MIB as u64)).unwrap_or(1);
+        let permits = u32::try_from(limit.div_ceil(MIB).clamp(1, BODY_MEMORY_MIB as u64)).unwrap_or(1);
         let mut memory = None;
         let mut body = Vec::new();
-        let outlet = call.outlet.as_ref().filter(|_| status.is_success());
-        let feed = |sink: &Sink, piece: Option<&[u8]>| {
+        let receiver = request.receiver.as_ref().filter(|_| status.is_success());
+        let feed = |sink: &BodySink, piece: Option<&[u8]>| {
             (sink.lock().unwrap_or_else(PoisonError::into_inner))(piece);
         };
-        if let Some(Outlet::Sink(sink)) = outlet {
+        if let Some(BodyReceiver::Sink(sink)) = receiver {
             feed(sink, None);
         }
         let mut length = 0;
-        while let Some(chunk) = response.chunk().await.map_err(broken)? {
+        while let Some(chunk) = incoming.chunk().await.map_err(broken)? {
             length += chunk.len() as u64;
-            traffic::RECEIVED.add(chunk.len());
+            traffic::BYTES_RECEIVED.add(chunk.len());
             if length > limit {
-                if cut {
+                if may_truncate {
                     break;
                 }
                 return Err(too_large());
             }
-            match outlet {
-                Some(Outlet::Sink(sink)) => {
+            match receiver {
+                Some(BodyReceiver::Sink(sink)) => {
                     feed(sink, Some(&chunk));
                     continue;
                 }
-                Some(Outlet::Pipe(_)) if chunk.is_empty() => continue,
+                Some(BodyReceiver::Pipe(_)) if chunk.is_empty() => continue,
                 // The reader has gone, and reports the reason itself.
-                Some(Outlet::Pipe(pipe)) if pipe.send(chunk.clone()).await.is_err() => break,
-                Some(Outlet::Pipe(_)) => continue,
+                Some(BodyReceiver::Pipe(pipe)) if pipe.send(chunk.clone()).await.is_err() => break,
+                Some(BodyReceiver::Pipe(_)) => continue,
                 None => {}
             }
-            if memory.is_none() && length.max(announced.min(limit)) > SMALL_BODY {
-                memory = Some(self.shared.memory.acquire_many(share).await);
-                body.reserve(usize::try_from(announced.min(limit)).unwrap_or(0));
+            if memory.is_none() && length.max(content_length.min(limit)) > SMALL_BODY_BYTES {
+                memory = Some(self.shared.body_memory.acquire_many(permits).await);
+                body.reserve(usize::try_from(content_length.min(limit)).unwrap_or(0));
             }
             body.extend_from_slice(&chunk);
         }
-        Ok(Answer { status, headers, body, foreign: false, url })
+        Ok(RegistryResponse { status, headers, body, is_from_other_host: false, url })
     }
 }
 
-fn asked(host: &Host, method: &Method, url: &Url) -> Asked {
-    Asked {
+fn to_request_line(host: &RegistryHost, method: &Method, url: &Url) -> RequestLine {
+    RequestLine {
         method: method.as_str().into(),
-        url: format!("{}{}", origin(url), url.path()).into(),
+        url: format!("{}{}", format_origin(url), url.path()).into(),
         host: host.name.as_str().into(),
     }
 }
 
 /// A registry behind a TLS proxy may return its own URLs with http. This restores https.
-pub(super) fn restore_https(mut named: Url, asked: &Url) -> Url {
-    let itself = named.host() == asked.host() && [None, asked.port()].contains(&named.port());
-    if itself && named.scheme() == "http" && asked.scheme() == "https" {
+pub(super) fn restore_https(mut location: Url, request_url: &Url) -> Url {
+    let is_same_server =
+        location.host() == request_url.host() && [None, request_url.port()].contains(&location.port());
+    if is_same_server && location.scheme() == "http" && request_url.scheme() == "https" {
         // These calls cannot fail for a web address.
-        let _ = named.set_scheme("https").and_then(|()| named.set_port(asked.port()));
+        let _ = location.set_scheme("https").and_then(|()| location.set_port(request_url.port()));
     }
-    named
+    location
 }
 
 /// Scheme, host and port.
-pub(super) fn origin(url: &Url) -> String {
+pub(super) fn format_origin(url: &Url) -> String {
     let host = url.host_str().unwrap_or_default();
     match url.port() {
         Some(port) => format!("{}://{host}:{port}", url.scheme()),
@@ -472,13 +531,13 @@ pub(super) fn origin(url: &Url) -> String {
 }
 
 /// The error message in a response, prepared for display.
-pub(super) fn reply(host: &Host, answer: &Answer) -> Reply {
+pub(super) fn parse_error_response(host: &RegistryHost, response: &RegistryResponse) -> ErrorResponse {
     #[derive(serde::Deserialize)]
-    struct Errors {
-        errors: Vec<One>,
+    struct RawErrorList {
+        errors: Vec<RawErrorEntry>,
     }
     #[derive(serde::Deserialize)]
-    struct One {
+    struct RawErrorEntry {
         #[serde(default)]
         code: String,
         #[serde(default)]
@@ -494,7 +553,7 @@ pub(super) fn reply(host: &Host, answer: &Answer) -> Reply {
         Value::Object(fields) if fields.is_empty() => String::new(),
         other => other.to_string(),
     };
-    let text = match serde_json::from_slice::<Errors>(&answer.body) {
+    let text = match serde_json::from_slice::<RawErrorList>(&response.body) {
         Ok(errors) => errors
             .errors
             .iter()
@@ -502,55 +561,60 @@ pub(super) fn reply(host: &Host, answer: &Answer) -> Reply {
             .map(|e| {
                 let detail = detail(&e.detail);
                 let detail = if e.message.contains(&detail) { "" } else { &detail };
-                let said = [e.code.as_str(), &e.message, detail];
-                said.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
+                let parts = [e.code.as_str(), &e.message, detail];
+                parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
             })
             .collect::<Vec<_>>()
             .join("; "),
         // An HTML page is not shown.
-        Err(_) if answer.body.trim_ascii_start().starts_with(b"<") => String::new(),
-        Err(_) => String::from_utf8_lossy(&answer.body).into_owned(),
+        Err(_) if response.body.trim_ascii_start().starts_with(b"<") => String::new(),
+        Err(_) => String::from_utf8_lossy(&response.body).into_owned(),
     };
-    Reply { status: answer.status.as_u16(), text: shown(&host.redact(text)) }
+    ErrorResponse { status: response.status.as_u16(), text: sanitize_server_text(&host.redact_secrets(text)) }
 }
 
 /// The error for an unexpected status.
-pub(super) fn unexpected(asked: Asked, host: &Host, answer: &Answer, lookup: Option<String>) -> Error {
-    let reply = reply(host, answer);
-    match answer.status.as_u16() {
-        401 | 403 => Error::Denied { asked, reply, lookup },
-        300..=399 => Error::Redirect {
-            to: answer
+pub(super) fn unexpected_status_error(
+    request_line: RequestLine,
+    host: &RegistryHost,
+    response: &RegistryResponse,
+    login_note: Option<String>,
+) -> RegistryError {
+    let reply = parse_error_response(host, response);
+    match response.status.as_u16() {
+        401 | 403 => RegistryError::Denied { asked: request_line, reply, lookup: login_note },
+        300..=399 => RegistryError::Redirect {
+            to: response
                 .header("location")
                 .and_then(|l| Url::parse(l).ok())
-                .map_or_else(|| "another path".to_owned(), |l| origin(&l)),
-            asked,
+                .map_or_else(|| "another path".to_owned(), |l| format_origin(&l)),
+            asked: request_line,
             why: "this request follows no redirects",
         },
-        429 => Error::Throttled { asked, reply, attempts: 1, retry_after: None },
-        408 | 500..=599 => Error::Server { asked, reply, attempts: 1 },
-        _ => Error::Refused { asked, reply },
+        429 => RegistryError::Throttled { asked: request_line, reply, attempts: 1, retry_after: None },
+        408 | 500..=599 => RegistryError::Server { asked: request_line, reply, attempts: 1 },
+        _ => RegistryError::Refused { asked: request_line, reply },
     }
 }
 
-fn transient(
-    asked: Asked,
-    host: &Host,
-    answer: &Answer,
+fn transient_status_error(
+    request_line: RequestLine,
+    host: &RegistryHost,
+    response: &RegistryResponse,
     attempts: u32,
     retry_after: Option<Duration>,
-) -> Error {
-    let reply = reply(host, answer);
-    if answer.is_rate_limit() {
-        Error::Throttled { asked, reply, attempts, retry_after }
+) -> RegistryError {
+    let reply = parse_error_response(host, response);
+    if response.is_rate_limit() {
+        RegistryError::Throttled { asked: request_line, reply, attempts, retry_after }
     } else {
-        Error::Server { asked, reply, attempts }
+        RegistryError::Server { asked: request_line, reply, attempts }
     }
 }
 
 /// Whether a retry is useless, as after a DNS or certificate error.
-fn is_permanent(error: &reqwest::Error) -> bool {
-    error.is_builder() || error.is_dns() || tls::find_error(error).is_some()
+fn is_permanent_error(error: &reqwest::Error) -> bool {
+    error.is_builder() || error.is_dns() || tls::find_tls_error(error).is_some()
 }
 
 #[cfg(test)]
@@ -559,8 +623,8 @@ mod tests {
 
     #[test]
     fn https_is_restored_in_urls_of_the_same_registry() {
-        let named = |named: &str, asked: &str| {
-            restore_https(named.parse().unwrap(), &asked.parse().unwrap()).to_string()
+        let restore = |restore: &str, asked: &str| {
+            restore_https(restore.parse().unwrap(), &asked.parse().unwrap()).to_string()
         };
         for (location, asked, expected) in [
             ("http://r.example/a?b=c", "https://r.example/", "https://r.example/a?b=c"),
@@ -572,7 +636,7 @@ mod tests {
             ("http://other.example/a", "https://r.example/", "http://other.example/a"),
             ("https://other.example/a", "https://r.example/", "https://other.example/a"),
         ] {
-            assert_eq!(named(location, asked), expected, "{location} {asked}");
+            assert_eq!(restore(location, asked), expected, "{location} {asked}");
         }
     }
 }

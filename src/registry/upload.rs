@@ -13,10 +13,13 @@ use url::Url;
 use crate::oci::{Digest, Repository};
 
 use super::Registry;
-use super::error::{Asked, Error, Reply};
-use super::host::{Access, Host};
-use super::manifest::named_digest;
-use super::transport::{Answer, Authorization, Call, Follow, Payload, origin, restore_https};
+use super::error::{ErrorResponse, RegistryError, RequestLine};
+use super::host::{Access, RegistryHost};
+use super::manifest::parse_digest_header;
+use super::transport::{
+    FollowRedirects, RegistryRequest, RegistryResponse, RequestAuthorization, RequestPayload, format_origin,
+    restore_https,
+};
 
 /// The chunk sizes that are tried in turn if a proxy returns 413 and announces no limit. Cloudflare allows 100 MB
 /// in a request, and nginx 1 MiB by default.
@@ -24,7 +27,7 @@ const CHUNK_SIZES_AFTER_REFUSAL: [u64; 5] = [64 << 20, 16 << 20, 5 << 20, 1 << 2
 
 impl Registry {
     /// Uploads a blob if the repository does not have it, and returns its digest.
-    pub async fn push_blob(&self, repository: &Repository, bytes: Vec<u8>) -> Result<Digest, Error> {
+    pub async fn push_blob(&self, repository: &Repository, bytes: Vec<u8>) -> Result<Digest, RegistryError> {
         let digest = Digest::of(&bytes);
         if self.has_blob(repository, digest).await? {
             return Ok(digest);
@@ -33,9 +36,13 @@ impl Registry {
     }
 
     /// Uploads a blob without checking whether it exists.
-    pub(super) async fn upload_blob(&self, repository: &Repository, bytes: Vec<u8>) -> Result<Digest, Error> {
+    pub(super) async fn upload_blob(
+        &self,
+        repository: &Repository,
+        bytes: Vec<u8>,
+    ) -> Result<Digest, RegistryError> {
         let digest = Digest::of(&bytes);
-        self.upload_payload(repository, Payload::Bytes(bytes.into()), digest).await?;
+        self.upload_payload(repository, RequestPayload::Bytes(bytes.into()), digest).await?;
         Ok(digest)
     }
 
@@ -46,45 +53,49 @@ impl Registry {
         file: File,
         part: Range<u64>,
         digest: Digest,
-    ) -> Result<(), Error> {
-        self.upload_payload(repository, Payload::File(Arc::new(Mutex::new(file)), part), digest).await
+    ) -> Result<(), RegistryError> {
+        self.upload_payload(repository, RequestPayload::File(Arc::new(Mutex::new(file)), part), digest).await
     }
 
     async fn upload_payload(
         &self,
         repository: &Repository,
-        payload: Payload,
+        payload: RequestPayload,
         digest: Digest,
-    ) -> Result<(), Error> {
-        let host = self.host(repository)?;
-        let begun = host.call(Method::POST, repository.path(), "blobs/uploads/", Access::Push)?.asked(&host);
-        let named = |error| report_redirect(error, &host, &begun);
-        let mut backoff = self.backoff();
+    ) -> Result<(), RegistryError> {
+        let host = self.host_for(repository)?;
+        let first_request_line = host
+            .new_request(Method::POST, repository.path(), "blobs/uploads/", Access::Push)?
+            .request_line(&host);
+        let explain = |error| blame_upload_redirect(error, &host, &first_request_line);
+        let mut backoff = self.new_backoff();
         loop {
             let largest_request = payload.length().min(host.upload_limit().unwrap_or(u64::MAX));
             // A failed PUT may have ended the upload session, so each attempt begins with a new POST.
-            let error = match self.upload(&host, repository.path(), payload.clone(), digest).await {
+            let error = match self.upload_once(&host, repository.path(), payload.clone(), digest).await {
                 Ok(()) => return Ok(()),
-                Err(error @ (Error::Server { .. } | Error::Throttled { .. } | Error::Unreachable { .. })) => {
-                    error
-                }
-                Err(error @ Error::Refused { reply: Reply { status: 413, .. }, .. }) => {
+                Err(
+                    error @ (RegistryError::Server { .. }
+                    | RegistryError::Throttled { .. }
+                    | RegistryError::Unreachable { .. }),
+                ) => error,
+                Err(error @ RegistryError::Refused { reply: ErrorResponse { status: 413, .. }, .. }) => {
                     let smaller = CHUNK_SIZES_AFTER_REFUSAL.into_iter().find(|size| *size < largest_request);
                     host.lower_upload_limit(smaller.ok_or(error)?);
                     continue;
                 }
                 // distribution 2.8 returns 400 when several clients upload the same blob to a new repository.
                 // The blob then exists, or the next attempt succeeds.
-                Err(error @ Error::Refused { reply: Reply { status: 400, .. }, .. }) => {
+                Err(error @ RegistryError::Refused { reply: ErrorResponse { status: 400, .. }, .. }) => {
                     if self.has_blob(repository, digest).await.unwrap_or(false) {
                         return Ok(());
                     }
                     error
                 }
-                Err(error) => return Err(named(error)),
+                Err(error) => return Err(explain(error)),
             };
-            if !backoff.wait_for_retry(error.retry_of_write()).await {
-                return Err(named(error));
+            if !backoff.wait_for_retry(error.retry_advice_for_write()).await {
+                return Err(explain(error));
             }
         }
     }
@@ -96,134 +107,153 @@ impl Registry {
     /// reason.
     ///
     /// # Errors
-    /// [`Error::DigestMismatch`] when the registry reports that it mounted another blob.
+    /// [`RegistryError::DigestMismatch`] when the registry reports that it mounted another blob.
     pub async fn mount_blob(
         &self,
         into: &Repository,
         from: &Repository,
         digest: Digest,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool, RegistryError> {
         if into.host() != from.host() {
             return Ok(false);
         }
-        let host = self.host(into)?;
+        let host = self.host_for(into)?;
         // The token must cover both repositories.
-        host.announce(into.path(), Access::Push);
-        host.announce(from.path(), Access::Pull);
-        let rest = format!("blobs/uploads/?mount={digest}&from={}", from.path());
-        let call = host.call(Method::POST, into.path(), &rest, Access::Push)?;
-        let asked = call.asked(&host);
-        match self.send(&host, call).await {
-            Ok(answer) if answer.status == StatusCode::CREATED => match named_digest(&answer, &asked)? {
-                Some(found) if found != digest => {
-                    Err(Error::DigestMismatch { asked, expected: digest, found })
+        host.announce_access(into.path(), Access::Push);
+        host.announce_access(from.path(), Access::Pull);
+        let endpoint = format!("blobs/uploads/?mount={digest}&from={}", from.path());
+        let request = host.new_request(Method::POST, into.path(), &endpoint, Access::Push)?;
+        let request_line = request.request_line(&host);
+        match self.send(&host, request).await {
+            Ok(response) if response.status == StatusCode::CREATED => {
+                match parse_digest_header(&response, &request_line)? {
+                    Some(found) if found != digest => {
+                        Err(RegistryError::DigestMismatch { asked: request_line, expected: digest, found })
+                    }
+                    _ => Ok(true),
                 }
-                _ => Ok(true),
-            },
+            }
             // Registries refuse a mount with various statuses, such as 500.
             _ => Ok(false),
         }
     }
 
     /// Uploads a blob without retries.
-    pub(super) async fn upload(
+    pub(super) async fn upload_once(
         &self,
-        host: &Host,
+        host: &RegistryHost,
         path: &str,
-        payload: Payload,
+        payload: RequestPayload,
         digest: Digest,
-    ) -> Result<(), Error> {
-        let begin = host.call(Method::POST, path, "blobs/uploads/", Access::Push)?;
-        let begin = Call { follow: Follow::Anywhere, ..begin };
-        let (ours, named) = (begin.authorization.clone(), begin.asked(host));
-        let answer = self.send(host, begin).await?;
-        match answer.status.as_u16() {
+    ) -> Result<(), RegistryError> {
+        let begin = host.new_request(Method::POST, path, "blobs/uploads/", Access::Push)?;
+        let begin = RegistryRequest { redirects: FollowRedirects::Anywhere, ..begin };
+        let (own_authorization, first_request_line) = (begin.authorization.clone(), begin.request_line(host));
+        let response = self.send(host, begin).await?;
+        match response.status.as_u16() {
             201 => return Ok(()),
             202 => {}
-            _ => return Err(self.refusal(host, path, named, &answer).await),
+            _ => return Err(self.error_for_response(host, path, first_request_line, &response).await),
         }
-        let mut url = location(&answer, host, &named)?.ok_or_else(|| Error::Malformed {
-            asked: named.clone(),
-            why: "the upload has no Location".to_owned(),
+        let mut url = parse_upload_location(&response, host, &first_request_line)?.ok_or_else(|| {
+            RegistryError::Malformed {
+                asked: first_request_line.clone(),
+                why: "the upload has no Location".to_owned(),
+            }
         })?;
-        let upload_call = |method: Method, url: Url, payload: Payload| {
+        let upload_call = |method: Method, url: Url, payload: RequestPayload| {
             // Another host may receive the blob, but no credentials.
-            let named_by_registry = url.origin() != host.api.origin();
-            let authorization = if named_by_registry { Authorization::Given(None) } else { ours.clone() };
+            let is_named_by_registry = url.origin() != host.api_url.origin();
+            let authorization = if is_named_by_registry {
+                RequestAuthorization::Header(None)
+            } else {
+                own_authorization.clone()
+            };
             let body = Some(("application/octet-stream".to_owned(), payload));
-            Call {
+            RegistryRequest {
                 body,
-                named_by_registry,
-                follow: Follow::Anywhere,
-                ..Call::new(method, url, authorization)
+                is_named_by_registry,
+                redirects: FollowRedirects::Anywhere,
+                ..RegistryRequest::new(method, url, authorization)
             }
         };
-        let mut last = payload.clone();
-        for range in chunks(payload.length(), chunk_length(&answer, host)) {
-            let Some(chunk) = payload.part(range.clone()) else {
-                return Err(Error::Setup(
+        let mut final_payload = payload.clone();
+        for range in chunk_ranges(payload.length(), chunk_length(&response, host)) {
+            let Some(chunk) = payload.slice(range.clone()) else {
+                return Err(RegistryError::Setup(
                     "a blob that is copied between registries cannot be sent in chunks".to_owned(),
                 ));
             };
-            let call = Call { range: Some(range), ..upload_call(Method::PATCH, url.clone(), chunk) };
-            let asked = call.asked(host);
-            let answer = self.send(host, call).await?;
-            if !answer.status.is_success() {
-                return Err(self.refusal(host, path, asked, &answer).await);
+            let request =
+                RegistryRequest { range: Some(range), ..upload_call(Method::PATCH, url.clone(), chunk) };
+            let request_line = request.request_line(host);
+            let response = self.send(host, request).await?;
+            if !response.status.is_success() {
+                return Err(self.error_for_response(host, path, request_line, &response).await);
             }
-            url = location(&answer, host, &asked)?.unwrap_or(url);
-            last = Payload::Bytes(Bytes::new());
+            url = parse_upload_location(&response, host, &request_line)?.unwrap_or(url);
+            final_payload = RequestPayload::Bytes(Bytes::new());
         }
         url.query_pairs_mut().append_pair("digest", &digest.to_string());
-        let call = upload_call(Method::PUT, url, last);
-        let asked = call.asked(host);
-        let answer = self.send(host, call).await?;
-        match answer.status.as_u16() {
+        let request = upload_call(Method::PUT, url, final_payload);
+        let request_line = request.request_line(host);
+        let response = self.send(host, request).await?;
+        match response.status.as_u16() {
             200 | 201 | 202 | 204 => Ok(()),
-            _ => Err(self.refusal(host, path, asked, &answer).await),
+            _ => Err(self.error_for_response(host, path, request_line, &response).await),
         }
     }
 }
 
 /// If an upload fails on another host, reports the redirect of the registry instead. The host may only be
 /// known in the registry's own network.
-fn report_redirect(error: Error, host: &Host, begun: &Asked) -> Error {
-    let elsewhere = |asked: &Asked| {
-        Url::parse(&asked.url).ok().filter(|url| url.origin() != host.api.origin()).map(|url| origin(&url))
+fn blame_upload_redirect(
+    error: RegistryError,
+    host: &RegistryHost,
+    first_request_line: &RequestLine,
+) -> RegistryError {
+    let other_origin = |request_line: &RequestLine| {
+        Url::parse(&request_line.url)
+            .ok()
+            .filter(|url| url.origin() != host.api_url.origin())
+            .map(|url| format_origin(&url))
     };
     match error {
         // TLS errors have their own hint.
-        Error::Unreachable { ref asked, tls: None, .. } => match elsewhere(asked) {
-            Some(to) => Error::Redirect {
-                asked: begun.clone(),
-                to,
-                why: "the registry sends uploads there, and the server cannot be reached",
-            },
-            None => error,
-        },
-        Error::Redirect { asked, to, why } if elsewhere(&asked).is_some() => {
-            Error::Redirect { asked: begun.clone(), to, why }
+        RegistryError::Unreachable { asked: ref request_line, tls: None, .. } => {
+            match other_origin(request_line) {
+                Some(to) => RegistryError::Redirect {
+                    asked: first_request_line.clone(),
+                    to,
+                    why: "the registry sends uploads there, and the server cannot be reached",
+                },
+                None => error,
+            }
+        }
+        RegistryError::Redirect { asked: request_line, to, why } if other_origin(&request_line).is_some() => {
+            RegistryError::Redirect { asked: first_request_line.clone(), to, why }
         }
         error => error,
     }
 }
 
-/// The size of chunks; `None` if no limit is known. `answer` is the response that began the upload.
+/// The size of chunks; `None` if no limit is known. `response` is the response that began the upload.
 ///
 /// Only some registries return `OCI-Chunk-Max-Length`. Chunks of that size also respect `OCI-Chunk-Min-Length` of
 /// the specification.
-fn chunk_length(answer: &Answer, host: &Host) -> Option<u64> {
-    let announced = |name| answer.header(name)?.trim().parse::<u64>().ok().filter(|length| *length > 0);
-    let of_proxy = host.upload_limit().map(|limit| limit.max(announced("oci-chunk-min-length").unwrap_or(0)));
-    of_proxy.into_iter().chain(announced("oci-chunk-max-length")).min()
+fn chunk_length(response: &RegistryResponse, host: &RegistryHost) -> Option<u64> {
+    let announced = |name| response.header(name)?.trim().parse::<u64>().ok().filter(|length| *length > 0);
+    let proxy_limit =
+        host.upload_limit().map(|limit| limit.max(announced("oci-chunk-min-length").unwrap_or(0)));
+    proxy_limit.into_iter().chain(announced("oci-chunk-max-length")).min()
 }
 
 /// The ranges of the chunks for PATCH requests; none if the blob fits into one request.
-fn chunks(length: u64, most: Option<u64>) -> impl Iterator<Item = Range<u64>> {
-    let most = most.filter(|most| *most < length);
+fn chunk_ranges(length: u64, max_chunk: Option<u64>) -> impl Iterator<Item = Range<u64>> {
+    let max_chunk = max_chunk.filter(|max_chunk| *max_chunk < length);
     let mut start = 0_u64;
     std::iter::from_fn(move || {
-        let end = start.saturating_add(most?).min(length);
+        let end = start.saturating_add(max_chunk?).min(length);
         let chunk = start..end;
         start = end;
         (!chunk.is_empty()).then_some(chunk)
@@ -231,46 +261,55 @@ fn chunks(length: u64, most: Option<u64>) -> impl Iterator<Item = Range<u64>> {
 }
 
 /// The URL for the next request of an upload; `None` if the response has no `Location`.
-pub(super) fn location(answer: &Answer, host: &Host, asked: &Asked) -> Result<Option<Url>, Error> {
-    let Some(value) = answer.headers.get(LOCATION) else { return Ok(None) };
-    let url = value.to_str().ok().and_then(|value| answer.url.join(value).ok());
-    let mut url = url.map(|url| restore_https(url, &host.api)).ok_or_else(|| Error::Malformed {
-        asked: asked.clone(),
-        why: "the upload's Location is not a valid URL".to_owned(),
-    })?;
-    if url.origin() != host.api.origin() {
-        check_location(&url, host, asked)?;
+pub(super) fn parse_upload_location(
+    response: &RegistryResponse,
+    host: &RegistryHost,
+    request_line: &RequestLine,
+) -> Result<Option<Url>, RegistryError> {
+    let Some(value) = response.headers.get(LOCATION) else { return Ok(None) };
+    let url = value.to_str().ok().and_then(|value| response.url.join(value).ok());
+    let mut url =
+        url.map(|url| restore_https(url, &host.api_url)).ok_or_else(|| RegistryError::Malformed {
+            asked: request_line.clone(),
+            why: "the upload's Location is not a valid URL".to_owned(),
+        })?;
+    if url.origin() != host.api_url.origin() {
+        check_upload_location(&url, host, request_line)?;
     }
     url.set_fragment(None);
     Ok(Some(url))
 }
 
 /// Checks whether an upload may continue on another host. The transport checks its address.
-fn check_location(url: &Url, host: &Host, asked: &Asked) -> Result<(), Error> {
+fn check_upload_location(
+    url: &Url,
+    host: &RegistryHost,
+    request_line: &RequestLine,
+) -> Result<(), RegistryError> {
     let why = if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
         "it is not a web address"
-    } else if host.api.scheme() == "https" && url.scheme() == "http" {
+    } else if host.api_url.scheme() == "https" && url.scheme() == "http" {
         "the registry sends uploads there, and that leaves https"
     } else if !url.username().is_empty() || url.password().is_some() {
         "it contains a user or password"
     } else {
         return Ok(());
     };
-    Err(Error::Redirect { asked: asked.clone(), to: origin(url), why })
+    Err(RegistryError::Redirect { asked: request_line.clone(), to: format_origin(url), why })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::chunks;
+    use super::chunk_ranges;
 
     #[test]
     fn chunks_have_the_largest_allowed_size() {
-        let of = |length, most| chunks(length, most).collect::<Vec<_>>();
-        assert_eq!(of(10, Some(4)), [0..4, 4..8, 8..10]);
-        assert_eq!(of(8, Some(4)), [0..4, 4..8]);
-        for most in [None, Some(10), Some(u64::MAX)] {
-            assert_eq!(of(10, most), [], "{most:?}");
+        let ranges = |length, max_chunk| chunk_ranges(length, max_chunk).collect::<Vec<_>>();
+        assert_eq!(ranges(10, Some(4)), [0..4, 4..8, 8..10]);
+        assert_eq!(ranges(8, Some(4)), [0..4, 4..8]);
+        for max_chunk in [None, Some(10), Some(u64::MAX)] {
+            assert_eq!(ranges(10, max_chunk), [], "{max_chunk:?}");
         }
-        assert_eq!(of(0, Some(1)), []);
+        assert_eq!(ranges(0, Some(1)), []);
     }
 }

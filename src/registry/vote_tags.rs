@@ -14,17 +14,17 @@ use crate::oci::{Digest, Manifest, Repository, Slot, Tag, media_type};
 use crate::sync::lock;
 
 use super::Registry;
-use super::error::Error;
-use super::manifest::Fetched;
+use super::error::RegistryError;
+use super::manifest::FetchedManifest;
 
 /// The most bytes of a manifest that contains a bundle as base64.
-pub(super) const MAX_BUNDLE_MANIFEST: u64 = 3 * 1024 * 1024 / 2;
+pub(super) const MAX_BUNDLE_MANIFEST_BYTES: u64 = 3 * 1024 * 1024 / 2;
 /// The most tags of one slot that are requested at a time.
 const MAX_CONCURRENT_TAGS: usize = 16;
 
 /// The manifest under a tag of a slot.
 pub(super) enum TaggedManifest {
-    Found(Fetched),
+    Found(FetchedManifest),
     TooLarge(Digest),
     /// Another tag of the slot names this manifest too.
     Repeated,
@@ -47,16 +47,19 @@ pub(super) struct SlotTags<'a> {
 }
 
 impl SlotTags<'_> {
-    /// The manifests under the tags. At first, `at_once` tags are requested at a time.
-    pub(super) async fn read(self, at_once: usize) -> Result<Vec<TaggedManifest>, Error> {
+    /// The manifests under the tags. At first, `first_batch_size` tags are requested at a time.
+    pub(super) async fn fetch_manifests(
+        self,
+        first_batch_size: usize,
+    ) -> Result<Vec<TaggedManifest>, RegistryError> {
         let (mut found, seen) = (Vec::new(), Mutex::default());
         while found.iter().all(Option::is_some) {
             let next = found.len();
             if next == MAX_SLOT_TAGS {
-                return Err(self.full_error());
+                return Err(self.slot_full_error());
             }
-            let end = MAX_SLOT_TAGS.min(next + (next / 2).clamp(at_once, MAX_CONCURRENT_TAGS));
-            found.extend(try_join_all((next..end).map(|number| self.read_tag(number, &seen))).await?);
+            let end = MAX_SLOT_TAGS.min(next + (next / 2).clamp(first_batch_size, MAX_CONCURRENT_TAGS));
+            found.extend(try_join_all((next..end).map(|number| self.fetch_tag(number, &seen))).await?);
         }
         Ok(found.into_iter().flatten().collect())
     }
@@ -64,40 +67,43 @@ impl SlotTags<'_> {
     /// Writes `manifest` to the first free tag, unless an earlier tag names it.
     ///
     /// After a confirmed write, the next tag is only tried if the registry returns another manifest for this one.
-    pub(super) async fn write(self, manifest: &Manifest) -> Result<VoteTag, Error> {
+    pub(super) async fn write_to_free_tag(self, manifest: &Manifest) -> Result<VoteTag, RegistryError> {
         let Self { registry, repository, .. } = self;
         // Two votes of one builder would find the same free tag.
-        let _turn = registry.host(repository)?.lock_slot(repository.at_tag(self.tag(0)?).to_string()).await;
+        let _turn = registry
+            .host_for(repository)?
+            .lock_slot(repository.at_tag(self.numbered_tag(0)?).to_string())
+            .await;
         for number in 0..MAX_SLOT_TAGS {
-            let tag = self.tag(number)?;
+            let tag = self.numbered_tag(number)?;
             let reference = repository.at_tag(tag.clone());
-            let mut named = registry.fetch_tag_or_late_write(&reference).await?.map(|found| found.digest);
-            if named.is_none() {
+            let mut current = registry.fetch_tag_or_late_write(&reference).await?.map(|found| found.digest);
+            if current.is_none() {
                 registry.put_tag(repository, &tag, media_type::MANIFEST, manifest.bytes()).await?;
-                named = registry.wait_for_tag(&reference, manifest.digest()).await?;
+                current = registry.wait_for_tag(&reference, manifest.digest()).await?;
             }
-            if named.is_none_or(|named| named == manifest.digest()) {
-                return Ok(VoteTag { tag, is_late: named.is_none() });
+            if current.is_none_or(|current| current == manifest.digest()) {
+                return Ok(VoteTag { tag, is_late: current.is_none() });
             }
         }
-        Err(self.full_error())
+        Err(self.slot_full_error())
     }
 
     /// Reads one tag. A manifest that is in `seen` takes no memory again.
-    async fn read_tag(
+    async fn fetch_tag(
         self,
         number: usize,
         seen: &Mutex<BTreeSet<Digest>>,
-    ) -> Result<Option<TaggedManifest>, Error> {
-        let reference = self.repository.at_tag(self.tag(number)?);
+    ) -> Result<Option<TaggedManifest>, RegistryError> {
+        let reference = self.repository.at_tag(self.numbered_tag(number)?);
         let Some(fetched) = self.registry.fetch_tag_or_late_write(&reference).await? else {
             return Ok(None);
         };
         if !lock(seen).insert(fetched.digest) {
             return Ok(Some(TaggedManifest::Repeated));
         }
-        self.registry.count_held(&fetched.bytes)?;
-        if fetched.bytes.len() as u64 > MAX_BUNDLE_MANIFEST {
+        self.registry.count_held_bytes(&fetched.bytes)?;
+        if fetched.bytes.len() as u64 > MAX_BUNDLE_MANIFEST_BYTES {
             return Ok(Some(TaggedManifest::TooLarge(fetched.digest)));
         }
         // If this is not a manifest at all, a proxy or a login page has answered.
@@ -108,15 +114,15 @@ impl SlotTags<'_> {
         Ok(Some(TaggedManifest::Found(fetched)))
     }
 
-    fn tag(self, number: usize) -> Result<Tag, Error> {
+    fn numbered_tag(self, number: usize) -> Result<Tag, RegistryError> {
         format!("sha256-{}.q-{}.{number}", self.subject.to_hex(), self.slot)
             .parse()
-            .map_err(|error: ReferenceError| Error::Setup(error.to_string()))
+            .map_err(|error: ReferenceError| RegistryError::Setup(error.to_string()))
     }
 
-    fn full_error(self) -> Error {
+    fn slot_full_error(self) -> RegistryError {
         let Self { repository, subject, slot, .. } = self;
-        Error::TooMany {
+        RegistryError::TooMany {
             what: format!("tags of the slot {slot} at {repository}@{subject}"),
             limit: MAX_SLOT_TAGS,
         }
@@ -128,8 +134,8 @@ impl Registry {
     ///
     /// # Errors
     /// When the tags cannot be listed, or the repository has too many.
-    pub async fn listed_slots(&self, repository: &Repository) -> Result<Vec<Slot>, Error> {
-        let tags = self.tags(repository).await?.unwrap_or_default();
+    pub async fn list_slots(&self, repository: &Repository) -> Result<Vec<Slot>, RegistryError> {
+        let tags = self.list_tags(repository).await?.unwrap_or_default();
         let slots: BTreeSet<Slot> = tags.iter().filter_map(parse_slot).collect();
         Ok(slots.into_iter().collect())
     }

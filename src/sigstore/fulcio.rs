@@ -18,7 +18,9 @@ use super::signer::KeyPair;
 use crate::attestation::CertificateIdentity;
 use crate::clock;
 use crate::error::Error;
-use crate::http::service::{Body, Service, Trouble, below, refused};
+use crate::http::service::{
+    RequestBody, ServiceClient, ServiceFailureKind, join_url, unexpected_response_error,
+};
 
 /// A certificate with less remaining lifetime is replaced, because signatures must be logged before it
 /// expires.
@@ -68,7 +70,7 @@ impl Keyless {
     /// When there is no token, or Fulcio returns no valid certificate.
     pub async fn certified(
         &self,
-        service: &Service,
+        service: &ServiceClient,
         spent: Option<&Arc<Certified>>,
     ) -> Result<Arc<Certified>, Error> {
         let mut current = self.current.lock().await;
@@ -107,7 +109,7 @@ struct Certificates {
 ///
 /// Checks the key, the identity and the validity period of the certificate. The chain and the SCT are
 /// verified later, with the bundle.
-async fn certify(service: &Service, fulcio: &Url, token: &Token) -> Result<Certified, Error> {
+async fn certify(service: &ServiceClient, fulcio: &Url, token: &Token) -> Result<Certified, Error> {
     let (pair, _) = KeyPair::generate()?;
     let proof = pair.sign(token.challenge().as_bytes())?;
     let request = json!({
@@ -117,19 +119,19 @@ async fn certify(service: &Service, fulcio: &Url, token: &Token) -> Result<Certi
             "proofOfPossession": STANDARD.encode(proof),
         },
     });
-    let url = below(fulcio, "api/v2/signingCert")?;
+    let url = join_url(fulcio, "api/v2/signingCert")?;
     let bytes = request.to_string().into_bytes();
-    let body = Body { content_type: "application/json", accept: "application/json", bytes };
+    let body = RequestBody { content_type: "application/json", accept: "application/json", bytes };
     let answer = service.post(&url, &body).await.map_err(|error| hide_token(token, &url, error))?;
     if !matches!(answer.status, 200 | 201) {
         let issuer = token.issuer();
-        return Err(hide_token(token, &url, refused(&url, answer.status, &answer.bytes)).hint(format!(
+        return Err(hide_token(token, &url, unexpected_response_error(&url, answer.status, &answer.bytes)).hint(format!(
             "the token is from the issuer `{issuer}`; if this Fulcio does not know it, `--key FILE` signs with a key"
         )));
     }
     let wrong = |why: String| {
-        Trouble::Malformed
-            .with(format!("the certificate from {fulcio} cannot be used: {why}"))
+        ServiceFailureKind::Malformed
+            .to_error(format!("the certificate from {fulcio} cannot be used: {why}"))
             .hint("ask the operator of this Fulcio; `--key FILE` signs with a key")
     };
     let issued: Issued = serde_json::from_slice(&answer.bytes)

@@ -20,7 +20,9 @@ use url::Url;
 use super::reader::Reader;
 use crate::attestation::PublicKey;
 use crate::error::Error;
-use crate::http::service::{Answer, Body, Service, Trouble, below, refused};
+use crate::http::service::{
+    RequestBody, ServiceClient, ServiceFailureKind, ServiceResponse, join_url, unexpected_response_error,
+};
 
 /// The address and API version of a Rekor log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,7 +69,7 @@ pub(crate) enum Logged {
 /// # Errors
 /// When the log is unreachable, refuses the entry, or returns an invalid response.
 pub(crate) async fn log_envelope(
-    service: &Service,
+    service: &ServiceClient,
     log: &Log,
     by: By<'_>,
     envelope: &DsseEnvelope,
@@ -94,14 +96,15 @@ const CHECKPOINT_READ_INTERVAL: Duration = Duration::from_secs(2);
 /// # Errors
 /// When the log cannot be read at this URL.
 pub(crate) async fn find(
-    service: &Service,
+    service: &ServiceClient,
     base: &Url,
     index: u64,
     id: impl Fn(&Checkpoint) -> Option<LogId>,
 ) -> Result<TransparencyLogEntry, Error> {
     let reader = Reader::of(service, base, true)?;
     let odd = |why: &str| {
-        Trouble::Malformed.with(format!("cannot read the entry {index} of the log {base}: {why}"))
+        ServiceFailureKind::Malformed
+            .to_error(format!("cannot read the entry {index} of the log {base}: {why}"))
     };
     for read in 0..MAX_CHECKPOINT_READS {
         if read > 0 {
@@ -137,13 +140,13 @@ pub(crate) async fn find(
 
 /// Logs a signature over `message` in a Rekor v2.
 pub(crate) async fn log_message(
-    service: &Service,
+    service: &ServiceClient,
     base: &Url,
     by: By<'_>,
     message: &[u8],
     signature: &[u8],
 ) -> Result<Logged, Error> {
-    let url = below(base, "api/v2/log/entries")?;
+    let url = join_url(base, "api/v2/log/entries")?;
     let (digest, details) = (sha256(message), RekorV2KeyDetails::PkixEcdsaP256Sha256);
     let signature = &SignatureBytes::from_bytes(signature);
     let request = match by {
@@ -160,30 +163,29 @@ pub(crate) async fn log_message(
         200 | 201 => {}
         409 => return Ok(Logged::Known(answer.log_index)),
         404 => {
-            return Err(
-                refused(&url, 404, &answer.bytes).hint("if this is a Rekor v1, use `--rekor-version 1`")
-            );
+            return Err(unexpected_response_error(&url, 404, &answer.bytes)
+                .hint("if this is a Rekor v1, use `--rekor-version 1`"));
         }
         405 => {
-            return Err(refused(&url, 405, &answer.bytes).hint(
+            return Err(unexpected_response_error(&url, 405, &answer.bytes).hint(
                 "the log accepts no new entries: use the log that replaces it, or leave out `--rekor-url` to use the \
                  log that the trusted instance publishes",
             ));
         }
-        status => return Err(refused(&url, status, &answer.bytes)),
+        status => return Err(unexpected_response_error(&url, status, &answer.bytes)),
     }
     serde_json::from_slice(&answer.bytes)
         .map(|entry| Logged::Entry(Box::new(entry)))
-        .map_err(|error| refused(&url, answer.status, &answer.bytes).caused_by(error))
+        .map_err(|error| unexpected_response_error(&url, answer.status, &answer.bytes).caused_by(error))
 }
 
 async fn dsse(
-    service: &Service,
+    service: &ServiceClient,
     base: &Url,
     by: By<'_>,
     envelope: &DsseEnvelope,
 ) -> Result<TransparencyLogEntry, Error> {
-    let url = below(base, "api/v1/log/entries")?;
+    let url = join_url(base, "api/v1/log/entries")?;
     let verifier = match by {
         By::Key(key) => key.to_pem(),
         // Verifiers compare the PEM text, and expect LF line endings.
@@ -204,10 +206,10 @@ async fn dsse(
         let name = answer.location.as_deref().and_then(|location| location.rsplit('/').next());
         let name =
             name.filter(|name| matches!(name.len(), 64 | 80) && name.bytes().all(|b| b.is_ascii_hexdigit()));
-        let name = name.ok_or_else(|| refused(&url, answer.status, &answer.bytes))?;
-        answer = service.get(&below(&url, name)?, None).await?;
+        let name = name.ok_or_else(|| unexpected_response_error(&url, answer.status, &answer.bytes))?;
+        answer = service.get_json(&join_url(&url, name)?, None).await?;
     }
-    let odd = || refused(&url, answer.status, &answer.bytes);
+    let odd = || unexpected_response_error(&url, answer.status, &answer.bytes);
     if !matches!(answer.status, 200 | 201) {
         return Err(odd());
     }
@@ -223,8 +225,14 @@ async fn dsse(
     }
 }
 
-async fn post(service: &Service, url: &Url, request: &impl serde::Serialize) -> Result<Answer, Error> {
+async fn post(
+    service: &ServiceClient,
+    url: &Url,
+    request: &impl serde::Serialize,
+) -> Result<ServiceResponse, Error> {
     let bytes = serde_json::to_vec(request)
         .map_err(|error| Error::undecided("cannot write the log request").caused_by(error))?;
-    service.post(url, &Body { content_type: "application/json", accept: "application/json", bytes }).await
+    service
+        .post(url, &RequestBody { content_type: "application/json", accept: "application/json", bytes })
+        .await
 }

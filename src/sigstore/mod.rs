@@ -10,7 +10,7 @@
 //! signing_config, trust      the signing services and the trusted root
 //! ```
 //!
-//! All requests go through [`crate::http::service::Service`].
+//! All requests go through [`crate::http::service::ServiceClient`].
 
 pub(crate) mod fulcio;
 mod key_source;

@@ -16,7 +16,7 @@ use crate::attestation::{CertificateIdentity, SubjectAlternativeName};
 use crate::clock;
 use crate::credentials::{Secret, program};
 use crate::error::Error;
-use crate::http::service::{Service, Trouble};
+use crate::http::service::{ServiceClient, ServiceFailureKind};
 use crate::oci::reference::is_loopback_host;
 
 /// The default audience of tokens. It is never read from a server, which could then obtain tokens for other
@@ -80,7 +80,7 @@ impl Tokens {
     ///
     /// # Errors
     /// As [`get`](Self::get).
-    pub async fn get_for(&self, service: &Service, audience: &str) -> Result<Token, Error> {
+    pub async fn get_for(&self, service: &ServiceClient, audience: &str) -> Result<Token, Error> {
         let (from, text) = match self {
             Self::Given(source) => {
                 let text = source.read().map_err(|error| {
@@ -178,7 +178,7 @@ fn variable(name: &str) -> Option<String> {
 }
 
 /// Gets the token of the CI job. Returns a description of the source, and the token.
-async fn job(service: &Service, audience: &str) -> Result<(String, Secret), Error> {
+async fn job(service: &ServiceClient, audience: &str) -> Result<(String, Secret), Error> {
     let none = |why: &str, hint: &str| Error::invalid_request(why).hint(format!("{hint}; {USE_KEY_HINT}"));
     if let Some(token) = variable("SIGSTORE_ID_TOKEN") {
         return Ok(("`SIGSTORE_ID_TOKEN`".to_owned(), Secret::new(as_token(&token))));
@@ -209,7 +209,7 @@ async fn job(service: &Service, audience: &str) -> Result<(String, Secret), Erro
         ));
     }
     let printed = async |program: &'static str, arguments: &[&str]| {
-        let token = program::line(program, arguments).await.map_err(|why| {
+        let token = program::read_secret_from_program(program, arguments).await.map_err(|why| {
             Error::undecided("this job got no identity token").caused_by(why).hint(USE_KEY_HINT)
         })?;
         Ok((format!("`{program}`"), token))
@@ -235,7 +235,7 @@ async fn job(service: &Service, audience: &str) -> Result<(String, Secret), Erro
 
 /// Requests a token from GitHub Actions or a compatible runner.
 async fn actions(
-    service: &Service,
+    service: &ServiceClient,
     url: &str,
     bearer: &Secret,
     audience: &str,
@@ -254,13 +254,13 @@ async fn actions(
         )));
     }
     url.query_pairs_mut().append_pair("audience", audience);
-    let answer = service.get(&url, Some(bearer)).await?;
+    let answer = service.get_json(&url, Some(bearer)).await?;
     // The response may contain a token, so errors do not show it.
     let given = serde_json::from_slice::<Given>(&answer.bytes).ok().filter(|_| answer.status == 200);
     let given = given.ok_or_else(|| {
         let status = answer.status;
-        Trouble::of(status)
-            .with(format!("the runner gave no identity token: {from} answered {status}"))
+        ServiceFailureKind::from_status(status)
+            .to_error(format!("the runner gave no identity token: {from} answered {status}"))
             .hint(USE_KEY_HINT)
     })?;
     Ok((from.to_owned(), Secret::new(given.value)))

@@ -15,7 +15,9 @@ use url::Url;
 
 use crate::attestation::{PublicKey, SubjectAlternativeName};
 use crate::error::Error;
-use crate::http::service::{Body, Service, Trouble, below, refused};
+use crate::http::service::{
+    RequestBody, ServiceClient, ServiceFailureKind, join_url, unexpected_response_error,
+};
 use crate::oci::Digest;
 use crate::tlog::merkle::{self, MerkleFrontier};
 use crate::tlog::tiles::{self, Tile};
@@ -37,7 +39,7 @@ const MAX_SEARCH_RESULT: usize = 32 << 20;
 /// A client that reads one log.
 #[derive(Clone)]
 pub struct Reader {
-    service: Service,
+    service: ServiceClient,
     base: Url,
     is_v2: bool,
     /// Locked while a large entry is in memory, so that there is only one.
@@ -130,13 +132,13 @@ impl Reader {
     ///
     /// # Errors
     /// When the URL of the API cannot be built.
-    pub fn of(service: &Service, address: &Url, is_v2: bool) -> Result<Self, Error> {
-        let base = if is_v2 { below(address, API)? } else { address.clone() };
+    pub fn of(service: &ServiceClient, address: &Url, is_v2: bool) -> Result<Self, Error> {
+        let base = if is_v2 { join_url(address, API)? } else { address.clone() };
         Ok(Self::at(service, &base, is_v2))
     }
 
     /// Creates a reader for the tiles or the API below `base`.
-    pub fn at(service: &Service, base: &Url, is_v2: bool) -> Self {
+    pub fn at(service: &ServiceClient, base: &Url, is_v2: bool) -> Self {
         Self { service: service.clone(), base: base.clone(), is_v2, large: Arc::default() }
     }
 
@@ -146,20 +148,20 @@ impl Reader {
     /// # Errors
     /// When there is no log at this URL, or it does not respond.
     pub(crate) async fn find(
-        service: &Service,
+        service: &ServiceClient,
         address: &Url,
         files: bool,
         may_be_v1: bool,
     ) -> Result<Self, Error> {
         let mut refusal = None;
-        for base in files.then(|| address.clone()).into_iter().chain([below(address, API)?]) {
-            let url = below(&base, "checkpoint")?;
+        for base in files.then(|| address.clone()).into_iter().chain([join_url(address, API)?]) {
+            let url = join_url(&base, "checkpoint")?;
             let answer = service.fetch(&url, MAX_HEAD).await?;
             let text = std::str::from_utf8(&answer.bytes).unwrap_or_default();
             if answer.status == StatusCode::OK.as_u16() && Checkpoint::from_text(text).is_ok() {
                 return Ok(Self::at(service, &base, true));
             }
-            refusal = Some(refused(&url, answer.status, &answer.bytes));
+            refusal = Some(unexpected_response_error(&url, answer.status, &answer.bytes));
         }
         match refusal {
             Some(refusal) if !may_be_v1 => {
@@ -181,11 +183,12 @@ impl Reader {
     pub async fn trees(&self) -> Result<Vec<Shown>, Error> {
         if self.is_v2 {
             let checkpoint = self.get("checkpoint", MAX_HEAD).await?;
-            let checkpoint = String::from_utf8(checkpoint).map_err(|error| Trouble::Malformed.with(error))?;
+            let checkpoint = String::from_utf8(checkpoint)
+                .map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
             return Ok(vec![Shown { checkpoint, before: 0, grows: true }]);
         }
         let log: V1 = serde_json::from_slice(&self.get("api/v1/log", MAX_HEAD).await?)
-            .map_err(|error| Trouble::Malformed.with(error))?;
+            .map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
         let mut before = 0_u64;
         let mut trees = Vec::new();
         for shard in log.inactive_shards {
@@ -201,7 +204,10 @@ impl Reader {
     /// # Errors
     /// When the log returns no valid response.
     pub async fn edge(&self, shown: &Shown, size: u64) -> Result<MerkleFrontier, Error> {
-        let short = || Trouble::Malformed.with("the log returned too few hashes to prove its earlier state");
+        let short = || {
+            ServiceFailureKind::Malformed
+                .to_error("the log returned too few hashes to prove its earlier state")
+        };
         if self.is_v2 {
             let whole = Checkpoint::from_text(&shown.checkpoint).map_or(size, |signed| signed.tree_size());
             let mut edge = Vec::new();
@@ -242,7 +248,7 @@ impl Reader {
     /// # Errors
     /// When the log does not return all entries.
     pub async fn entries(&self, shown: &Shown, part: Part) -> Result<Vec<Vec<u8>>, Error> {
-        let few = || Trouble::Malformed.with("the log returned fewer entries than it has");
+        let few = || ServiceFailureKind::Malformed.to_error("the log returned fewer entries than it has");
         if let Some(tile) = part.tile {
             let bytes = self.tile(tile).await?;
             let entries = tiles::split_tile_entries(&bytes, part.count).ok_or_else(few)?;
@@ -258,7 +264,8 @@ impl Reader {
     /// # Errors
     /// When the log does not return them.
     pub(crate) async fn included(&self, shown: &Shown, index: u64, size: u64) -> Result<Included, Error> {
-        let few = || Trouble::Malformed.with("the log returned no complete proof for an entry");
+        let few =
+            || ServiceFailureKind::Malformed.to_error("the log returned no complete proof for an entry");
         if !self.is_v2 {
             let found = self.retrieve(shown, index, 1).await?;
             let found = found.first().ok_or_else(few)?;
@@ -295,14 +302,14 @@ impl Reader {
         struct Growth {
             hashes: Vec<String>,
         }
-        let mut url = below(&self.base, "api/v1/log/proof")?;
+        let mut url = join_url(&self.base, "api/v1/log/proof")?;
         url.query_pairs_mut()
             .append_pair("firstSize", &from.to_string())
             .append_pair("lastSize", &to.to_string())
             .append_pair("treeID", tree);
         let answer = self.service.fetch(&url, MAX_HEAD).await?;
         let read = serde_json::from_slice::<Growth>(&answer.bytes).ok().and_then(|of| digests(&of.hashes));
-        read.ok_or_else(|| refused(&url, answer.status, &answer.bytes))
+        read.ok_or_else(|| unexpected_response_error(&url, answer.status, &answer.bytes))
     }
 
     /// The IDs of the entries with this key, from the index of a Rekor v1. The list may be incomplete.
@@ -326,18 +333,20 @@ impl Reader {
     }
 
     async fn search(&self, query: &Value) -> Result<Vec<String>, Error> {
-        let url = below(&self.base, "api/v1/index/retrieve")?;
+        let url = join_url(&self.base, "api/v1/index/retrieve")?;
         let Some(answer) = self.post(MAX_SEARCH_RESULT, &url, query).await? else {
-            return Err(Trouble::TooLarge.with(format!("the index of {} lists too many entries", self.base)));
+            return Err(ServiceFailureKind::TooLarge
+                .to_error(format!("the index of {} lists too many entries", self.base)));
         };
-        let found =
-            serde_json::from_slice::<Vec<String>>(&answer).map_err(|error| Trouble::Malformed.with(error))?;
+        let found = serde_json::from_slice::<Vec<String>>(&answer)
+            .map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
         // The ID of the tree may be in front of the hash.
         let is_id = |id: &String| matches!(id.len(), 64 | 80) && id.bytes().all(|b| b.is_ascii_hexdigit());
         if found.iter().all(is_id) {
             Ok(found)
         } else {
-            Err(Trouble::Malformed.with(format!("the index of {} contains invalid entry IDs", self.base)))
+            Err(ServiceFailureKind::Malformed
+                .to_error(format!("the index of {} contains invalid entry IDs", self.base)))
         }
     }
 
@@ -349,19 +358,19 @@ impl Reader {
         let found = self.found(ids, "entryUUIDs").await?;
         let entries: Option<Vec<_>> =
             found.iter().map(|entry| Some((entry.log_index, entry.entry()?))).collect();
-        entries
-            .filter(|entries| entries.len() == ids.len())
-            .ok_or_else(|| Trouble::Malformed.with("the log lacks entries that its index lists"))
+        entries.filter(|entries| entries.len() == ids.len()).ok_or_else(|| {
+            ServiceFailureKind::Malformed.to_error("the log lacks entries that its index lists")
+        })
     }
 
     /// Fetches a tile. If a partial tile no longer exists, fetches the full tile.
     async fn tile(&self, tile: Tile) -> Result<Vec<u8>, Error> {
-        let url = below(&self.base, &tile.path())?;
+        let url = join_url(&self.base, &tile.path())?;
         let answer = self.service.fetch(&url, MAX_TILE).await?;
         match answer.status {
             200 => Ok(answer.bytes),
             404 if !tile.is_full() => Box::pin(self.tile(tile.to_full_tile())).await,
-            status => Err(refused(&url, status, &answer.bytes)),
+            status => Err(unexpected_response_error(&url, status, &answer.bytes)),
         }
     }
 
@@ -378,7 +387,7 @@ impl Reader {
 
     /// Up to ten entries of a Rekor v1 by their indexes or IDs. Large entries are read one at a time.
     async fn found<T: serde::Serialize>(&self, wanted: &[T], by: &str) -> Result<Vec<Entry>, Error> {
-        let url = below(&self.base, "api/v1/log/entries/retrieve")?;
+        let url = join_url(&self.base, "api/v1/log/entries/retrieve")?;
         if let Some(answer) = self.post(MAX_PART, &url, &json!({ by: wanted })).await? {
             return listed(&answer);
         }
@@ -387,7 +396,8 @@ impl Reader {
         for one in wanted {
             let answer = self.post(MAX_ENTRY, &url, &json!({ by: [one] })).await?;
             let answer = answer.ok_or_else(|| {
-                Trouble::TooLarge.with(format!("an entry of {} has more than {MAX_ENTRY} bytes", self.base))
+                ServiceFailureKind::TooLarge
+                    .to_error(format!("an entry of {} has more than {MAX_ENTRY} bytes", self.base))
             })?;
             entries.extend(listed(&answer)?);
         }
@@ -396,22 +406,22 @@ impl Reader {
 
     async fn post(&self, limit: usize, url: &Url, query: &Value) -> Result<Option<Vec<u8>>, Error> {
         let bytes = query.to_string().into_bytes();
-        let body = Body { content_type: "application/json", accept: "application/json", bytes };
+        let body = RequestBody { content_type: "application/json", accept: "application/json", bytes };
         match self.service.post_up_to(limit, url, &body).await? {
             Some(answer) if answer.status != StatusCode::OK.as_u16() => {
-                Err(refused(url, answer.status, &answer.bytes))
+                Err(unexpected_response_error(url, answer.status, &answer.bytes))
             }
             answer => Ok(answer.map(|answer| answer.bytes)),
         }
     }
 
     async fn get(&self, path: &str, limit: usize) -> Result<Vec<u8>, Error> {
-        let url = below(&self.base, path)?;
+        let url = join_url(&self.base, path)?;
         let answer = self.service.fetch(&url, limit).await?;
         if answer.status == StatusCode::OK.as_u16() {
             Ok(answer.bytes)
         } else {
-            Err(refused(&url, answer.status, &answer.bytes))
+            Err(unexpected_response_error(&url, answer.status, &answer.bytes))
         }
     }
 }
@@ -419,6 +429,6 @@ impl Reader {
 /// Parses a response of a Rekor v1, which has an object with the ID as key for each entry.
 fn listed(answer: &[u8]) -> Result<Vec<Entry>, Error> {
     let found: Vec<BTreeMap<String, Entry>> =
-        serde_json::from_slice(answer).map_err(|error| Trouble::Malformed.with(error))?;
+        serde_json::from_slice(answer).map_err(|error| ServiceFailureKind::Malformed.to_error(error))?;
     Ok(found.into_iter().flat_map(BTreeMap::into_values).collect())
 }

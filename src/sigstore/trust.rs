@@ -16,7 +16,7 @@ use crate::clock;
 use crate::error::Error;
 use crate::files;
 use crate::http::HttpClient;
-use crate::http::service::{Service, refused};
+use crate::http::service::{ServiceClient, unexpected_response_error};
 use crate::oci::Digest;
 use crate::policy::TrustRule;
 use crate::text::decode_byte_order_mark;
@@ -243,7 +243,8 @@ impl Roots {
                 self.cached_or_fetched(&url, &first, cache).await?
             }
             (false, ..) => {
-                self.fetch(Service::with_client(&self.http), &url, &first, cache.as_ref(), services).await?
+                self.fetch(ServiceClient::with_client(&self.http), &url, &first, cache.as_ref(), services)
+                    .await?
             }
             (true, Some(cache), _) => read(cache, &first, services.filter(|name| cache.has(name))).await?,
             (true, None, TrustSource::Instance(instance)) => {
@@ -267,7 +268,7 @@ impl Roots {
         if is_new && let Ok(kept) = read(cache, root, None).await {
             return Ok(kept);
         }
-        let service = Service::with_client(&self.http).with_few_retries();
+        let service = ServiceClient::with_client(&self.http).with_few_retries();
         match self.fetch(service, url, root, Some(cache), None).await {
             Err(error) => read(cache, root, None).await.map_err(|_| error),
             fetched => fetched,
@@ -276,7 +277,7 @@ impl Roots {
 
     async fn fetch(
         &self,
-        service: Service,
+        service: ServiceClient,
         url: &Url,
         root: &[u8],
         cache: Option<&Cache>,
@@ -355,7 +356,7 @@ async fn targets(mut updater: Updater, services: Option<&str>) -> sigstore_tuf::
 
 /// A TUF repository on the network.
 struct Remote {
-    service: Service,
+    service: ServiceClient,
     base: Url,
 }
 
@@ -377,7 +378,9 @@ impl Remote {
             // Object stores return 403 for missing files, such as the next root. The 403 of a proxy is an
             // error.
             403 if path.ends_with(".root.json") && is_object_store(&answer.bytes) => Ok(None),
-            status => Err(sigstore_tuf::Error::transport(refused(&url, status, &answer.bytes).to_string())),
+            status => Err(sigstore_tuf::Error::transport(
+                unexpected_response_error(&url, status, &answer.bytes).to_string(),
+            )),
         }
     }
 }

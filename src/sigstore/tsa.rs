@@ -3,7 +3,7 @@
 use url::Url;
 
 use crate::error::Error;
-use crate::http::service::{Body, Service, refused};
+use crate::http::service::{RequestBody, ServiceClient, unexpected_response_error};
 use crate::oci::Digest;
 
 /// A `TimeStampReq` (RFC 3161, section 2.4.1) up to the hash: version 1, SHA-256, 32 bytes.
@@ -21,13 +21,16 @@ const CERT_REQ: [u8; 3] = [0x01, 0x01, 0xff];
 ///
 /// # Errors
 /// When the authority is unreachable or refuses the request.
-pub async fn stamp(service: &Service, url: &Url, signature: &[u8]) -> Result<Vec<u8>, Error> {
+pub async fn stamp(service: &ServiceClient, url: &Url, signature: &[u8]) -> Result<Vec<u8>, Error> {
     let bytes = [&REQUEST[..], &Digest::of(signature).as_bytes()[..], &CERT_REQ[..]].concat();
-    let body =
-        Body { content_type: "application/timestamp-query", accept: "application/timestamp-reply", bytes };
+    let body = RequestBody {
+        content_type: "application/timestamp-query",
+        accept: "application/timestamp-reply",
+        bytes,
+    };
     let answer = service.post(url, &body).await?;
     if !matches!(answer.status, 200 | 201) {
-        return Err(refused(url, answer.status, &answer.bytes));
+        return Err(unexpected_response_error(url, answer.status, &answer.bytes));
     }
     Ok(answer.bytes)
 }

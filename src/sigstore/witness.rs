@@ -7,7 +7,7 @@ use url::Url;
 
 use crate::anchor::ReleaseLog;
 use crate::error::Error;
-use crate::http::service::{Body, Service, below, refused};
+use crate::http::service::{RequestBody, ServiceClient, join_url, unexpected_response_error};
 use crate::tlog::SignedCheckpoint;
 use crate::tlog::policy::PolicyWitness;
 
@@ -28,7 +28,7 @@ pub enum Answered {
 /// # Errors
 /// When the witness cannot be reached, refuses, or returns anything else.
 pub async fn ask(
-    service: &Service,
+    service: &ServiceClient,
     known: &PolicyWitness,
     log: &ReleaseLog,
     note: &SignedCheckpoint,
@@ -38,7 +38,7 @@ pub async fn ask(
     let url: Url = url
         .parse()
         .map_err(|error| Error::invalid_request(format!("the witness `{name}` has no valid URL: {error}")))?;
-    let url = below(&url, "add-checkpoint")?;
+    let url = join_url(&url, "add-checkpoint")?;
     let mut old = log.size_cosigned_by(&known.witness);
     for _ in 0..MAX_ATTEMPTS {
         let proof: String = usize::try_from(old)
@@ -48,7 +48,7 @@ pub async fn ask(
             .map(|hash| STANDARD.encode(hash.as_bytes()) + "\n")
             .collect();
         let bytes = format!("old {old}\n{proof}\n{}", note.text()).into_bytes();
-        let body = Body { content_type: "text/plain; charset=utf-8", accept: "*/*", bytes };
+        let body = RequestBody { content_type: "text/plain; charset=utf-8", accept: "*/*", bytes };
         let answer = service.post(&url, &body).await?;
         let text = String::from_utf8_lossy(&answer.bytes);
         match answer.status {
@@ -67,12 +67,12 @@ pub async fn ask(
             },
             422 => return Ok(Answered::Elsewhere(None)),
             404 => {
-                return Err(refused(&url, 404, &answer.bytes).hint(format!(
+                return Err(unexpected_response_error(&url, 404, &answer.bytes).hint(format!(
                     "the operator of the witness must add the log first: {}",
                     note.checkpoint().origin()
                 )));
             }
-            status => return Err(refused(&url, status, &answer.bytes)),
+            status => return Err(unexpected_response_error(&url, status, &answer.bytes)),
         }
     }
     Ok(Answered::Elsewhere(None))

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use crate::http::traffic::{RECEIVED, SENT};
+use crate::http::traffic::{BYTES_RECEIVED, BYTES_SENT};
 use crate::image::contents::COMPARED;
 
 /// Shorter runs show no progress.
@@ -20,7 +20,7 @@ pub(crate) async fn show() {
     let begin = Instant::now();
     tokio::time::sleep(SHOW_AFTER).await;
     loop {
-        print_line(&line(begin.elapsed(), SENT.total(), RECEIVED.total(), COMPARED.total()));
+        print_line(&line(begin.elapsed(), BYTES_SENT.total(), BYTES_RECEIVED.total(), COMPARED.total()));
         tokio::time::sleep(UPDATE_INTERVAL).await;
     }
 }

@@ -19,9 +19,9 @@ use quorate::attestation::{
     CertificateMatcher, LogOperators, NamedTrusts, Signer, SigstoreTrust, Statement, StatementClaim,
     SubjectAlternativeName, TransparencyRequirement, WitnessQuorum, envelope,
 };
-use quorate::edge::registry::{Options, Registry};
+use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate::edge::sigstore::log::{self, By, Version};
-use quorate::edge::sigstore::service::Service;
+use quorate::edge::sigstore::service::Service as ServiceClient;
 use quorate::edge::sigstore::signer::{KeyPair, KeySource};
 use quorate::edge::sigstore::tsa;
 use quorate::nix::NarHash;
@@ -55,7 +55,7 @@ struct World {
     old: RekorV1,
     new: Log,
     tsa: Tsa,
-    service: Service,
+    service: ServiceClient,
 }
 
 /// The services that logged or timestamped a signature.
@@ -100,7 +100,7 @@ impl World {
             old: RekorV1::start(),
             new: Log::start(),
             tsa: Tsa::start(),
-            service: Service::new(&Registry::new(Options::default()).unwrap()),
+            service: ServiceClient::new(&Registry::new(RegistryClientOptions::default()).unwrap()),
         };
         // With more entries, inclusion proofs are not empty.
         for n in 0..3 {

@@ -17,8 +17,8 @@ use quorate::attestation::{
     AcceptedSigner, Attestation, BuildContent, BuildPredicate, BuildRemarks, Bundle, PublicKey,
     SigstoreTrust, Statement, StatementClaim, envelope,
 };
-use quorate::edge::registry::{Options, Registry};
-use quorate::edge::sigstore::service::Service;
+use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
+use quorate::edge::sigstore::service::Service as ServiceClient;
 use quorate::edge::sigstore::signer::KeyPair;
 use quorate::edge::sigstore::{log, tsa};
 use quorate::nix::NarHash;
@@ -37,7 +37,7 @@ struct World {
     other_log: Log,
     tsa: Tsa,
     other_tsa: Tsa,
-    service: Service,
+    service: ServiceClient,
     garnix: KeyPair,
     stranger: KeyPair,
     trust: SigstoreTrust,
@@ -68,7 +68,7 @@ impl World {
             other_log,
             tsa,
             other_tsa,
-            service: Service::new(&Registry::new(Options::default()).unwrap()),
+            service: ServiceClient::new(&Registry::new(RegistryClientOptions::default()).unwrap()),
             garnix: KeyPair::generate().unwrap().0,
             stranger: KeyPair::generate().unwrap().0,
             trust,

@@ -280,7 +280,7 @@ fn a_flood_of_evidence() {
             let slot = crate::registry_support::slot("a");
             // Each upload has a time limit of its own, because machines may be slow.
             crate::registry_support::anonymous()
-                .attach(
+                .attach_bundle(
                     true,
                     &repository,
                     &descriptor,

@@ -5,8 +5,8 @@ use std::fs;
 use std::time::{Duration, SystemTime};
 
 use quorate::attestation::{Bundle, envelope};
-use quorate::edge::registry::Options;
-use quorate::edge::sigstore::service::Service;
+use quorate::edge::registry::Options as RegistryClientOptions;
+use quorate::edge::sigstore::service::Service as ServiceClient;
 use quorate::edge::sigstore::signer::{KeyPair, KeySource};
 use quorate::edge::sigstore::{log, tsa};
 use quorate::oci::{Digest, Manifest};
@@ -341,7 +341,9 @@ pub(crate) fn attach_statement(
     let payload = payload.to_string().into_bytes();
     let key = KeySource::File(env.path(&format!("{builder}.key")));
     let signer = KeyPair::load(&key, "").unwrap();
-    let service = Service::new(&quorate::edge::registry::Registry::new(Options::default()).unwrap());
+    let service = ServiceClient::new(
+        &quorate::edge::registry::Registry::new(RegistryClientOptions::default()).unwrap(),
+    );
     let (rekor, stamps) = (env.bed.log.url().parse().unwrap(), env.bed.tsa.url().parse().unwrap());
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let message = envelope::pre_auth_encoding(&payload);
@@ -352,11 +354,11 @@ pub(crate) fn attach_statement(
         let sealed = envelope::build_envelope(payload, signature);
         let bundle =
             Bundle::from_key_signature(sealed, signer.public(), vec![entry], vec![stamp]).to_json().unwrap();
-        let registry = quorate::edge::registry::Registry::new(Options::default()).unwrap();
+        let registry = quorate::edge::registry::Registry::new(RegistryClientOptions::default()).unwrap();
         let subject = Manifest::parse(image.manifest.clone()).unwrap().descriptor();
         let kind = [("dev.sigstore.bundle.predicateType".to_owned(), predicate_type.to_owned())].into();
         let (repository, slot) = (env.repository().parse().unwrap(), builder.parse().unwrap());
-        registry.attach(by_api, &repository, &subject, &slot, bundle.as_bytes(), kind).await.unwrap();
+        registry.attach_bundle(by_api, &repository, &subject, &slot, bundle.as_bytes(), kind).await.unwrap();
     });
 }
 

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use quorate::edge::image::built::Built;
 use quorate::edge::image::outgoing::{How, Outgoing};
-use quorate::edge::registry::{Options, Registry};
+use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Fault, client};
 use quorate_support::{AMD64, ARM64, COMMIT, TestEnv, build};
@@ -161,7 +161,7 @@ async fn an_archive_that_changes_during_the_push_is_refused() {
     let path = folder.path().join("image.tar");
     let mut archive = build("amd64", "hello").docker_archive();
     fs::write(&path, &archive).unwrap();
-    let registry = Registry::new(Options::default()).unwrap();
+    let registry = Registry::new(RegistryClientOptions::default()).unwrap();
     let how = How { store_root: "/".into(), gzip: false, run: false, system: None };
     let outgoing = Outgoing::of(&registry, &Built::Path(path.clone()), &how).await.unwrap();
     let mut layer = Vec::new();

@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use quorate::edge::registry::{
-    Access, Credentials, Error, Options, Place, Referrers, Registry, Secret, Source,
+    Access, Credentials, Error as RegistryError, Options as RegistryClientOptions, Place as BundleLocation,
+    Referrers, Registry, Secret, Source as CredentialSource,
 };
 use quorate::oci::{Descriptor, Digest, Manifest, Repository, media_type};
 use quorate_bed::{Answer, Auth, Fault, FaultAction, Registry as Bed, RegistryOptions};
@@ -36,7 +37,7 @@ fn assert_depth(expected: usize, test: impl AsyncFn(Duration) -> usize) {
 async fn an_open_registry_gets_one_request() {
     let bed = open(true);
     let subject = subject_in(&bed);
-    let found = anonymous().manifest(&tag(&bed, "v1")).await.unwrap().unwrap();
+    let found = anonymous().fetch_manifest(&tag(&bed, "v1")).await.unwrap().unwrap();
     assert_eq!(found.digest, subject.digest);
     assert_eq!(found.bytes.len() as u64, subject.size);
     assert_eq!(bed.log().len(), 1);
@@ -50,11 +51,11 @@ async fn only_a_missing_manifest_or_blob_is_absent() {
     let bed = open(true);
     subject_in(&bed);
     let registry = anonymous();
-    assert_eq!(registry.manifest(&tag(&bed, "v2")).await.unwrap(), None);
+    assert_eq!(registry.fetch_manifest(&tag(&bed, "v2")).await.unwrap(), None);
     let absent = repository(&bed).at_digest(Digest::of(b"absent"));
-    assert_eq!(registry.manifest(&absent).await.unwrap(), None);
+    assert_eq!(registry.fetch_manifest(&absent).await.unwrap(), None);
     let repository = repository(&bed);
-    let blob = registry.blob(&repository, Digest::of(b"absent"), Some(6), 10);
+    let blob = registry.fetch_blob(&repository, Digest::of(b"absent"), Some(6), 10);
     assert_eq!(blob.await.unwrap(), None);
 }
 
@@ -66,7 +67,7 @@ fn concurrent_first_requests_cost_one_401_and_one_token() {
         let registry = known(&bed);
         let reference = tag(&bed, "v1");
         bed.set_latency(latency);
-        for found in join_all((0..12).map(|_| registry.manifest(&reference))).await {
+        for found in join_all((0..12).map(|_| registry.fetch_manifest(&reference))).await {
             assert!(found.unwrap().is_some());
         }
         let manifests = statuses(&bed, "GET", "/manifests/");
@@ -83,10 +84,10 @@ async fn one_token_covers_all_announced_access() {
     let subject = subject_in(&bed);
     let registry = known(&bed);
     let other: Repository = format!("{}/acme/other", bed.host()).parse().unwrap();
-    registry.announce(&repository(&bed), Access::Push).unwrap();
-    registry.announce(&other, Access::Pull).unwrap();
-    registry.manifest(&tag(&bed, "v1")).await.unwrap();
-    registry.manifest(&other.at_tag("v1".parse().unwrap())).await.unwrap();
+    registry.announce_access(&repository(&bed), Access::Push).unwrap();
+    registry.announce_access(&other, Access::Pull).unwrap();
+    registry.fetch_manifest(&tag(&bed, "v1")).await.unwrap();
+    registry.fetch_manifest(&other.at_tag("v1".parse().unwrap())).await.unwrap();
     attach(&registry, &bed, &subject, "a").await;
     assert_eq!(statuses(&bed, "GET", "/token"), [200]);
     assert_eq!(bed.log().iter().filter(|r| r.status == Some(401)).count(), 1);
@@ -98,9 +99,9 @@ async fn an_expired_token_is_renewed_once() {
     subject_in(&bed);
     let registry = known(&bed);
     let reference = tag(&bed, "v1");
-    registry.manifest(&reference).await.unwrap();
+    registry.fetch_manifest(&reference).await.unwrap();
     bed.expire_tokens();
-    for found in join_all((0..8).map(|_| registry.manifest(&reference))).await {
+    for found in join_all((0..8).map(|_| registry.fetch_manifest(&reference))).await {
         assert!(found.unwrap().is_some());
     }
     assert_eq!(statuses(&bed, "GET", "/token"), [200, 200]);
@@ -121,7 +122,7 @@ fn a_token_is_not_sent_after_its_lifetime() {
         // Whether the request had a valid token, and ended while that was still valid.
         let ask = || {
             let begun = Instant::now();
-            let found = runtime.block_on(registry.manifest(&tag(&bed, "v1")));
+            let found = runtime.block_on(registry.fetch_manifest(&tag(&bed, "v1")));
             begun.elapsed() < lifetime / 2 && found.unwrap().is_some()
         };
         let first = ask();
@@ -155,14 +156,14 @@ async fn basic_credentials_are_sent_after_a_challenge() {
     let subject = subject_in(&bed);
     let registry = known(&bed);
     let reference = tag(&bed, "v1");
-    for found in join_all((0..6).map(|_| registry.manifest(&reference))).await {
+    for found in join_all((0..6).map(|_| registry.fetch_manifest(&reference))).await {
         assert!(found.unwrap().is_some());
     }
     assert_eq!(statuses(&bed, "GET", "/manifests/").len(), 7);
     assert!(!bed.log()[0].authorization);
-    assert_eq!(attach(&registry, &bed, &subject, "a").await, Place::Referrers);
+    assert_eq!(attach(&registry, &bed, &subject, "a").await, BundleLocation::Referrers);
 
-    let error = anonymous().manifest(&reference).await.unwrap_err();
+    let error = anonymous().fetch_manifest(&reference).await.unwrap_err();
     assert_eq!(error.reason(), "registry-denied");
     assert_eq!(error.hint(), format!("docker login {}", bed.host()));
 }
@@ -178,7 +179,7 @@ async fn a_package_that_belongs_to_another_repository_has_its_own_hint() {
         let body = serde_json::json!({"errors": [{"code": "DENIED", "message": message}]}).to_string();
         bed.clear_faults();
         bed.fault(Fault::new(FaultAction::Status(Answer::status(403).body("application/json", body))));
-        let error = anonymous().manifest(&tag(&bed, "v1")).await.unwrap_err();
+        let error = anonymous().fetch_manifest(&tag(&bed, "v1")).await.unwrap_err();
         assert!(error.hint().contains(hint), "{message}: {}", error.hint());
     }
 }
@@ -188,17 +189,18 @@ async fn wrong_credentials_are_denied_and_never_shown() {
     let bed = bearer(Duration::from_secs(300), Duration::ZERO);
     subject_in(&bed);
     let secret = "hunter2-and-more";
-    let credentials = Credentials::none().with_source(Source::login(&bed.host(), USER, Secret::new(secret)));
-    let options = Options { credentials, ..options() };
+    let credentials =
+        Credentials::none().with_source(CredentialSource::from_login(&bed.host(), USER, Secret::new(secret)));
+    let options = RegistryClientOptions { credentials, ..options() };
     assert!(!format!("{options:?}").contains(secret));
     let registry = Registry::new(options).unwrap();
-    let error = registry.manifest(&tag(&bed, "v1")).await.unwrap_err();
+    let error = registry.fetch_manifest(&tag(&bed, "v1")).await.unwrap_err();
     assert_eq!(error.reason(), "registry-denied");
     assert!(!format!("{error} {error:?} {registry:?}").contains(secret));
     // A registry that repeats the password in its answer.
     let echo = Answer::status(403).body("text/plain", format!("no: {secret}\u{1b}[2J"));
     bed.fault(Fault::new(FaultAction::Status(echo)).path("/token"));
-    let error = registry.manifest(&tag(&bed, "v1")).await.unwrap_err();
+    let error = registry.fetch_manifest(&tag(&bed, "v1")).await.unwrap_err();
     assert!(error.to_string().contains("no: ***"), "{error}");
     assert!(!error.to_string().contains('\u{1b}'), "{error}");
 }
@@ -214,12 +216,12 @@ async fn a_foreign_token_service_gets_nothing() {
         let answer = Answer::status(401).header("WWW-Authenticate", &challenge);
         bed.fault(Fault::new(FaultAction::Status(answer)));
         let registry = if anonymous_run { anonymous() } else { known(&bed) };
-        let error = registry.manifest(&tag(&bed, "v1")).await.unwrap_err();
+        let error = registry.fetch_manifest(&tag(&bed, "v1")).await.unwrap_err();
         assert_eq!(error.reason(), "registry-credentials");
         assert!(stranger.log().is_empty());
         assert!(bed.log().iter().all(|r| !r.authorization));
         bed.clear_faults();
-        assert!(anonymous().manifest(&tag(&bed, "v1")).await.unwrap().is_some());
+        assert!(anonymous().fetch_manifest(&tag(&bed, "v1")).await.unwrap().is_some());
     }
 }
 
@@ -231,15 +233,15 @@ async fn other_bytes_than_the_digest_names_are_refused() {
     let subject = subject_in(&bed);
     let registry = anonymous();
     let by_digest = repository(&bed).at_digest(subject.digest);
-    assert!(registry.manifest(&by_digest).await.unwrap().is_some());
+    assert!(registry.fetch_manifest(&by_digest).await.unwrap().is_some());
     for action in [FaultAction::Replace(b"{}".to_vec()), FaultAction::Truncate, FaultAction::Html] {
         bed.fault(Fault::new(action));
-        assert_eq!(reason(registry.manifest(&by_digest).await), "registry-digest-mismatch");
+        assert_eq!(reason(registry.fetch_manifest(&by_digest).await), "registry-digest-mismatch");
         bed.clear_faults();
     }
     // By tag, the digest in the header of the answer is wrong.
     bed.fault(Fault::new(FaultAction::Truncate));
-    assert_eq!(reason(registry.manifest(&tag(&bed, "v1")).await), "registry-digest-mismatch");
+    assert_eq!(reason(registry.fetch_manifest(&tag(&bed, "v1")).await), "registry-digest-mismatch");
     assert!(bed.writes().is_empty());
 }
 
@@ -248,7 +250,7 @@ async fn malformed_manifests_are_refused() {
     let bed = open(true);
     subject_in(&bed);
     let registry = anonymous();
-    let manifest = registry.manifest(&tag(&bed, "v1")).await.unwrap().unwrap();
+    let manifest = registry.fetch_manifest(&tag(&bed, "v1")).await.unwrap().unwrap();
     let ok = |media_type: &str, body: &[u8]| Answer::status(200).body(media_type, body);
     let truth = &manifest.bytes;
     let cases = [
@@ -267,13 +269,13 @@ async fn malformed_manifests_are_refused() {
     for answer in cases {
         bed.clear_faults();
         bed.fault(Fault::new(FaultAction::Status(answer.clone())));
-        let result = registry.manifest(&tag(&bed, "v1")).await;
+        let result = registry.fetch_manifest(&tag(&bed, "v1")).await;
         assert_eq!(reason(result), "registry-malformed", "{:?}", answer.headers);
     }
     bed.clear_faults();
     let parameters = format!("{}; charset=utf-8", media_type::MANIFEST);
     bed.fault(Fault::new(FaultAction::Status(ok(&parameters, truth))));
-    assert!(registry.manifest(&tag(&bed, "v1")).await.unwrap().is_some());
+    assert!(registry.fetch_manifest(&tag(&bed, "v1")).await.unwrap().is_some());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -282,7 +284,7 @@ async fn blobs_are_checked_for_size_and_digest() {
     let registry = anonymous();
     let repository = repository(&bed);
     let digest = registry.push_blob(&repository, b"content".to_vec()).await.unwrap();
-    let get = async |size, limit| registry.blob(&repository, digest, Some(size), limit).await;
+    let get = async |size, limit| registry.fetch_blob(&repository, digest, Some(size), limit).await;
     assert_eq!(get(7, 7).await.unwrap().unwrap(), b"content");
     assert_eq!(reason(get(8, 100).await), "registry-digest-mismatch");
     assert_eq!(reason(get(6, 6).await), "registry-too-large");
@@ -310,9 +312,9 @@ async fn bodies_are_cut_off_at_their_limit() {
     };
     let manifest = "HTTP/1.1 200 OK\r\nContent-Type: application/vnd.oci.image.manifest.v1+json";
     let (host, _) = raw(endless(manifest, 4 << 20));
-    assert_eq!(reason(anonymous().manifest(&at(&host)).await), "registry-too-large");
+    assert_eq!(reason(anonymous().fetch_manifest(&at(&host)).await), "registry-too-large");
     let (host, _) = raw(endless("HTTP/1.1 418 No", 64 << 10));
-    assert_eq!(reason(anonymous().manifest(&at(&host)).await), "registry-refused");
+    assert_eq!(reason(anonymous().fetch_manifest(&at(&host)).await), "registry-refused");
     // A `Content-Length` above the limit.
     let (host, _) = raw(|out| {
         write!(
@@ -320,19 +322,21 @@ async fn bodies_are_cut_off_at_their_limit() {
             "HTTP/1.1 200 OK\r\nContent-Type: application/vnd.oci.image.manifest.v1+json\r\nContent-Length: 629145600\r\n\r\n"
         )
     });
-    assert_eq!(reason(anonymous().manifest(&at(&host)).await), "registry-too-large");
+    assert_eq!(reason(anonymous().fetch_manifest(&at(&host)).await), "registry-too-large");
 }
 
 // ---- time and failure
 
 #[tokio::test(flavor = "multi_thread")]
 async fn silent_and_slow_registries_end_in_a_timeout() {
-    let quick =
-        || Registry::new(Options { request_timeout: Duration::from_millis(300), ..options() }).unwrap();
+    let quick = || {
+        Registry::new(RegistryClientOptions { request_timeout: Duration::from_millis(300), ..options() })
+            .unwrap()
+    };
     let bed = open(true);
     subject_in(&bed);
     bed.fault(Fault::new(FaultAction::Hang));
-    assert_eq!(reason(quick().manifest(&tag(&bed, "v1")).await), "registry-timeout");
+    assert_eq!(reason(quick().fetch_manifest(&tag(&bed, "v1")).await), "registry-timeout");
     let (host, _) = raw(|out| {
         write!(out, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n")?;
         loop {
@@ -340,13 +344,14 @@ async fn silent_and_slow_registries_end_in_a_timeout() {
             std::thread::sleep(Duration::from_millis(50));
         }
     });
-    assert_eq!(reason(quick().manifest(&at(&host)).await), "registry-timeout");
+    assert_eq!(reason(quick().fetch_manifest(&at(&host)).await), "registry-timeout");
     // The whole run has a deadline, too.
-    let registry = Registry::new(Options { deadline: Duration::from_millis(300), ..options() }).unwrap();
-    assert_eq!(reason(registry.manifest(&tag(&bed, "v1")).await), "registry-timeout");
+    let registry =
+        Registry::new(RegistryClientOptions { deadline: Duration::from_millis(300), ..options() }).unwrap();
+    assert_eq!(reason(registry.fetch_manifest(&tag(&bed, "v1")).await), "registry-timeout");
     bed.clear_faults();
     let again = registry.with_deadline(Duration::from_secs(300));
-    assert!(again.manifest(&tag(&bed, "v1")).await.unwrap().is_some());
+    assert!(again.fetch_manifest(&tag(&bed, "v1")).await.unwrap().is_some());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -365,7 +370,7 @@ async fn temporary_errors_are_retried() {
     ] {
         bed.clear_log();
         bed.fault(Fault::new(action.clone()).times(2));
-        let found = anonymous().manifest(&tag(&bed, "v1")).await;
+        let found = anonymous().fetch_manifest(&tag(&bed, "v1")).await;
         assert!(found.unwrap().is_some(), "{action:?}");
         assert_eq!(bed.log().len(), 3, "{action:?}");
         bed.clear_faults();
@@ -398,7 +403,7 @@ async fn lasting_errors_are_reported() {
     ] {
         bed.clear_log();
         bed.fault(Fault::new(action.clone()));
-        let error = anonymous().manifest(&tag(&bed, "v1")).await.unwrap_err();
+        let error = anonymous().fetch_manifest(&tag(&bed, "v1")).await.unwrap_err();
         assert_eq!(error.reason(), expected);
         assert_eq!(bed.log().len(), requests, "{action:?}");
         bed.clear_faults();
@@ -407,7 +412,7 @@ async fn lasting_errors_are_reported() {
         let bed = open(true);
         tag(&bed, "v1")
     };
-    assert_eq!(reason(anonymous().manifest(&gone).await), "registry-unreachable");
+    assert_eq!(reason(anonymous().fetch_manifest(&gone).await), "registry-unreachable");
 }
 
 /// A 403 in the form of GitHub's registry.
@@ -432,22 +437,22 @@ async fn a_403_is_a_rate_limit_only_if_its_message_is_that_of_github() {
         let bed = bearer(Duration::from_secs(300), Duration::ZERO);
         subject_in(&bed);
         let (repository, image) = (repository(&bed), tag(&bed, "v1"));
-        let raw = known(&bed).manifest(&image).await.unwrap().unwrap();
+        let raw = known(&bed).fetch_manifest(&image).await.unwrap().unwrap();
         let send = async |fault: Fault| {
             bed.clear_faults();
             bed.fault(fault.path(path));
             let registry = known(&bed);
             match request {
-                "read" => registry.manifest(&image).await.map(drop),
-                "ask" => registry.has(&image).await.map(|exists| assert!(exists)),
+                "read" => registry.fetch_manifest(&image).await.map(drop),
+                "ask" => registry.has_manifest(&image).await.map(|exists| assert!(exists)),
                 "write" => registry.push_manifest(&repository, &raw.media_type, &raw.bytes).await.map(drop),
                 _ => registry.push_blob(&repository, b"blob".to_vec()).await.map(drop),
             }
         };
         let denied = send(forbidden("permission_denied: no limit is exceeded")).await.unwrap_err();
-        assert_eq!((denied.reason(), denied.may_pass()), ("registry-denied", false), "{path} {request}");
+        assert_eq!((denied.reason(), denied.is_outage()), ("registry-denied", false), "{path} {request}");
         let lasting = send(forbidden(&limit)).await.unwrap_err();
-        assert_eq!((lasting.reason(), lasting.may_pass()), ("registry-throttled", true), "{path} {request}");
+        assert_eq!((lasting.reason(), lasting.is_outage()), ("registry-throttled", true), "{path} {request}");
         assert!(!lasting.hint().contains("login"), "{}", lasting.hint());
         // The second time, the blob exists.
         for _ in 0..2 {
@@ -477,7 +482,7 @@ async fn only_blobs_may_be_redirected_to_another_host() {
 
     // A blob may come from another host, which gets no credentials.
     bed.fault(redirect(307, &there).path("/blobs/"));
-    let blob = registry.blob(&repository, digest, Some(7), 7).await;
+    let blob = registry.fetch_blob(&repository, digest, Some(7), 7).await;
     assert_eq!(blob.unwrap().unwrap(), b"content");
     assert_eq!(stranger.log().len(), 1);
     assert!(!stranger.log()[0].authorization);
@@ -487,9 +492,9 @@ async fn only_blobs_may_be_redirected_to_another_host() {
     // Manifests, lists and writes may not be redirected to another host.
     let elsewhere = format!("http://{}/v2/", stranger.host());
     bed.fault(redirect(307, &elsewhere));
-    let fetched = registry.manifest(&tag(&bed, "v1")).await;
+    let fetched = registry.fetch_manifest(&tag(&bed, "v1")).await;
     assert_eq!(reason(fetched), "registry-redirect");
-    let listed = registry.referrers(&repository, subject.digest).await;
+    let listed = registry.fetch_referrers(&repository, subject.digest).await;
     assert_eq!(reason(listed), "registry-redirect");
     let pushed = registry.push_manifest(&repository, media_type::MANIFEST, b"{}");
     assert_eq!(reason(pushed.await), "registry-redirect");
@@ -506,14 +511,14 @@ async fn only_blobs_may_be_redirected_to_another_host() {
     ] {
         bed.clear_log();
         bed.fault(redirect(302, &to).path("/blobs/"));
-        let blob = registry.blob(&repository, digest, Some(7), 7).await;
+        let blob = registry.fetch_blob(&repository, digest, Some(7), 7).await;
         assert_eq!(reason(blob), "registry-redirect", "{to}");
         assert!(bed.log().len() <= 4, "{to}");
         bed.clear_faults();
     }
     assert!(stranger.log().is_empty());
     bed.fault(Fault::new(say(302)).path("/blobs/"));
-    let blob = registry.blob(&repository, digest, Some(7), 7).await;
+    let blob = registry.fetch_blob(&repository, digest, Some(7), 7).await;
     assert_eq!(reason(blob), "registry-malformed");
 }
 
@@ -524,7 +529,7 @@ async fn a_push_by_digest_is_retried() {
     let bed = open(true);
     subject_in(&bed);
     let registry = anonymous();
-    let manifest = registry.manifest(&tag(&bed, "v1")).await.unwrap().unwrap();
+    let manifest = registry.fetch_manifest(&tag(&bed, "v1")).await.unwrap().unwrap();
     bed.clear_log();
     bed.fault(Fault::new(say(503)).method("PUT").times(1));
     let pushed = registry.push_manifest(&repository(&bed), &manifest.media_type, &manifest.bytes).await;
@@ -541,11 +546,11 @@ async fn a_push_by_digest_is_retried() {
 }
 
 trait PushOf {
-    async fn push_manifest_of(&self, bed: &Bed, bytes: &[u8]) -> Result<Digest, Error>;
+    async fn push_manifest_of(&self, bed: &Bed, bytes: &[u8]) -> Result<Digest, RegistryError>;
 }
 
 impl PushOf for Registry {
-    async fn push_manifest_of(&self, bed: &Bed, bytes: &[u8]) -> Result<Digest, Error> {
+    async fn push_manifest_of(&self, bed: &Bed, bytes: &[u8]) -> Result<Digest, RegistryError> {
         self.push_manifest(&repository(bed), media_type::MANIFEST, bytes).await
     }
 }
@@ -618,7 +623,8 @@ async fn all_pages_of_referrers_are_read() {
         attach(&registry, &bed, &subject, name).await;
     }
     bed.clear_log();
-    let Referrers::Listed(listed) = registry.referrers(&repository(&bed), subject.digest).await.unwrap()
+    let Referrers::Listed(listed) =
+        registry.fetch_referrers(&repository(&bed), subject.digest).await.unwrap()
     else {
         panic!("the API is there");
     };
@@ -629,7 +635,10 @@ async fn all_pages_of_referrers_are_read() {
     bed.fault(Fault::new(say(404)).path("start="));
     assert_eq!(reason(collected(&registry, &bed, &subject, &[]).await), "registry-refused");
     bed.clear_faults();
-    assert!(matches!(registry.referrers(&repository(&bed), subject.digest).await, Ok(Referrers::Listed(_))));
+    assert!(matches!(
+        registry.fetch_referrers(&repository(&bed), subject.digest).await,
+        Ok(Referrers::Listed(_))
+    ));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -651,7 +660,7 @@ async fn the_next_page_is_found_among_other_links() {
     let second = Answer::status(200).body(media_type::INDEX, page(&entry));
     bed.fault(Fault::new(FaultAction::Status(second)).path("n=2"));
     bed.clear_log();
-    let listed = anonymous().referrers(&repository(&bed), subject.digest).await.unwrap();
+    let listed = anonymous().fetch_referrers(&repository(&bed), subject.digest).await.unwrap();
     let queries: Vec<_> = bed.log().into_iter().map(|request| request.query.unwrap_or_default()).collect();
     assert_eq!(queries, ["", "n=2"]);
     assert!(matches!(listed, Referrers::Listed(listed) if listed.len() == 1));
@@ -676,7 +685,7 @@ async fn endless_pages_and_pages_on_other_hosts_are_refused() {
         bed.clear_log();
         let answer = Answer::status(200).body(media_type::INDEX, empty).header("Link", &link);
         bed.fault(Fault::new(FaultAction::Status(answer)));
-        let listed = registry.referrers(&repository(&bed), subject.digest).await;
+        let listed = registry.fetch_referrers(&repository(&bed), subject.digest).await;
         assert_eq!(reason(listed), expected, "{link}");
         assert_eq!(bed.log().len(), requests, "{link}");
         bed.clear_faults();
@@ -692,7 +701,7 @@ async fn endless_pages_and_pages_on_other_hosts_are_refused() {
         write!(out, "Link: <?n={page}>; rel=\"next\"\r\nContent-Length: {length}\r\n\r\n")?;
         out.write_all(empty)
     });
-    let listed = registry.referrers(&at(&host).repository, subject.digest).await;
+    let listed = registry.fetch_referrers(&at(&host).repository, subject.digest).await;
     assert_eq!(reason(listed), "registry-too-many");
     assert_eq!(asked.load(Ordering::Relaxed), 20);
     let entry = format!(r#"{{"mediaType":"a/b","digest":"{}","size":1}}"#, subject.digest);
@@ -705,7 +714,7 @@ async fn endless_pages_and_pages_on_other_hosts_are_refused() {
     for (n, fits) in [(1000, true), (1001, false)] {
         let answer = Answer::status(200).body(media_type::INDEX, many(n));
         bed.fault(Fault::new(FaultAction::Status(answer)));
-        let listed = registry.referrers(&repository(&bed), subject.digest).await;
+        let listed = registry.fetch_referrers(&repository(&bed), subject.digest).await;
         match listed {
             Ok(Referrers::Listed(listed)) => assert!(fits && listed.len() == n),
             other => assert!(!fits && reason(other) == "registry-too-many"),
@@ -721,12 +730,12 @@ async fn not_supported_and_not_known_are_two_things() {
     let repository = repository(&bed);
     for code in [303, 400, 404, 405, 406, 501] {
         bed.fault(Fault::new(say(code)).path("/referrers/"));
-        let listed = anonymous().referrers(&repository, subject.digest).await;
+        let listed = anonymous().fetch_referrers(&repository, subject.digest).await;
         assert_eq!(listed.unwrap(), Referrers::Unsupported, "{code}");
         bed.clear_faults();
     }
     bed.fault(Fault::new(FaultAction::Html).path("/referrers/"));
-    let listed = anonymous().referrers(&repository, subject.digest).await;
+    let listed = anonymous().fetch_referrers(&repository, subject.digest).await;
     assert_eq!(listed.unwrap(), Referrers::Unsupported);
     bed.clear_faults();
     for (action, expected) in [
@@ -757,7 +766,7 @@ async fn attached_bundles_are_collected() {
         let registry = anonymous();
         for name in ["a", "b"] {
             let place = attach(&registry, &bed, &subject, name).await;
-            assert_eq!(place == Place::Referrers, referrers);
+            assert_eq!(place == BundleLocation::Referrers, referrers);
         }
         bed.clear_log();
         let found = collected(&anonymous(), &bed, &subject, &["a", "b"]).await;
@@ -769,7 +778,7 @@ async fn attached_bundles_are_collected() {
         assert!(bed.writes().is_empty());
         // Attaching an equal bundle again adds nothing.
         let again = attach(&registry, &bed, &subject, "a").await;
-        assert_eq!(again == Place::Referrers, referrers);
+        assert_eq!(again == BundleLocation::Referrers, referrers);
         let found = collected(&anonymous(), &bed, &subject, &["a", "b"]).await;
         assert_eq!(found.unwrap(), ["a", "b"]);
     }
@@ -782,7 +791,7 @@ async fn a_second_bundle_takes_the_next_tag() {
     let registry = anonymous();
     for k in 0..4 {
         let attached = registry
-            .attach(
+            .attach_bundle(
                 false,
                 &repository(&bed),
                 &subject,
@@ -792,7 +801,7 @@ async fn a_second_bundle_takes_the_next_tag() {
             )
             .await
             .unwrap();
-        let Place::Tag(tag) = attached.place else {
+        let BundleLocation::Tag(tag) = attached.place else {
             panic!("there is no referrers API");
         };
         assert_eq!(tag.as_str(), format!("sha256-{}.q-a.{k}", subject.digest.to_hex()));
@@ -811,7 +820,7 @@ async fn concurrent_bundles_of_one_run_and_slot_get_a_tag_each() {
     let (subject, repository, registry) = (subject_in(&bed), repository(&bed), anonymous());
     join_all(["0", "1", "2", "3"].map(async |name| {
         registry
-            .attach(false, &repository, &subject, &slot("a"), &bundle(name), annotations(TYPE))
+            .attach_bundle(false, &repository, &subject, &slot("a"), &bundle(name), annotations(TYPE))
             .await
             .unwrap();
     }))
@@ -923,12 +932,12 @@ async fn the_shared_tag_is_only_a_hint() {
     assert_eq!(bed.log().len(), 1 + 2 + 1);
 
     // GitLab may have the image itself under the shared tag. It lists no votes.
-    let raw = registry.manifest(&tag(&bed, "v1")).await.unwrap().unwrap();
+    let raw = registry.fetch_manifest(&tag(&bed, "v1")).await.unwrap().unwrap();
     put(&bed, &shared, media_type::MANIFEST, &raw.bytes);
     let found = collected(&anonymous(), &bed, &subject, &["a"]).await;
     assert!(found.unwrap().is_empty());
     let attached = anonymous()
-        .attach(false, &repository, &subject, &slot("a"), &bundle("a"), annotations(TYPE))
+        .attach_bundle(false, &repository, &subject, &slot("a"), &bundle("a"), annotations(TYPE))
         .await
         .unwrap();
     assert_eq!(attached.notes.len(), 1, "the shared tag is left alone");
@@ -971,7 +980,7 @@ async fn junk_next_to_votes_is_reported_and_harmless() {
     assert_eq!(
         reason(
             registry
-                .attach(
+                .attach_bundle(
                     true,
                     &repository,
                     &subject,
@@ -994,7 +1003,10 @@ fn the_first_attach_sends_concurrent_requests() {
         let cold = async |name: &str| {
             bed.clear_log();
             let (slot, bundle) = (slot(name), bundle(name));
-            known(&bed).attach(true, &repository, &subject, &slot, &bundle, annotations(TYPE)).await.unwrap();
+            known(&bed)
+                .attach_bundle(true, &repository, &subject, &slot, &bundle, annotations(TYPE))
+                .await
+                .unwrap();
             assert_eq!(statuses(&bed, "GET", "/token"), [200]);
             (bed.log().len(), bed.depth())
         };
@@ -1037,15 +1049,16 @@ async fn the_file_of_docker_login_is_read() {
     let config = format!(r#"{{"auths":{{"{}":{{"auth":"{encoded}"}}}}}}"#, bed.host());
     std::fs::write(&file, config).unwrap();
     let with = |file: &std::path::Path| {
-        Registry::new(Options { credentials: Credentials::none().with_file(file), ..options() }).unwrap()
+        Registry::new(RegistryClientOptions { credentials: Credentials::none().with_file(file), ..options() })
+            .unwrap()
     };
     let reference = tag(&bed, "v1");
-    assert!(with(&file).manifest(&reference).await.unwrap().is_some());
+    assert!(with(&file).fetch_manifest(&reference).await.unwrap().is_some());
     // An unreadable file is reported only when the registry denies access.
     std::fs::write(&file, "{").unwrap();
-    let error = with(&file).manifest(&reference).await.unwrap_err();
+    let error = with(&file).fetch_manifest(&reference).await.unwrap_err();
     assert_eq!(error.reason(), "registry-denied");
     let open = open(true);
     subject_in(&open);
-    assert!(with(&file).manifest(&tag(&open, "v1")).await.unwrap().is_some());
+    assert!(with(&file).fetch_manifest(&tag(&open, "v1")).await.unwrap().is_some());
 }

@@ -1,6 +1,6 @@
 //! Peculiarities of registries that quorate copes with.
 
-use quorate::edge::registry::Error;
+use quorate::edge::registry::Error as RegistryError;
 use quorate::oci::{Digest, media_type};
 use quorate_bed::{Answer, Fault, FaultAction, Registry, RegistryOptions, client, image};
 use quorate_support::{AMD64, ARM64, Release, TestEnv};
@@ -100,7 +100,7 @@ fn votes_behind_a_cache_are_read_where_the_rule_names_them() {
 
 // ---- uploads
 
-async fn pushed(host: &Registry, bytes: &[u8]) -> Result<Digest, Error> {
+async fn pushed(host: &Registry, bytes: &[u8]) -> Result<Digest, RegistryError> {
     anonymous().push_blob(&repository(host), bytes.to_vec()).await
 }
 
@@ -123,7 +123,7 @@ async fn an_upload_follows_redirects() {
     bed.fault(Fault::new(FaultAction::Status(led)).method("POST"));
     known(&bed).push_blob(&repository(&bed), b"two".to_vec()).await.unwrap();
     assert!(store.log().iter().all(|request| !request.authorization));
-    let found = anonymous().blob(&repository(&store), Digest::of(b"two"), Some(3), 3).await;
+    let found = anonymous().fetch_blob(&repository(&store), Digest::of(b"two"), Some(3), 3).await;
     assert_eq!(found.unwrap().unwrap(), b"two");
 }
 
@@ -258,13 +258,13 @@ async fn error_messages_of_registries_are_shown() {
         ("[]", "(NO: it is so)"),
     ] {
         bed.fault(Fault::new(says(400, detail)));
-        let error = anonymous().manifest(&tag(&bed, "v1")).await.unwrap_err().to_string();
+        let error = anonymous().fetch_manifest(&tag(&bed, "v1")).await.unwrap_err().to_string();
         assert!(error.ends_with(shown), "{error}");
         bed.clear_faults();
     }
     for (code, hint) in [(412, "before it is signed or scanned"), (413, "client_max_body_size")] {
         bed.fault(Fault::new(says(code, "null")));
-        let error = anonymous().manifest(&tag(&bed, "v1")).await.unwrap_err();
+        let error = anonymous().fetch_manifest(&tag(&bed, "v1")).await.unwrap_err();
         assert!(error.hint().contains(hint), "{}", error.hint());
         bed.clear_faults();
     }

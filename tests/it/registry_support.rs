@@ -7,7 +7,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use quorate::edge::registry::{Credentials, Error, Options, Place, Referrers, Registry, Secret, Source};
+use quorate::edge::registry::{
+    Credentials, Error as RegistryError, Options as RegistryClientOptions, Place as BundleLocation,
+    Referrers, Registry, Secret, Source as CredentialSource,
+};
 use quorate::oci::{Descriptor, Reference, Repository, Slot, media_type};
 use quorate_bed::image::Image;
 use quorate_bed::{Answer, Auth, FaultAction, Registry as Bed, RegistryOptions};
@@ -16,12 +19,12 @@ pub(crate) const TYPE: &str = "https://quorate.dev/predicates/build/v1";
 pub(crate) const USER: &str = "builder";
 pub(crate) const PASSWORD: &str = "correct-horse-battery";
 
-pub(crate) fn options() -> Options {
+pub(crate) fn options() -> RegistryClientOptions {
     quorate::init().unwrap();
-    Options {
+    RegistryClientOptions {
         deadline: Duration::from_secs(300),
         request_timeout: Duration::from_secs(120),
-        ..Options::default()
+        ..RegistryClientOptions::default()
     }
 }
 
@@ -32,8 +35,12 @@ pub(crate) fn anonymous() -> Registry {
 
 /// A client with the credentials of `bed`.
 pub(crate) fn known(bed: &Bed) -> Registry {
-    Registry::new(Options {
-        credentials: Credentials::none().with_source(Source::login(&bed.host(), USER, Secret::new(PASSWORD))),
+    Registry::new(RegistryClientOptions {
+        credentials: Credentials::none().with_source(CredentialSource::from_login(
+            &bed.host(),
+            USER,
+            Secret::new(PASSWORD),
+        )),
         ..options()
     })
     .unwrap()
@@ -87,7 +94,7 @@ pub(crate) fn statuses(bed: &Bed, method: &str, part: &str) -> Vec<u16> {
         .collect()
 }
 
-pub(crate) fn reason<T: std::fmt::Debug>(result: Result<T, Error>) -> &'static str {
+pub(crate) fn reason<T: std::fmt::Debug>(result: Result<T, RegistryError>) -> &'static str {
     result.unwrap_err().reason()
 }
 
@@ -97,13 +104,18 @@ pub(crate) fn say(code: u16) -> FaultAction {
 
 /// Whether the registry has the referrers API.
 pub(crate) async fn by_api(registry: &Registry, repository: &Repository, subject: &Descriptor) -> bool {
-    matches!(registry.referrers(repository, subject.digest).await.unwrap(), Referrers::Listed(_))
+    matches!(registry.fetch_referrers(repository, subject.digest).await.unwrap(), Referrers::Listed(_))
 }
 
-pub(crate) async fn attach(registry: &Registry, bed: &Bed, subject: &Descriptor, name: &str) -> Place {
+pub(crate) async fn attach(
+    registry: &Registry,
+    bed: &Bed,
+    subject: &Descriptor,
+    name: &str,
+) -> BundleLocation {
     let by_api = by_api(registry, &repository(bed), subject).await;
     let attached = registry
-        .attach(by_api, &repository(bed), subject, &slot(name), &bundle(name), annotations(TYPE))
+        .attach_bundle(by_api, &repository(bed), subject, &slot(name), &bundle(name), annotations(TYPE))
         .await
         .unwrap();
     attached.place
@@ -114,9 +126,9 @@ pub(crate) async fn collected(
     bed: &Bed,
     subject: &Descriptor,
     slots: &[&str],
-) -> Result<Vec<String>, Error> {
+) -> Result<Vec<String>, RegistryError> {
     let slots: Vec<Slot> = slots.iter().map(|s| slot(s)).collect();
-    let found = registry.collect(&repository(bed), subject.digest, &slots, &[TYPE]).await?;
+    let found = registry.collect_bundles(&repository(bed), subject.digest, &slots, &[TYPE]).await?;
     let mut names: Vec<String> = found
         .bundles
         .iter()

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use quorate::edge::registry::{Error, Untagged};
-use quorate::edge::tags::{CandidateTag, remove_candidate, write_candidates};
+use quorate::edge::registry::{Error as RegistryError, Untagged as UntagResult};
+use quorate::edge::tags::{CandidateTag, remove_candidate as remove_candidate_tag, write_candidates};
 use quorate::oci::{Digest, ImageIndex, Repository, Tag, media_type};
 use quorate_bed::{Answer, Fault, FaultAction, Registry as Bed, RegistryOptions, client};
 
@@ -132,9 +132,9 @@ async fn an_immutable_tag_that_names_the_image_is_accepted() {
 
 // ---- lists of tags
 
-async fn listed(host: &str) -> Result<Option<Vec<String>>, Error> {
+async fn listed(host: &str) -> Result<Option<Vec<String>>, RegistryError> {
     let repository: Repository = format!("{host}/acme/app").parse().unwrap();
-    let tags = anonymous().tags(&repository).await?;
+    let tags = anonymous().list_tags(&repository).await?;
     Ok(tags.map(|tags| tags.iter().map(Tag::to_string).collect()))
 }
 
@@ -253,22 +253,22 @@ async fn removing_a_tag_keeps_its_manifest() {
     let (registry, repository) = (known(&bed), repository(&bed));
     let tag = candidate("v1");
     let other = Digest::of(b"other");
-    let found = remove_candidate(&registry, &repository, &tag, other).await.unwrap();
-    assert_eq!(found, Untagged::Elsewhere(subject.digest));
+    let found = remove_candidate_tag(&registry, &repository, &tag, other).await.unwrap();
+    assert_eq!(found, UntagResult::Elsewhere(subject.digest));
     assert!(bed.writes().is_empty());
-    let found = remove_candidate(&registry, &repository, &tag, subject.digest).await.unwrap();
-    assert_eq!(found, Untagged::Done);
+    let found = remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap();
+    assert_eq!(found, UntagResult::Done);
     // The manifest is pushed under its digest before the tag is removed.
     let held = format!("PUT /v2/acme/app/manifests/{}", subject.digest);
     assert_eq!(writes(&bed), [&held, "DELETE /v2/acme/app/manifests/v1"]);
-    assert_eq!(registry.manifest(&repository.at_tag("v1".parse().unwrap())).await.unwrap(), None);
-    assert!(registry.manifest(&repository.at_digest(subject.digest)).await.unwrap().is_some());
-    assert!(!registry.tags(&repository).await.unwrap().unwrap().contains(tag.tag()));
+    assert_eq!(registry.fetch_manifest(&repository.at_tag("v1".parse().unwrap())).await.unwrap(), None);
+    assert!(registry.fetch_manifest(&repository.at_digest(subject.digest)).await.unwrap().is_some());
+    assert!(!registry.list_tags(&repository).await.unwrap().unwrap().contains(tag.tag()));
     // One token covers all requests.
     assert_eq!(statuses(&bed, "GET", "/token"), [200]);
     bed.clear_log();
-    let found = remove_candidate(&registry, &repository, &tag, subject.digest).await.unwrap();
-    assert_eq!(found, Untagged::Absent);
+    let found = remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap();
+    assert_eq!(found, UntagResult::Absent);
     assert!(bed.writes().is_empty());
 }
 
@@ -276,9 +276,10 @@ async fn removing_a_tag_keeps_its_manifest() {
 async fn a_registry_may_not_support_the_removal_of_tags() {
     let bed = open(true);
     let subject = subject_in(&bed);
-    let remove =
-        async || remove_candidate(&anonymous(), &repository(&bed), &candidate("v1"), subject.digest).await;
-    let Untagged::Cannot(reply) = remove().await.unwrap() else {
+    let remove = async || {
+        remove_candidate_tag(&anonymous(), &repository(&bed), &candidate("v1"), subject.digest).await
+    };
+    let UntagResult::Cannot(reply) = remove().await.unwrap() else {
         panic!("the registry cannot");
     };
     assert_eq!(reply.status, 405);
@@ -292,7 +293,7 @@ async fn a_registry_may_not_support_the_removal_of_tags() {
         bed.clear_log();
         bed.fault(Fault::new(say(code)).method("DELETE"));
         match (remove().await, expected) {
-            (Ok(Untagged::Cannot(reply)), None) => assert_eq!(reply.status, code),
+            (Ok(UntagResult::Cannot(reply)), None) => assert_eq!(reply.status, code),
             (Err(error), Some(reason)) => assert!(error.to_string().contains(reason), "{error}"),
             other => panic!("{code}: {other:?}"),
         }
@@ -319,7 +320,7 @@ async fn the_result_of_a_removal_is_checked() {
         for fault in faults {
             bed.fault(fault);
         }
-        let error = remove_candidate(&anonymous(), &repository(&bed), &candidate("v1"), subject.digest)
+        let error = remove_candidate_tag(&anonymous(), &repository(&bed), &candidate("v1"), subject.digest)
             .await
             .unwrap_err();
         assert!(error.to_string().contains("registry-malformed"), "{error}");
@@ -333,8 +334,8 @@ async fn a_manifest_that_is_removed_with_its_tag_is_pushed_again() {
         bed_with(|options| (options.tag_deletion, options.tag_deletion_removes_manifest) = (true, true));
     let (subject, registry, repository) = (subject_in(&bed), anonymous(), repository(&bed));
     attach(&registry, &bed, &subject, "a").await;
-    let found = remove_candidate(&registry, &repository, &candidate("v1"), subject.digest).await.unwrap();
-    assert_eq!(found, Untagged::Done);
+    let found = remove_candidate_tag(&registry, &repository, &candidate("v1"), subject.digest).await.unwrap();
+    assert_eq!(found, UntagResult::Done);
     assert_eq!(named(&bed, "v1"), None);
     assert_eq!(named(&bed, &subject.digest.to_string()), Some(subject.digest.to_string()));
     assert_eq!(collected(&anonymous(), &bed, &subject, &[]).await.unwrap(), ["a"]);
@@ -352,8 +353,8 @@ async fn a_token_service_may_have_no_tokens_for_removal() {
     bed.fault(Fault::new(FaultAction::Status(unknown)).path("delete"));
     bed.fault(Fault::new(say(202)).method("DELETE"));
     bed.fault(Fault::new(say(404)).method("HEAD").path("/manifests/v1"));
-    let found = remove_candidate(&known(&bed), &repository(&bed), &candidate("v1"), subject.digest).await;
-    assert_eq!(found.unwrap(), Untagged::Done);
+    let found = remove_candidate_tag(&known(&bed), &repository(&bed), &candidate("v1"), subject.digest).await;
+    assert_eq!(found.unwrap(), UntagResult::Done);
 }
 
 // ---- blobs from other repositories
@@ -376,7 +377,7 @@ async fn a_blob_is_mounted_if_the_registry_supports_that() {
         let asked = format!("POST /v2/acme/app/blobs/uploads/?mount={digest}&from=acme/base");
         assert_eq!(*writes(&bed).last().unwrap(), asked);
         if mount {
-            assert_eq!(registry.blob(&into, digest, Some(7), 7).await.unwrap().unwrap(), b"content");
+            assert_eq!(registry.fetch_blob(&into, digest, Some(7), 7).await.unwrap().unwrap(), b"content");
         } else {
             assert_eq!(registry.push_blob(&into, b"content".to_vec()).await.unwrap(), digest);
         }

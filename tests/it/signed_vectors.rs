@@ -11,8 +11,8 @@ use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
 
 use quorate::attestation::{self, BuildContent, BuildPredicate, BuildRemarks, Bundle, envelope};
-use quorate::edge::registry::{Options, Referrers, Registry};
-use quorate::edge::sigstore::service::Service;
+use quorate::edge::registry::{Options as RegistryClientOptions, Referrers, Registry};
+use quorate::edge::sigstore::service::Service as ServiceClient;
 use quorate::edge::sigstore::signer::{KeyPair, KeySource};
 use quorate::edge::sigstore::{log, tsa};
 use quorate::nix::NarHash;
@@ -261,8 +261,8 @@ impl Stage<'_> {
         let seconds = u64::try_from(signed_at.as_second()).unwrap();
         self.env.bed.tsa.set_time(Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds)));
         let signer = self.signer(&said.signer);
-        let registry = Registry::new(Options::default()).unwrap();
-        let service = Service::new(&registry);
+        let registry = Registry::new(RegistryClientOptions::default()).unwrap();
+        let service = ServiceClient::new(&registry);
         // A bundle with the annotation of a type that the policy does not name is not even fetched.
         let unsaid = said.kind.is_some() && self.case.expect.ignored.iter().any(|r| r == "predicate-type");
         let annotation = ("dev.sigstore.bundle.predicateType".to_owned(), kind.to_owned());
@@ -286,10 +286,10 @@ impl Stage<'_> {
                 vec![stamp],
             );
             let json = bundle.to_json().unwrap();
-            let by_api = registry.referrers(&self.repository, subject.digest).await.unwrap();
+            let by_api = registry.fetch_referrers(&self.repository, subject.digest).await.unwrap();
             let by_api = matches!(by_api, Referrers::Listed(_));
             registry
-                .attach(by_api, &self.repository, &subject, &slot, json.as_bytes(), annotations)
+                .attach_bundle(by_api, &self.repository, &subject, &slot, json.as_bytes(), annotations)
                 .await
                 .unwrap();
             json.into_bytes()

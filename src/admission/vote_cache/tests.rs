@@ -16,7 +16,7 @@ use crate::attestation::{
 use crate::nix::NarHash;
 use crate::oci::{Descriptor, ImageIndex, Manifest, media_type};
 use crate::policy::Policy;
-use crate::registry::Options;
+use crate::registry::RegistryClientOptions;
 use crate::sigstore::signer::KeyPair;
 
 const BUILDERS: [&str; 3] = ["a", "b", "c"];
@@ -70,8 +70,8 @@ impl VotedImageFixture {
     async fn attach_vote(&self, builder: usize, result: u8) {
         let (repository, slot) = (&self.image.repository, BUILDERS[builder].parse().unwrap());
         let bundle = self.sign_vote(builder, result, 1);
-        let attached = Registry::new(Options::default()).unwrap();
-        attached.attach(true, repository, &self.child, &slot, &bundle, BTreeMap::new()).await.unwrap();
+        let attached = Registry::new(RegistryClientOptions::default()).unwrap();
+        attached.attach_bundle(true, repository, &self.child, &slot, &bundle, BTreeMap::new()).await.unwrap();
     }
 
     fn sign_vote(&self, builder: usize, result: u8, sequence: u64) -> Vec<u8> {
@@ -128,7 +128,7 @@ impl VotedImageFixture {
     /// A cache that starts with the votes on disk.
     fn open_cache(&self) -> Arc<VoteCache> {
         VoteCache::new(
-            Registry::new(Options::default()).unwrap(),
+            Registry::new(RegistryClientOptions::default()).unwrap(),
             VoteFolder::open(self.folder.path()).unwrap(),
         )
     }
@@ -285,7 +285,8 @@ async fn no_builder_crowds_out_the_vote_of_another() {
     let fixture = VotedImageFixture::start().await;
     let rules = fixture.generation_with(&[0, 1, 2]);
     let AdmissionRules { policy, trusts, .. } = &*rules.rules;
-    let (registry, repository) = (Registry::new(Options::default()).unwrap(), &fixture.image.repository);
+    let (registry, repository) =
+        (Registry::new(RegistryClientOptions::default()).unwrap(), &fixture.image.repository);
     let raw = resolve(&registry, &fixture.image).await.unwrap();
     let (mut parts, _) =
         Context::new(&registry, policy, trusts, &[]).fetch(repository.into(), raw).await.unwrap();
@@ -311,7 +312,7 @@ impl VotedImageFixture {
     async fn votes_of_other_replica(&self, extra_bundles: impl IntoIterator<Item = Vec<u8>>) -> SharedVotes {
         let folder = tempfile::tempdir().unwrap();
         let other = VoteCache::new(
-            Registry::new(Options::default()).unwrap(),
+            Registry::new(RegistryClientOptions::default()).unwrap(),
             VoteFolder::open(folder.path()).unwrap(),
         );
         self.decide(&other, &self.generation_with(&[0, 1, 2])).await.unwrap();

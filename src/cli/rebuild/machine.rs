@@ -109,7 +109,7 @@ impl MachineArguments {
             network: self.network,
             mounts: members(&self.mount).iter().map(absolute).collect::<Result<_, _>>()?,
             variables: members(&self.pass_env),
-            secrets: [secrets.files, Credentials::from_environment().files()].concat(),
+            secrets: [secrets.files, Credentials::from_environment().config_files()].concat(),
             ids,
         }))
         .await
@@ -119,7 +119,7 @@ impl MachineArguments {
     pub(super) async fn without_secrets(&self, projects: &[Project]) -> Result<Machine, Error> {
         let mut secret = find_signing_secret();
         for project in projects {
-            let found = Credentials::from_environment().find(&project.repository, true).await;
+            let found = Credentials::from_environment().find_login(&project.repository, true).await;
             secret = secret.or((!matches!(found.login, Login::Anonymous)).then_some(found.key));
         }
         match secret {

@@ -24,7 +24,7 @@ use super::timeouts;
 use super::typed::{members, named};
 use crate::attestation::{BuildRemarks, PublicKey, SigstoreTrust};
 use crate::error::Error;
-use crate::http::service::Service;
+use crate::http::service::ServiceClient;
 use crate::oci::{Repository, Slot};
 use crate::ops::attest::{self, slot_of};
 use crate::ops::context::Context;
@@ -228,7 +228,7 @@ impl Arguments {
         };
         let places = [self.rules.evidence_from(registry)?, self.attach_to.iter().cloned().collect()].concat();
         for project in &scope.projects {
-            registry.announce(&project.repository, Access::Pull)?;
+            registry.announce_access(&project.repository, Access::Pull)?;
         }
         let sign: Sign<'_> = &|request| self.attest(request, policy, session).boxed_local();
         let builds = self.handover().cloned().unwrap_or_else(|| folder.path().join("builds"));
@@ -303,7 +303,7 @@ impl Arguments {
             return Ok(());
         }
         self.service
-            .notify(&Service::with_client(&session.http(timeouts::TRANSFER)?), &report.json())
+            .notify(&ServiceClient::with_client(&session.http(timeouts::TRANSFER)?), &report.json())
             .await?;
         folder.state.notified.extend(findings);
         folder.save()
@@ -384,13 +384,13 @@ impl Arguments {
         session: &Session,
     ) -> Result<Vec<report::attest::Report>, Error> {
         let registry = session.registry(timeouts::TRANSFER)?;
-        registry.announce(&request.image.repository, Access::Pull)?;
-        registry.announce(&request.store, Access::Push)?;
+        registry.announce_access(&request.image.repository, Access::Pull)?;
+        registry.announce_access(&request.store, Access::Push)?;
         let (hand, trust, services) = self.signer(policy, &registry, session).await?;
         let signing = Signing {
             hand,
             services: &services,
-            service: &Service::with_client(registry.http()),
+            service: &ServiceClient::with_client(registry.http()),
             trust: &trust,
         };
         attest::run(&registry, &signing, &request, |text| session.warn(text)).await

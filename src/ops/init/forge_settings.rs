@@ -11,7 +11,7 @@ use url::Url;
 use crate::clock;
 use crate::credentials::Secret;
 use crate::error::Error;
-use crate::http::service::{Service, Trouble, refused};
+use crate::http::service::{ServiceClient, ServiceFailureKind, unexpected_response_error};
 use crate::project::{BUILDER_KEY_SECRET, ForgeRepository, ProjectSettings, REGISTRY_TOKEN_SECRET};
 use crate::report::init::ForgeChanges;
 
@@ -20,7 +20,7 @@ const MAX_SECRET_PAGES: usize = 20;
 
 /// The API of a repository on Forgejo or Gitea, with the login of an owner.
 pub(crate) struct ForgeApi {
-    service: Service,
+    service: ServiceClient,
     /// The address of `api/v1`.
     base: Url,
     owner: String,
@@ -34,7 +34,7 @@ pub(crate) struct ForgeApi {
 impl ForgeApi {
     /// Checks that `login`, which is `user:password`, may change the settings of the repository.
     pub(crate) async fn log_in(
-        service: Service,
+        service: ServiceClient,
         home: &ForgeRepository,
         login: &Secret,
     ) -> Result<Self, Error> {
@@ -132,8 +132,9 @@ impl ForgeApi {
         let body = json!({ "name": name, "scopes": ["write:package"] });
         let created =
             self.call(Method::POST, &self.locate(&["users", &self.user, "tokens"]), Some(&body)).await?;
-        let token =
-            created["sha1"].as_str().ok_or_else(|| Trouble::Malformed.with("the forge returned no token"))?;
+        let token = created["sha1"]
+            .as_str()
+            .ok_or_else(|| ServiceFailureKind::Malformed.to_error("the forge returned no token"))?;
         Ok(Secret::new(token))
     }
 
@@ -150,7 +151,7 @@ impl ForgeApi {
     /// One field of each object in a list.
     async fn list_field(&self, url: &Url, field: &str) -> Result<Vec<String>, Error> {
         let Value::Array(objects) = self.call(Method::GET, url, None).await? else {
-            return Err(Trouble::Malformed.with(format!("{url} returned no list")));
+            return Err(ServiceFailureKind::Malformed.to_error(format!("{url} returned no list")));
         };
         Ok(objects.iter().map(|object| object[field].as_str().unwrap_or_default().to_owned()).collect())
     }
@@ -165,7 +166,7 @@ impl ForgeApi {
                 self.base, answer.status
             ))),
             // The response could repeat a secret.
-            status => Err(refused(url, status, &[])),
+            status => Err(unexpected_response_error(url, status, &[])),
         }
     }
 

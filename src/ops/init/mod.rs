@@ -104,8 +104,8 @@ pub(crate) async fn read_latest(
     registry: &Registry,
     repository: &Repository,
 ) -> (LatestTagState, Vec<Platform>) {
-    let found = match ("latest".parse(), registry.announce(repository, Access::Pull)) {
-        (Ok(tag), Ok(())) => registry.manifest(&repository.at_tag(tag)).await.ok(),
+    let found = match ("latest".parse(), registry.announce_access(repository, Access::Pull)) {
+        (Ok(tag), Ok(())) => registry.fetch_manifest(&repository.at_tag(tag)).await.ok(),
         _ => None,
     };
     match found {

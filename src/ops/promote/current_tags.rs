@@ -17,7 +17,7 @@ use crate::policy::plan::{
     CurrentTag, TagMoveOptions, TagStep, list_needed_searches, plan_tags, stays_on_newer_release,
 };
 use crate::policy::{ReleaseExpectations, TagKind, Verdict};
-use crate::registry::{Held, RawManifest};
+use crate::registry::{HeldManifests, RawManifest};
 
 /// A tag, and the image that it names before the promotion.
 pub(super) struct TaggedImage {
@@ -128,11 +128,11 @@ impl Promotion<'_> {
     ) -> Result<Vec<TaggedImage>, Error> {
         let (context, repository) = (&self.step_context(), self.request.destination());
         let promoted_digest = promoted.digest;
-        let held = &Held::new(BTreeMap::from([(promoted_digest, Arc::new(promoted))]));
+        let held = &HeldManifests::new(BTreeMap::from([(promoted_digest, Arc::new(promoted))]));
         let mut reads = Vec::new();
         for (tag, _) in tags {
             let reference = repository.at_tag(tag.clone());
-            reads.push(async move { context.registry.manifest_once(&reference, held).await });
+            reads.push(async move { context.registry.fetch_shared_manifest(&reference, held).await });
         }
         let manifests = try_join_all(reads).await?;
 

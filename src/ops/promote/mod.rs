@@ -94,7 +94,7 @@ pub(crate) async fn promote(
             request.commit.clone(),
             purpose,
         )?,
-        context: Context::new(&registry.keeping_downloads(), policy, trusts, &request.evidence_from)
+        context: Context::new(&registry.with_download_cache(), policy, trusts, &request.evidence_from)
             .with_unlisted_votes(),
         commit_hints: request.commit_hints(),
         progress,
@@ -155,7 +155,7 @@ impl Promotion<'_> {
     async fn wait_for_image(&self, wait: &mut Wait<'_>) -> Result<RawManifest, Error> {
         let reference = &self.request.image;
         loop {
-            let error = match self.step_context().registry.manifest(reference).await {
+            let error = match self.step_context().registry.fetch_manifest(reference).await {
                 Ok(Some(image)) => return Ok(image),
                 Ok(None) => absent(reference).into_awaitable(),
                 Err(error) => error.into(),

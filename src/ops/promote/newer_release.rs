@@ -15,8 +15,8 @@ use crate::ops::gather::GatheredImage;
 use crate::ops::log_check::{Logs, Online, check_logs};
 use crate::policy::moves::CurrentTagTarget;
 use crate::policy::{Approval, ReleaseExpectations, TagSearchScope, VerdictOutcome, VerdictPurpose, decide};
-use crate::registry::tag_writer::is_of_evidence;
-use crate::registry::{self, is_too_much};
+use crate::registry::tag_writer::is_attachment_tag;
+use crate::registry::{self, is_registry_limit_error};
 use crate::report::verdict::in_brief;
 
 /// The search is given up after this many tags. Tags of withdrawn releases do not count.
@@ -63,8 +63,8 @@ enum RivalImage {
 
 impl Promotion<'_> {
     pub(super) async fn list_tags(&self) -> TagList {
-        use registry::Error::{Refused, Server};
-        match self.step_context().registry.tags(self.request.destination()).await {
+        use registry::RegistryError::{Refused, Server};
+        match self.step_context().registry.list_tags(self.request.destination()).await {
             // The first release of `--to` is planned before its repository exists.
             Ok(tags) => TagList::Read(tags.unwrap_or_default()),
             Err(Refused { reply, .. } | Server { reply, .. }) if matches!(reply.status, 405 | 501) => {
@@ -112,7 +112,7 @@ impl Search<'_> {
         let (mut best, mut newest) = (approval.clone(), None);
         let (mut releases, mut unapproved) = (0, Vec::new());
         let mut rivals = VecDeque::from(approval.possibly_newer_tags(tag, listed, scope));
-        rivals.retain(|rival| !is_of_evidence(rival) && !self.ignored.contains(rival));
+        rivals.retain(|rival| !is_attachment_tag(rival) && !self.ignored.contains(rival));
         while let Some(rival) = rivals.pop_front() {
             match Box::pin(self.read_rival(context, &rival, &mut known)).await? {
                 RivalImage::Irrelevant => continue,
@@ -152,7 +152,8 @@ impl Search<'_> {
         let context = &context.with_own_memory();
         let read = async {
             // Some registries still list a tag whose image was deleted.
-            let Some(image) = context.registry.manifest(&repository.at_tag(rival.clone())).await? else {
+            let Some(image) = context.registry.fetch_manifest(&repository.at_tag(rival.clone())).await?
+            else {
                 return Ok::<_, Error>(RivalImage::Irrelevant);
             };
             let digest = image.digest;
@@ -176,7 +177,7 @@ impl Search<'_> {
         };
         match read.await {
             // No release is that large.
-            Err(error) if is_too_much(&error) => Ok(RivalImage::Unapproved),
+            Err(error) if is_registry_limit_error(&error) => Ok(RivalImage::Unapproved),
             Err(error) => {
                 Err(Error::undecided(format!("`{tag}` stays: `{rival}` looks newer, and cannot be read"))
                     .caused_by(error)

@@ -102,7 +102,7 @@ impl PromoteRequest<'_> {
         }
         let mut first = None;
         for tag in &self.tags {
-            if tag_writer::is_of_evidence(tag) {
+            if tag_writer::is_attachment_tag(tag) {
                 return Err(Error::invalid_request(format!(
                     "`{tag}` is not a release tag: votes are stored under such tags"
                 ))

@@ -16,7 +16,7 @@ use crate::policy::moves::{CurrentTagTarget, TagMove};
 use crate::policy::plan::{CurrentTag, TagStep};
 use crate::policy::{Refusal, TagKind};
 use crate::reason::Reason;
-use crate::registry::tag_writer::{self, Restore, Restored};
+use crate::registry::tag_writer::{self, RollbackResult, TagRollback};
 use crate::registry::{RawManifest, Registry};
 use crate::report::promote::{Action, TagReport};
 use crate::report::verdict::in_brief;
@@ -377,7 +377,7 @@ impl TagWrite {
 
     /// Fails if the tag no longer names the image that was read before.
     async fn check_unchanged(&mut self, registry: &Registry) -> Result<(), Error> {
-        let now = registry.digest_now(&self.reference()).await?;
+        let now = registry.fetch_current_digest(&self.reference()).await?;
         if now == self.report.before {
             Ok(())
         } else if now == Some(self.target_digest()) {
@@ -395,8 +395,15 @@ impl TagWrite {
         }
         self.state = WriteState::Tried;
         let ApprovedImage { approval, candidate } = &*self.target;
-        tag_writer::write_approved(registry, approval, self.tag(), self.report.before, candidate, interrupt)
-            .await?;
+        tag_writer::write_approved_tag(
+            registry,
+            approval,
+            self.tag(),
+            self.report.before,
+            candidate,
+            interrupt,
+        )
+        .await?;
         self.state = WriteState::Confirmed;
         Ok(())
     }
@@ -410,7 +417,7 @@ impl TagWrite {
         let mut pauses = READ_BACK_PAUSES.iter();
         let is_confirmed = self.state == WriteState::Confirmed;
         let now = loop {
-            let now = registry.digest_now(&reference).await.inspect_err(|_| {
+            let now = registry.fetch_current_digest(&reference).await.inspect_err(|_| {
                 (self.report.action, self.report.after) = (Action::Unknown, None);
             })?;
             match pauses.next() {
@@ -445,18 +452,22 @@ impl TagWrite {
         if !may_be_ours {
             return;
         }
-        let restore =
-            Restore::new(self.target.approval.repository(), self.tag(), old.clone(), self.target_digest());
-        (self.report.action, self.report.after) = match restore.put_back(registry).await {
+        let restore = TagRollback::new(
+            self.target.approval.repository(),
+            self.tag(),
+            old.clone(),
+            self.target_digest(),
+        );
+        (self.report.action, self.report.after) = match restore.roll_back(registry).await {
             Err(_) => (Action::Unknown, None),
-            Ok(Restored::Back) => (Action::Restored, self.report.before),
-            Ok(Restored::Elsewhere(now)) if now == Some(self.target_digest()) => (Action::Moved, now),
-            Ok(Restored::Elsewhere(now)) if now == self.report.before => match self.state {
+            Ok(RollbackResult::Back) => (Action::Restored, self.report.before),
+            Ok(RollbackResult::Elsewhere(now)) if now == Some(self.target_digest()) => (Action::Moved, now),
+            Ok(RollbackResult::Elsewhere(now)) if now == self.report.before => match self.state {
                 // This may be an old answer again, so the earlier result stays.
                 WriteState::Confirmed => return,
                 _ => (Action::Skipped, now),
             },
-            Ok(Restored::Elsewhere(now)) => {
+            Ok(RollbackResult::Elsewhere(now)) => {
                 self.record_race(now, "and could not be restored");
                 return;
             }

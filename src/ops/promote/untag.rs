@@ -8,7 +8,7 @@ use super::request::PromoteRequest;
 use crate::error::Error;
 use crate::policy::Candidate;
 use crate::registry::tag_writer::{self, CandidateTag};
-use crate::registry::{Registry, Untagged};
+use crate::registry::{Registry, UntagResult};
 use crate::report::promote::{Removal, Report, UntagReport};
 
 /// Removes the requested tags if they name an image of the release, and adds the results to the report.
@@ -36,7 +36,7 @@ async fn remove_platform_tag(
     dry_run: bool,
 ) -> Result<Removal, Error> {
     let repository = release.repository();
-    let Some(digest) = registry.digest_now(&repository.at_tag(tag.tag().clone())).await? else {
+    let Some(digest) = registry.fetch_current_digest(&repository.at_tag(tag.tag().clone())).await? else {
         return Ok(Removal::Absent);
     };
     if release.manifest_descriptors().iter().all(|child| child.digest != digest) {
@@ -45,10 +45,12 @@ async fn remove_platform_tag(
     if dry_run {
         return Ok(Removal::Planned);
     }
-    Ok(match tag_writer::remove_candidate(registry, repository, tag, digest).await? {
-        Untagged::Done => Removal::Done,
-        Untagged::Absent => Removal::Absent,
-        Untagged::Elsewhere(now) => Removal::Kept(format!("another client moved it to {now}")),
-        Untagged::Cannot(reply) => Removal::Kept(format!("this registry cannot remove only a tag: {reply}")),
+    Ok(match tag_writer::remove_candidate_tag(registry, repository, tag, digest).await? {
+        UntagResult::Done => Removal::Done,
+        UntagResult::Absent => Removal::Absent,
+        UntagResult::Elsewhere(now) => Removal::Kept(format!("another client moved it to {now}")),
+        UntagResult::Cannot(reply) => {
+            Removal::Kept(format!("this registry cannot remove only a tag: {reply}"))
+        }
     })
 }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::request::{Progress, PromoteRequest};
 use crate::error::Error;
 use crate::interrupt::Interrupt;
-use crate::registry::requested_pause;
+use crate::registry::find_retry_after;
 use crate::report::promote::Report;
 use crate::report::verdict::lacking;
 
@@ -48,7 +48,7 @@ impl<'a> Wait<'a> {
     /// Pauses if the error can pass by itself. Returns whether another attempt follows.
     pub(super) async fn pause_after_error(&mut self, error: &Error) -> bool {
         error.is_awaitable()
-            && self.pause(error.to_string(), requested_pause(error).unwrap_or_default()).await
+            && self.pause(error.to_string(), find_retry_after(error).unwrap_or_default()).await
     }
 
     async fn pause(&mut self, reason: String, at_least: Duration) -> bool {

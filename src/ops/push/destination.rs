@@ -11,7 +11,7 @@ use crate::image::images;
 use crate::image::outgoing::Outgoing;
 use crate::oci::{ImageStore, Manifest, Repository, Tag};
 use crate::registry::tag_writer::{self, CandidateTag};
-use crate::registry::{Error as RegistryError, RawManifest, Registry};
+use crate::registry::{RawManifest, Registry, RegistryError};
 
 /// The form in which the image is pushed.
 pub(super) enum Form {
@@ -55,7 +55,7 @@ impl<'a> Destination<'a> {
     /// The tags that exist already, with their manifests. They are fetched once.
     pub(super) async fn read_tags(&self, registry: &Registry) -> Result<&[(Tag, RawManifest)], Error> {
         let read_tag = async |tag: &CandidateTag| match registry
-            .manifest_now(&self.repository.at_tag(tag.tag().clone()))
+            .fetch_current_manifest(&self.repository.at_tag(tag.tag().clone()))
             .await
         {
             Ok(found) => Ok(found.map(|manifest| (tag.tag().clone(), manifest))),
@@ -87,7 +87,7 @@ impl<'a> Destination<'a> {
         // Gitea deletes a manifest with its last tag, unless it was pushed by digest too.
         let (stored, writes) = join(
             registry.retain_manifest(repository, media_type, bytes),
-            tag_writer::name_candidates(registry, repository, &self.tags, media_type, bytes),
+            tag_writer::write_candidate_tags(registry, repository, &self.tags, media_type, bytes),
         )
         .await;
         writes.results.into_iter().chain([stored.map_err(Error::from)]).collect::<Result<(), _>>()?;
@@ -127,5 +127,5 @@ impl<'a> Destination<'a> {
 /// Whether an image may exist in spite of this error. After other errors, `push` continues: a login may allow writing
 /// but not reading, and a tag may name a document that is not an image.
 pub(super) fn hides_an_image(error: &RegistryError) -> bool {
-    error.may_pass() || matches!(error, RegistryError::DigestMismatch { .. })
+    error.is_outage() || matches!(error, RegistryError::DigestMismatch { .. })
 }

@@ -108,7 +108,7 @@ impl<'a> ImageSearch<'a> {
     }
 
     async fn is_stored(&self, destination: &Destination<'_>, manifest: &Manifest) -> bool {
-        match self.registry.has(&destination.repository.at_digest(manifest.digest())).await {
+        match self.registry.has_manifest(&destination.repository.at_digest(manifest.digest())).await {
             Err(error) if hides_an_image(&error) => {
                 destination.fail(error.into());
                 false
@@ -169,11 +169,12 @@ impl<'a> ImageSearch<'a> {
         }
         let ranked = images.into_iter().map(|image| async move {
             let (repository, digest) = (image.destination.repository, image.manifest.digest());
-            let has_votes = match self.registry.collect(repository, digest, &[], &PREDICATE_TYPES).await {
-                Ok(found) => !found.bundles.is_empty(),
-                // Votes that cannot be read may exist.
-                Err(_) => true,
-            };
+            let has_votes =
+                match self.registry.collect_bundles(repository, digest, &[], &PREDICATE_TYPES).await {
+                    Ok(found) => !found.bundles.is_empty(),
+                    // Votes that cannot be read may exist.
+                    Err(_) => true,
+                };
             ((!has_votes, !names_a_commit(image.tag)), image)
         });
         let mut ranked = join_all(ranked).await;

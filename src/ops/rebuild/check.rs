@@ -174,7 +174,7 @@ async fn add_current_digest(registry: &Registry, FileWarning { warning, .. }: &m
         return;
     };
     let lookup = async {
-        registry.announce(&image.repository, Access::Pull)?;
+        registry.announce_access(&image.repository, Access::Pull)?;
         resolve(registry, &image).await
     };
     if let Ok(Ok(manifest)) = tokio::time::timeout(DIGEST_LOOKUP_TIMEOUT, lookup).await {

@@ -142,7 +142,7 @@ impl Rebuild<'_> {
             Some(candidate) => candidate.clone(),
             None => project.repository.at_tag(self.candidate_tag(commit)?),
         };
-        let Some(image) = registry.manifest(&candidate).await? else {
+        let Some(image) = registry.fetch_manifest(&candidate).await? else {
             // Most branches never get a candidate.
             let tags = refs.iter().filter(|git_ref| git_ref.is_tag());
             let waiting = |tag| row(project, tag, None).with(Progress::Waiting, "waiting for its candidate");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::{join_all, try_join_all};
-use quorate::edge::registry::{Options, Place, Registry};
+use quorate::edge::registry::{Options as RegistryClientOptions, Place as BundleLocation, Registry};
 use quorate::oci::{Descriptor, Repository, Slot, media_type};
 use quorate_bed::image::Image;
 
@@ -23,15 +23,18 @@ pub(crate) async fn sixteen_at_once(host: &str, name: &str) -> (usize, usize) {
     let repository: Repository = format!("{host}/{name}").parse().unwrap();
     let slots: Vec<Slot> = (0..16).map(|n| format!("b{n:02}").parse().unwrap()).collect();
     let attached = try_join_all(slots.iter().map(async |slot| {
-        let registry = Registry::new(Options::default())?;
+        let registry = Registry::new(RegistryClientOptions::default())?;
         let bundle = format!(r#"{{"bundle":"{slot}"}}"#).into_bytes();
         let kind = ("dev.sigstore.bundle.predicateType".to_owned(), TYPE.to_owned());
-        registry.attach(false, &repository, &subject, slot, &bundle, BTreeMap::from([kind])).await
+        registry.attach_bundle(false, &repository, &subject, slot, &bundle, BTreeMap::from([kind])).await
     }));
     let attached = attached.await.unwrap();
-    assert!(attached.iter().all(|one| matches!(one.place, Place::Tag(_))), "there is no referrers API");
-    let reader = Registry::new(Options::default()).unwrap();
-    let found = reader.collect(&repository, subject.digest, &slots, &[TYPE]).await.unwrap();
+    assert!(
+        attached.iter().all(|one| matches!(one.place, BundleLocation::Tag(_))),
+        "there is no referrers API"
+    );
+    let reader = Registry::new(RegistryClientOptions::default()).unwrap();
+    let found = reader.collect_bundles(&repository, subject.digest, &slots, &[TYPE]).await.unwrap();
     assert!(found.skipped.is_empty(), "{:?}", found.skipped);
     (found.bundles.len(), attached.iter().filter(|one| !one.notes.is_empty()).count())
 }

@@ -12,11 +12,11 @@ use super::secret::Secret;
 use crate::files;
 
 /// Larger files are refused.
-const MAX_BYTES: u64 = 1024 * 1024;
+const MAX_AUTH_FILE_BYTES: u64 = 1024 * 1024;
 
 /// A place that may contain a configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum ConfigPlace {
+pub(super) enum AuthConfigLocation {
     /// A default path. The file may be missing.
     DefaultFile(PathBuf),
     /// A file that the user named. It must exist.
@@ -25,28 +25,32 @@ pub(super) enum ConfigPlace {
     Variable(Secret),
 }
 
-impl ConfigPlace {
+impl AuthConfigLocation {
     /// The places for this process, in the order of precedence.
-    pub(super) fn all() -> Vec<Self> {
+    pub(super) fn for_this_process() -> Vec<Self> {
         // The owner of `/proc/self` is the current user.
         let user = std::fs::metadata("/proc/self").ok().map(|process| process.uid());
-        Self::of(|name| std::env::var_os(name).filter(|value| !value.is_empty()), files::home(), user)
+        Self::from_environment(
+            |name| std::env::var_os(name).filter(|value| !value.is_empty()),
+            files::home(),
+            user,
+        )
     }
 
     /// `DOCKER_AUTH_CONFIG` comes last. In GitLab jobs it contains the runner's login, and a `docker login`
     /// in the job may have more rights.
-    fn of(
+    fn from_environment(
         variable: impl Fn(&str) -> Option<OsString>,
         home: Option<PathBuf>,
         user: Option<u32>,
     ) -> Vec<Self> {
         let folder = |name: &str| variable(name).map(PathBuf::from);
-        let mut places = Vec::new();
+        let mut locations = Vec::new();
         if let Some(file) = folder("REGISTRY_AUTH_FILE") {
-            places.push(Self::NamedFile(file));
+            locations.push(Self::NamedFile(file));
         } else {
             let docker = folder("DOCKER_CONFIG").or_else(|| home.as_ref().map(|home| home.join(".docker")));
-            places.extend(docker.map(|folder| Self::DefaultFile(folder.join("config.json"))));
+            locations.extend(docker.map(|folder| Self::DefaultFile(folder.join("config.json"))));
             // Without a login session, podman uses the second path for root in a container, and the third
             // for other users.
             let podman = [
@@ -56,47 +60,50 @@ impl ConfigPlace {
                 folder("XDG_CONFIG_HOME").or_else(|| home.map(|home| home.join(".config"))),
             ];
             for folder in podman.into_iter().flatten() {
-                let own = folder.starts_with("/run/containers");
-                let place =
-                    Self::DefaultFile(folder.join(if own { "auth.json" } else { "containers/auth.json" }));
-                if !places.contains(&place) {
-                    places.push(place);
+                let is_podman_folder = folder.starts_with("/run/containers");
+                let location = Self::DefaultFile(folder.join(if is_podman_folder {
+                    "auth.json"
+                } else {
+                    "containers/auth.json"
+                }));
+                if !locations.contains(&location) {
+                    locations.push(location);
                 }
             }
         }
         let value = variable("DOCKER_AUTH_CONFIG").and_then(|value| value.into_string().ok());
-        places.extend(value.map(|value| Self::Variable(Secret::new(value))));
-        places
+        locations.extend(value.map(|value| Self::Variable(Secret::new(value))));
+        locations
     }
 
     /// The content of the place; `None` if a default file is missing.
     pub(super) async fn read(&self) -> Result<Option<Vec<u8>>, String> {
         match self {
             Self::Variable(value) => Ok(Some(value.expose().as_bytes().to_vec())),
-            Self::DefaultFile(path) => match read(path).await {
+            Self::DefaultFile(path) => match read_auth_file(path).await {
                 Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
                 read => check_size(read),
             },
-            Self::NamedFile(path) => check_size(read(path).await),
+            Self::NamedFile(path) => check_size(read_auth_file(path).await),
         }
     }
 }
 
-async fn read(path: &Path) -> std::io::Result<Vec<u8>> {
+async fn read_auth_file(path: &Path) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    tokio::fs::File::open(path).await?.take(MAX_BYTES + 1).read_to_end(&mut bytes).await?;
+    tokio::fs::File::open(path).await?.take(MAX_AUTH_FILE_BYTES + 1).read_to_end(&mut bytes).await?;
     Ok(bytes)
 }
 
 fn check_size(read: std::io::Result<Vec<u8>>) -> Result<Option<Vec<u8>>, String> {
     match read {
-        Ok(bytes) if bytes.len() as u64 > MAX_BYTES => Err("it is larger than 1 MiB".to_owned()),
+        Ok(bytes) if bytes.len() as u64 > MAX_AUTH_FILE_BYTES => Err("it is larger than 1 MiB".to_owned()),
         Ok(bytes) => Ok(Some(bytes)),
         Err(error) => Err(error.to_string()),
     }
 }
 
-impl fmt::Display for ConfigPlace {
+impl fmt::Display for AuthConfigLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::DefaultFile(path) | Self::NamedFile(path) => path.display().fmt(f),
@@ -109,16 +116,19 @@ impl fmt::Display for ConfigPlace {
 mod tests {
     use super::*;
 
-    fn places(variables: &[(&str, &str)], home: Option<&str>, user: Option<u32>) -> Vec<String> {
+    fn list_locations(variables: &[(&str, &str)], home: Option<&str>, user: Option<u32>) -> Vec<String> {
         let get = |name: &str| variables.iter().find(|(n, _)| *n == name).map(|(_, value)| value.into());
-        ConfigPlace::of(get, home.map(PathBuf::from), user).iter().map(ToString::to_string).collect()
+        AuthConfigLocation::from_environment(get, home.map(PathBuf::from), user)
+            .iter()
+            .map(ToString::to_string)
+            .collect()
     }
 
     #[test]
     fn all_default_paths_of_docker_and_podman_are_searched() {
         // Root in a container: no session.
         assert_eq!(
-            places(&[], Some("/root"), Some(0)),
+            list_locations(&[], Some("/root"), Some(0)),
             [
                 "/root/.docker/config.json",
                 "/run/containers/0/auth.json",
@@ -133,7 +143,7 @@ mod tests {
             ("DOCKER_AUTH_CONFIG", "{}"),
         ];
         assert_eq!(
-            places(&session, Some("/home/ann"), Some(1000)),
+            list_locations(&session, Some("/home/ann"), Some(1000)),
             [
                 "/ci/config.json",
                 "/run/user/1000/containers/auth.json",
@@ -143,7 +153,7 @@ mod tests {
             ]
         );
         let named = [("REGISTRY_AUTH_FILE", "/a.json"), ("DOCKER_AUTH_CONFIG", "{}")];
-        assert_eq!(places(&named, Some("/root"), Some(0)), ["/a.json", "DOCKER_AUTH_CONFIG"]);
-        assert!(places(&[], None, None).is_empty());
+        assert_eq!(list_locations(&named, Some("/root"), Some(0)), ["/a.json", "DOCKER_AUTH_CONFIG"]);
+        assert!(list_locations(&[], None, None).is_empty());
     }
 }

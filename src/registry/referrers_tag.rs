@@ -13,13 +13,13 @@ use crate::oci::json::{JsonShape, parse_strict};
 use crate::oci::{Descriptor, Digest, Manifest, Repository, Tag, media_type};
 
 use super::Registry;
-use super::error::Error;
+use super::error::RegistryError;
 use super::late_tags::LateTagRecord;
-use super::manifest::{Fetched, RawManifest};
-use super::referrers::entries;
+use super::manifest::{FetchedManifest, RawManifest};
+use super::referrers::parse_index_entries;
 
 /// The referrers tag of a subject, `sha256-<hex>`.
-pub(super) fn tag(subject: Digest) -> Option<Tag> {
+pub(super) fn referrers_tag_for(subject: Digest) -> Option<Tag> {
     format!("sha256-{}", subject.to_hex()).parse().ok()
 }
 
@@ -32,24 +32,25 @@ impl Registry {
     ///
     /// # Errors
     /// When the tag cannot be read, or the response is not JSON.
-    pub(crate) async fn fallback_entries(
+    pub(crate) async fn fetch_referrers_tag(
         &self,
         repository: &Repository,
         subject: Digest,
-    ) -> Result<Vec<Descriptor>, Error> {
-        let Some(tag) = tag(subject) else {
+    ) -> Result<Vec<Descriptor>, RegistryError> {
+        let Some(tag) = referrers_tag_for(subject) else {
             return Ok(Vec::new());
         };
-        let Some(found) = self.fetch_manifest(&repository.at_tag(tag), MAX_MANIFEST_BYTES, true).await?
+        let Some(found) =
+            self.fetch_manifest_up_to(&repository.at_tag(tag), MAX_MANIFEST_BYTES, true).await?
         else {
             return Ok(Vec::new());
         };
-        match entries(&found.bytes) {
+        match parse_index_entries(&found.bytes) {
             // The entries of an aliased index are its images.
             _ if found.digest == subject => Ok(Vec::new()),
             Ok(entries) if entries.len() > MAX_REFERRERS => {
                 let what = format!("the referrers tag of {repository}@{subject}");
-                Err(Error::TooMany { what, limit: MAX_REFERRERS })
+                Err(RegistryError::TooMany { what, limit: MAX_REFERRERS })
             }
             Ok(entries) => Ok(entries),
             Err(_) if parse_strict(&found.bytes, &JsonShape::Any).is_ok_and(|read| read.is_object()) => {
@@ -64,18 +65,18 @@ impl Registry {
     ///
     /// # Errors
     /// The reason as text. Only other tools need this entry, so a failure is not fatal.
-    pub(crate) async fn add_to_fallback(
+    pub(crate) async fn add_to_referrers_tag(
         &self,
         repository: &Repository,
         subject: Digest,
         manifests: &[&Manifest],
     ) -> Result<(), String> {
-        let tag = tag(subject).ok_or_else(|| "its name is not a valid tag".to_owned())?;
-        let words = |error: Error| error.to_string();
+        let tag = referrers_tag_for(subject).ok_or_else(|| "its name is not a valid tag".to_owned())?;
+        let to_message = |error: RegistryError| error.to_string();
         let reference = repository.at_tag(tag.clone());
         let read_index = async || {
-            let found = self.fetch_tag_or_late_write(&reference).await.map_err(words)?;
-            match found.map(Fetched::into_manifest).transpose().map_err(words)? {
+            let found = self.fetch_tag_or_late_write(&reference).await.map_err(to_message)?;
+            match found.map(FetchedManifest::into_manifest).transpose().map_err(to_message)? {
                 Some(raw) if raw.digest == subject => Err("the tag names the image itself".to_owned()),
                 index => Ok(index),
             }
@@ -83,14 +84,14 @@ impl Registry {
         let (mut index, mut delays) = (read_index().await?, RetryPolicy::REGISTRY.delays());
         while let Some(bytes) = add_missing_entries(index.as_ref(), manifests)? {
             let delay = delays.next().ok_or("other clients write to it at the same time")?;
-            self.put_tag(repository, &tag, media_type::INDEX, &bytes).await.map_err(words)?;
+            self.put_tag(repository, &tag, media_type::INDEX, &bytes).await.map_err(to_message)?;
             // A concurrent writer that read the old index may overwrite this entry. The read after the wait detects
             // that.
             tokio::time::sleep(delay).await;
-            let before = std::mem::replace(&mut index, read_index().await?);
+            let previous_index = std::mem::replace(&mut index, read_index().await?);
             // The write is not visible yet. Repeating it could only overwrite the entries of other writers.
-            if index == before {
-                LateTagRecord::of(&reference).store(Digest::of(&bytes));
+            if index == previous_index {
+                LateTagRecord::for_tag(&reference).try_store(Digest::of(&bytes));
                 break;
             }
         }
@@ -117,7 +118,7 @@ fn add_missing_entries(
         .get_mut("manifests")
         .and_then(Value::as_array_mut)
         .ok_or_else(|| "it contains no `manifests`".to_owned())?;
-    let known = entries.len();
+    let count_before = entries.len();
     for new in manifests.iter().map(|manifest| to_referrer_descriptor(manifest)) {
         if entries.iter().all(|entry| entry.get("digest") != Some(&json!(new.digest))) {
             entries.push(json!({
@@ -129,7 +130,7 @@ fn add_missing_entries(
             }));
         }
     }
-    if entries.len() == known {
+    if entries.len() == count_before {
         return Ok(None);
     }
     if entries.len() > MAX_REFERRERS {
@@ -176,11 +177,11 @@ mod tests {
         let again = raw(std::str::from_utf8(&bytes).unwrap());
         assert_eq!(add_missing_entries(Some(&again), &[&ours]), Ok(None));
         let bytes = add_missing_entries(None, &[&ours]).unwrap().unwrap();
-        assert_eq!(entries(&bytes).unwrap().len(), 1);
+        assert_eq!(parse_index_entries(&bytes).unwrap().len(), 1);
         assert_eq!(
             add_missing_entries(Some(&raw(r#"{"manifests":null}"#)), &[&ours])
                 .unwrap()
-                .map(|b| entries(&b).unwrap().len()),
+                .map(|b| parse_index_entries(&b).unwrap().len()),
             Some(1)
         );
         assert!(add_missing_entries(Some(&raw(r#"{"layers":[]}"#)), &[&ours]).is_err());

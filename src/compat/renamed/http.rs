@@ -1,0 +1,31 @@
+//! The released names of renamed items of `http`.
+
+use url::Url;
+
+use crate::credentials::Secret;
+use crate::error::Error;
+use crate::http::service::{RequestBody, ServiceClient, ServiceFailureKind, ServiceResponse};
+
+impl ServiceClient {
+    /// The released name of [`Self::post_to_secret_url`].
+    pub async fn post_unnamed(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, Error> {
+        self.post_to_secret_url(url, body).await
+    }
+
+    /// The released name of [`Self::get_json`].
+    pub async fn get(&self, url: &Url, bearer: Option<&Secret>) -> Result<ServiceResponse, Error> {
+        self.get_json(url, bearer).await
+    }
+}
+
+impl ServiceFailureKind {
+    /// The released name of [`Self::from_status`].
+    pub fn of(status: u16) -> Self {
+        Self::from_status(status)
+    }
+
+    /// The released name of [`Self::to_error`].
+    pub fn with(self, message: impl std::fmt::Display) -> Error {
+        self.to_error(message)
+    }
+}
