@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use sigstore_crypto::KeyAlgorithm;
 
-use super::command::{Command, Finished, RunSettings};
-use super::help::{HelpPage, NETWORK, VOTES};
-use super::option_files::shown;
-use super::rules::Rules;
-use super::session::Session;
-use super::signing::{PASSPHRASE, secure};
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{HelpPage, NETWORK_OPTIONS, VOTE_OPTIONS};
+use super::option_files::format_path;
+use super::policy_args::PolicySourceArgs;
+use super::session::CommandSession;
+use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, require_secure_url};
 use super::timeouts;
-use super::typed::{List, members, named, parse_keys};
+use super::value_parsers::{SeparatedList, flatten_lists, parse_image_name, parse_key_sources};
 use crate::attestation::LogKey;
 use crate::error::Error;
 #[cfg(feature = "anchor-evm")]
@@ -34,13 +34,13 @@ use crate::sigstore::signer::{KeyPair, KeySource};
 /// If a policy has an `[[anchor]]`, each release must be in such a log before it runs, and tags must name the newest release
 /// of the log. `quorate promote --anchor KEY` adds releases.
 #[derive(Args)]
-pub(super) struct Arguments {
+pub(super) struct AnchorArgs {
     #[command(subcommand)]
-    action: Action,
+    action: AnchorSubcommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
+enum AnchorSubcommand {
     /// Create the key of a release log, and print its public line
     ///
     /// Add the line to the log file in the policy, and give it to the operators of the witnesses. If FILE exists, only the
@@ -52,42 +52,42 @@ enum Action {
         /// File for the private key
         file: PathBuf,
         /// Environment variable with the passphrase of an existing, encrypted key
-        #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = PASSPHRASE)]
+        #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]
         key_passphrase_env: String,
     },
     /// Add releases that already have their tags
     #[command(after_help = "Example:\n  quorate anchor submit ghcr.io/acme/app:1.4.2 --key releases.key")]
     Submit {
         /// Images, by tag or digest, the oldest first
-        #[arg(value_name = "IMAGE", value_parser = named::<Reference>, required = true)]
+        #[arg(value_name = "IMAGE", value_parser = parse_image_name::<Reference>, required = true)]
         images: Vec<Reference>,
         #[command(flatten)]
-        signer: Signer,
+        signer: LogKeyArgs,
         #[command(flatten)]
-        rules: Rules,
+        rules: PolicySourceArgs,
     },
     /// Have witnesses sign the logs again, if there was no release for a long time
     #[command(after_help = "Example:\n  quorate anchor renew --key releases.key")]
     Renew {
         #[command(flatten)]
-        signer: Signer,
+        signer: LogKeyArgs,
         #[command(flatten)]
-        rules: Rules,
+        rules: PolicySourceArgs,
     },
     /// Show the logs with their witnesses and releases
     #[command(after_help = "Example:\n  quorate anchor status")]
     Status {
         #[command(flatten)]
-        rules: Rules,
+        rules: PolicySourceArgs,
     },
     /// Print the proof that an image is in the logs (C2SP tlog-proof)
     #[command(after_help = "Example:\n  quorate anchor proof ghcr.io/acme/app:1.4.2 > app.tlog-proof")]
     Proof {
         /// Image, by tag or digest
-        #[arg(value_parser = named::<Reference>)]
+        #[arg(value_parser = parse_image_name::<Reference>)]
         image: Reference,
         #[command(flatten)]
-        rules: Rules,
+        rules: PolicySourceArgs,
     },
     /// Print the transaction that counts the votes of a release in a contract (not audited)
     ///
@@ -100,10 +100,10 @@ Example:
   cast send 0xCONTRACT 0xDATA --rpc-url URL --private-key KEY")]
     Transaction {
         /// Image, by tag or digest
-        #[arg(value_parser = named::<Reference>)]
+        #[arg(value_parser = parse_image_name::<Reference>)]
         image: Reference,
         #[command(flatten)]
-        rules: Rules,
+        rules: PolicySourceArgs,
     },
     /// Print the transaction that creates a contract for the votes of the policy's builders (not audited)
     ///
@@ -117,114 +117,130 @@ Example:
         #[arg(long = "of", value_name = "N")]
         quorum: usize,
         #[command(flatten)]
-        rules: Rules,
+        rules: PolicySourceArgs,
     },
 }
 
 /// The keys of the release logs.
 #[derive(Args)]
-struct Signer {
+struct LogKeyArgs {
     /// Private key of the release log (Ed25519). May be repeated
     #[arg(
         long = "key",
         value_name = "FILE|env:NAME",
         required = true,
-        value_parser = parse_keys,
+        value_parser = parse_key_sources,
         env = "QUORATE_ANCHOR",
         hide_env_values = true
     )]
-    keys: Vec<List<KeySource>>,
+    keys: Vec<SeparatedList<KeySource>>,
     /// Environment variable with the passphrase of an encrypted key
-    #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = PASSPHRASE)]
+    #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]
     key_passphrase_env: String,
 }
 
-impl Command for Arguments {
+impl CliCommand for AnchorArgs {
     const HELP: &[HelpPage] = &[
-        HelpPage::new("anchor key", &["log", "file"]).without(&[NETWORK]),
+        HelpPage::new("anchor key", &["log", "file"]).hide_options(&[NETWORK_OPTIONS]),
         HelpPage::new("anchor submit", &["images", "keys", "policy"]),
-        HelpPage::new("anchor renew", &["keys", "policy"]).without(&[VOTES]),
-        HelpPage::new("anchor status", &["policy"]).without(&[VOTES]),
-        HelpPage::new("anchor proof", &["image", "policy"]).without(&[VOTES]),
+        HelpPage::new("anchor renew", &["keys", "policy"]).hide_options(&[VOTE_OPTIONS]),
+        HelpPage::new("anchor status", &["policy"]).hide_options(&[VOTE_OPTIONS]),
+        HelpPage::new("anchor proof", &["image", "policy"]).hide_options(&[VOTE_OPTIONS]),
         #[cfg(feature = "anchor-evm")]
         HelpPage::new("anchor transaction", &["image", "policy"]),
         #[cfg(feature = "anchor-evm")]
-        HelpPage::new("anchor contract", &["quorum", "policy"]).without(&[NETWORK, VOTES]),
+        HelpPage::new("anchor contract", &["quorum", "policy"])
+            .hide_options(&[NETWORK_OPTIONS, VOTE_OPTIONS]),
     ];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { media_type: report::MEDIA_TYPE, ..defaults }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
-            Action::Key { log, file, key_passphrase_env } => key(log, file, key_passphrase_env),
-            Action::Submit { images, signer, rules } => {
-                let policy = rules.policy_at_hand(session)?;
-                let registry = begun(session, &policy, Access::Push)?;
+            AnchorSubcommand::Key { log, file, key_passphrase_env } => {
+                ensure_log_key(log, file, key_passphrase_env)
+            }
+            AnchorSubcommand::Submit { images, signer, rules } => {
+                let policy = rules.read_given_or_local_policy(session)?;
+                let registry = open_log_registry(session, &policy, Access::Push)?;
                 for image in images {
                     registry.announce_access(&image.repository, Access::Push)?;
                 }
-                let evidence_from = rules.evidence_from(&registry)?;
-                let trusts = rules.trust.load_for(&policy, &registry, session).await?;
-                let mut all = report::Report::default();
+                let evidence_from = rules.announce_vote_repositories(&registry)?;
+                let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
+                let mut combined = report::Report::default();
                 for image in images {
-                    let keys = log_keys(&members(&signer.keys), &signer.key_passphrase_env)?;
-                    let anchoring = anchoring(keys, &policy.release_logs_for(&image.repository), session)?;
+                    let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
+                    let anchoring =
+                        check_log_keys(keys, &policy.release_logs_for(&image.repository), session)?;
                     // Each image has its own time limit.
-                    let registry = registry.with_deadline(session.timeout_or(timeouts::ANCHOR));
-                    let asked = (image, &evidence_from[..]);
-                    let (verdict, done) = submit(&registry, &policy, &trusts, asked, &anchoring).await?;
+                    let registry = registry.with_deadline(session.timeout_or(timeouts::RELEASE_LOG_SECONDS));
+                    let image_and_vote_sources = (image, &evidence_from[..]);
+                    let (verdict, submitted) =
+                        submit(&registry, &policy, &trusts, image_and_vote_sources, &anchoring).await?;
                     if let Some(error) = refusal(&verdict) {
                         return Err(error);
                     }
-                    all.notes.extend(done.anchored.iter().flat_map(|anchored| anchored.notes.clone()));
-                    all.anchored.extend(done.anchored);
+                    combined
+                        .notes
+                        .extend(submitted.anchored.iter().flat_map(|anchored| anchored.notes.clone()));
+                    combined.anchored.extend(submitted.anchored);
                 }
-                let notes = all.notes.clone();
-                Ok(Finished::success(all).with_notes(notes))
+                let notes = combined.notes.clone();
+                Ok(CommandOutput::success(combined).with_notes(notes))
             }
-            Action::Renew { signer, rules } => {
-                let policy = rules.policy_at_hand(session)?;
-                let registry = begun(session, &policy, Access::Push)?;
-                let keys = log_keys(&members(&signer.keys), &signer.key_passphrase_env)?;
-                let all: Vec<&ReleaseLogRule> = policy.release_logs().iter().collect();
-                let anchoring = anchoring(keys, &all, session)?;
-                let done = renew(&registry, &policy, &anchoring).await?;
-                let notes = done.notes.clone();
-                Ok(Finished::success(done).with_notes(notes))
+            AnchorSubcommand::Renew { signer, rules } => {
+                let policy = rules.read_given_or_local_policy(session)?;
+                let registry = open_log_registry(session, &policy, Access::Push)?;
+                let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
+                let anchors: Vec<&ReleaseLogRule> = policy.release_logs().iter().collect();
+                let anchoring = check_log_keys(keys, &anchors, session)?;
+                let renewed = renew(&registry, &policy, &anchoring).await?;
+                let notes = renewed.notes.clone();
+                Ok(CommandOutput::success(renewed).with_notes(notes))
             }
-            Action::Status { rules } => {
-                let policy = rules.policy_at_hand(session)?;
-                let registry = begun(session, &policy, Access::Pull)?;
-                Ok(Finished::success(status(&registry, &policy).await?))
+            AnchorSubcommand::Status { rules } => {
+                let policy = rules.read_given_or_local_policy(session)?;
+                let registry = open_log_registry(session, &policy, Access::Pull)?;
+                Ok(CommandOutput::success(status(&registry, &policy).await?))
             }
-            Action::Proof { image, rules } => {
-                let policy = rules.policy_at_hand(session)?;
-                let registry = begun(session, &policy, Access::Pull)?;
-                Ok(Finished::success(report::ProofReport(proofs(&registry, &policy, image).await?)))
+            AnchorSubcommand::Proof { image, rules } => {
+                let policy = rules.read_given_or_local_policy(session)?;
+                let registry = open_log_registry(session, &policy, Access::Pull)?;
+                Ok(CommandOutput::success(report::ProofReport(proofs(&registry, &policy, image).await?)))
             }
             #[cfg(feature = "anchor-evm")]
-            Action::Transaction { image, rules } => transaction(image, rules, session).await,
+            AnchorSubcommand::Transaction { image, rules } => {
+                build_vote_transactions(image, rules, session).await
+            }
             #[cfg(feature = "anchor-evm")]
-            Action::Contract { quorum, rules } => contract(*quorum, &rules.policy_at_hand(session)?),
+            AnchorSubcommand::Contract { quorum, rules } => {
+                build_contract_creation(*quorum, &rules.read_given_or_local_policy(session)?)
+            }
         }
     }
 }
 
 #[cfg(feature = "anchor-evm")]
-async fn transaction(image: &Reference, rules: &Rules, session: &Session) -> Result<Finished, Error> {
-    let policy = rules.policy_at_hand(session)?;
+async fn build_vote_transactions(
+    image: &Reference,
+    rules: &PolicySourceArgs,
+    session: &CommandSession,
+) -> Result<CommandOutput, Error> {
+    let policy = rules.read_given_or_local_policy(session)?;
     if policy.contracts_for(&image.repository).is_empty() {
         return Err(Error::invalid_request("the policy has no contract for this image")
             .hint("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));
     }
-    let registry = session.registry(timeouts::ANCHOR)?;
+    let registry = session.registry_client(timeouts::RELEASE_LOG_SECONDS)?;
     registry.announce_access(&image.repository, Access::Push)?;
-    let evidence_from = rules.evidence_from(&registry)?;
-    let trusts = rules.trust.load_for(&policy, &registry, session).await?;
-    let asked = (image, &evidence_from[..]);
-    let (verdict, calls) = crate::ops::contract_votes::calls(&registry, &policy, &trusts, asked).await?;
+    let evidence_from = rules.announce_vote_repositories(&registry)?;
+    let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
+    let image_and_vote_sources = (image, &evidence_from[..]);
+    let (verdict, calls) =
+        crate::ops::contract_votes::calls(&registry, &policy, &trusts, image_and_vote_sources).await?;
     let calls: Vec<CallJson> = calls
         .iter()
         .map(|call| CallJson {
@@ -233,25 +249,29 @@ async fn transaction(image: &Reference, rules: &Rules, session: &Session) -> Res
             data: ethereum::shown(&call.data),
         })
         .collect();
-    Ok(Finished::new(TransactionReport { calls, address: None }, refusal(&verdict)))
+    Ok(CommandOutput::new(TransactionReport { calls, address: None }, refusal(&verdict)))
 }
 
 #[cfg(feature = "anchor-evm")]
-fn contract(quorum: usize, policy: &Policy) -> Result<Finished, Error> {
-    let (made, without) = crate::ops::contract_votes::creation(policy, quorum)?;
-    let call = CallJson { to: ethereum::shown(&made.maker), chain: None, data: ethereum::shown(&made.data) };
-    let address = ethereum::shown(&made.address);
+fn build_contract_creation(quorum: usize, policy: &Policy) -> Result<CommandOutput, Error> {
+    let (creation, builders_without_key) = crate::ops::contract_votes::creation(policy, quorum)?;
+    let call =
+        CallJson { to: ethereum::shown(&creation.maker), chain: None, data: ethereum::shown(&creation.data) };
+    let address = ethereum::shown(&creation.address);
     let mut notes = vec![format!("the contract will be at {address}, on any chain")];
-    notes.extend(without.iter().map(|name| format!("`{name}` has no P-256 key, so it cannot vote there")));
-    Ok(Finished::success(TransactionReport { calls: vec![call], address: Some(address) }).with_notes(notes))
+    notes.extend(
+        builders_without_key.iter().map(|name| format!("`{name}` has no P-256 key, so it cannot vote there")),
+    );
+    Ok(CommandOutput::success(TransactionReport { calls: vec![call], address: Some(address) })
+        .with_notes(notes))
 }
 
 /// The registry client for the release logs of a policy.
-fn begun(session: &Session, policy: &Policy, access: Access) -> Result<Registry, Error> {
+fn open_log_registry(session: &CommandSession, policy: &Policy, access: Access) -> Result<Registry, Error> {
     if policy.release_logs().is_empty() {
-        return Err(Error::invalid_request("the policy has no release log").hint(ADD_LOG));
+        return Err(Error::invalid_request("the policy has no release log").hint(ADD_LOG_HINT));
     }
-    let registry = session.registry(timeouts::ANCHOR)?;
+    let registry = session.registry_client(timeouts::RELEASE_LOG_SECONDS)?;
     for anchor in policy.release_logs() {
         registry.announce_access(&anchor.reference().repository, access)?;
     }
@@ -259,21 +279,21 @@ fn begun(session: &Session, policy: &Policy, access: Access) -> Result<Registry,
 }
 
 /// The hint for a policy without a release log.
-const ADD_LOG: &str =
+const ADD_LOG_HINT: &str =
     "create a key with `quorate anchor key`, and add an `[[anchor]]` with its log file to the policy";
 
 /// The keys of release logs. They must be Ed25519 keys.
-pub(super) fn log_keys(sources: &[KeySource], passphrase: &str) -> Result<Vec<KeyPair>, Error> {
-    let read = |source: &KeySource| {
+pub(super) fn load_log_keys(sources: &[KeySource], passphrase_variable: &str) -> Result<Vec<KeyPair>, Error> {
+    let load_key = |source: &KeySource| {
         if source.is_empty() {
             return Err(Error::invalid_request("the key of the release log is empty").hint(
                 "a CI job gets an empty value if a secret is not available to its branch, fork or environment",
             ));
         }
-        let made = "use a file or `env:NAME`; `quorate anchor key LOG FILE` creates a key";
-        let pair = KeyPair::load(source, passphrase).map_err(|error| {
+        let hint = "use a file or `env:NAME`; `quorate anchor key LOG FILE` creates a key";
+        let pair = KeyPair::load(source, passphrase_variable).map_err(|error| {
             let encrypted = error.to_string().contains("encrypted, and");
-            if encrypted { error } else { error.hint(made) }
+            if encrypted { error } else { error.hint(hint) }
         })?;
         if pair.public().algorithm() == KeyAlgorithm::Ed25519 {
             return Ok(pair);
@@ -283,20 +303,20 @@ pub(super) fn log_keys(sources: &[KeySource], passphrase: &str) -> Result<Vec<Ke
         ))
         .hint("`quorate anchor key LOG FILE` creates one"))
     };
-    sources.iter().map(read).collect()
+    sources.iter().map(load_key).collect()
 }
 
 /// The keys for these logs. Invalid URLs of witnesses are refused before the first request.
-pub(super) fn anchoring(
+pub(super) fn check_log_keys(
     keys: Vec<KeyPair>,
     anchors: &[&ReleaseLogRule],
-    session: &Session,
+    session: &CommandSession,
 ) -> Result<Anchoring, Error> {
-    let anchoring = Anchoring { keys };
+    let log_signer = Anchoring { keys };
     if anchors.is_empty() {
-        return Err(Error::invalid_request("the policy has no release log for this image").hint(ADD_LOG));
+        return Err(Error::invalid_request("the policy has no release log for this image").hint(ADD_LOG_HINT));
     }
-    if !anchoring.signs(anchors) {
+    if !log_signer.signs(anchors) {
         let logs: Vec<String> = anchors.iter().map(|anchor| format!("`{}`", anchor.key())).collect();
         return Err(Error::invalid_request(format!(
             "the key does not belong to the log {}",
@@ -304,37 +324,45 @@ pub(super) fn anchoring(
         ))
         .hint("use the key of this log; `quorate anchor key LOG FILE` prints the public line of a key"));
     }
-    for known in anchors.iter().flat_map(|anchor| anchor.log.witnesses()) {
-        let Some(url) = &known.url else { continue };
-        let url = super::signing::address(url).map_err(|why| {
-            Error::invalid_request(format!("the URL of the witness `{}` is invalid: {why}", known.witness))
+    for configured in anchors.iter().flat_map(|anchor| anchor.log.witnesses()) {
+        let Some(url) = &configured.url else { continue };
+        let url = super::signing::parse_service_url(url).map_err(|why| {
+            Error::invalid_request(format!(
+                "the URL of the witness `{}` is invalid: {why}",
+                configured.witness
+            ))
         })?;
-        secure(&url, &session.plain_http_hosts())?;
+        require_secure_url(&url, &session.plain_http_hosts())?;
     }
     if anchors.iter().any(|anchor| anchor.log.witnesses().iter().all(|known| known.url.is_none())) {
         return Err(Error::invalid_request("the log file has no URL of a witness")
             .hint("add the URL after the key: `witness NAME KEY https://…`"));
     }
-    Ok(anchoring)
+    Ok(log_signer)
 }
 
-fn key(log: &str, file: &Path, passphrase: &str) -> Result<Finished, Error> {
+fn ensure_log_key(log_name: &str, file: &Path, passphrase_variable: &str) -> Result<CommandOutput, Error> {
     let (pair, new_pem) = if file.exists() {
-        (log_keys(&[KeySource::File(file.to_owned())], passphrase)?.remove(0), None)
+        (load_log_keys(&[KeySource::File(file.to_owned())], passphrase_variable)?.remove(0), None)
     } else {
         let (pair, pem) = KeyPair::generate_ed25519()?;
         (pair, Some(pem))
     };
-    let name = log.split('#').next().unwrap_or_default();
-    let named = name.parse::<crate::oci::Repository>().ok().and_then(|_| LogKey::new(log, pair.public()));
-    let line = named.map(|key| key.to_verifier_key()).ok_or_else(|| {
-        Error::invalid_request(format!("`{log}` is not a valid name of a log"))
+    let repository = log_name.split('#').next().unwrap_or_default();
+    let log_key =
+        repository.parse::<crate::oci::Repository>().ok().and_then(|_| LogKey::new(log_name, pair.public()));
+    let line = log_key.map(|key| key.to_verifier_key()).ok_or_else(|| {
+        Error::invalid_request(format!("`{log_name}` is not a valid name of a log"))
             .hint("use the repository of the log, such as `ghcr.io/acme/app`")
     })?;
     if let Some(pem) = new_pem {
         files::write_new(file, pem.as_bytes(), true).map_err(|error| {
-            Error::invalid_request(format!("cannot write `{}`", shown(file))).caused_by(error)
+            Error::invalid_request(format!("cannot write `{}`", format_path(file))).caused_by(error)
         })?;
     }
-    Ok(Finished::success(KeyReport::Log { key: pair.public().clone(), private_file: shown(file), line }))
+    Ok(CommandOutput::success(KeyReport::Log {
+        key: pair.public().clone(),
+        private_file: format_path(file),
+        line,
+    }))
 }

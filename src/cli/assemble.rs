@@ -8,11 +8,13 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use jiff::Timestamp;
 
-use super::command::{Command, Finished, RunSettings};
+use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::session::{OutputFormat, Session};
+use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
-use super::typed::{AnyPlatform, List, members, named, plain};
+use super::value_parsers::{
+    PlatformArg, SeparatedList, flatten_lists, normalize_image_name, parse_image_name,
+};
 use crate::attestation::CommitHash;
 use crate::error::{Error, ErrorKind};
 use crate::files;
@@ -31,10 +33,10 @@ use crate::registry::tag_writer::CandidateTag;
 use crate::report::assemble::{self as report, AssembleReport, Assembled, Report};
 use crate::report::to_pretty_json;
 
-const LATEST_OF_THE_ACTION: &str = "docker/metadata-action adds this tag by default: set its \
+const METADATA_ACTION_LATEST_HINT: &str = "docker/metadata-action adds this tag by default: set its \
      `flavor: latest=false`; `quorate promote` moves `latest`";
 
-const OTHER_PLATFORMS: &str = "the policy has several images in this repository, with different platforms: \
+const AMBIGUOUS_PLATFORMS_HINT: &str = "the policy has several images in this repository, with different platforms: \
      add `--platforms`, such as `--platforms linux/amd64`";
 
 /// Combine the images of all platforms into one image index
@@ -66,22 +68,22 @@ Examples:
       --from-tags ghcr.io/acme/app:git-0123abc --arch amd64,arm64
   quorate assemble ghcr.io/acme/app --digests /tmp/digests --docker-metadata \\
       --platforms linux/amd64,linux/arm64")]
-pub(super) struct Arguments {
+pub(super) struct AssembleArgs {
     /// Repository for the index, with or without a tag, or an OCI layout (`oci:PATH:tag`)
-    #[arg(value_name = "TARGET", value_parser = target)]
-    target: Destination,
+    #[arg(value_name = "TARGET", value_parser = parse_index_destination)]
+    target: IndexDestination,
     /// Images of single platforms [default: TARGET-amd64 and so on, for the platforms of the policy]
     ///
     /// An image in a registry, or `oci:PATH`, `oci:PATH:name` or `oci:PATH@digest` in a layout. Images in other repositories
     /// are copied.
-    #[arg(value_name = "SOURCE", value_parser = named::<ImageLocation>)]
+    #[arg(value_name = "SOURCE", value_parser = parse_image_name::<ImageLocation>)]
     sources: Vec<ImageLocation>,
     /// Use the tag `TAG-ARCH` for each architecture in `--arch` [default: TARGET]
-    #[arg(long, value_name = "TAG", value_parser = named::<Reference>, env = "QUORATE_FROM_TAGS")]
+    #[arg(long, value_name = "TAG", value_parser = parse_image_name::<Reference>, env = "QUORATE_FROM_TAGS")]
     from_tags: Option<Reference>,
     /// Architectures (`amd64`) or Nix systems (`x86_64-linux`) in the tags [default: platforms of the policy]
     #[arg(long, value_name = "ARCH", env = "QUORATE_ARCH")]
-    arch: Vec<List<Ending>>,
+    arch: Vec<SeparatedList<ArchSuffix>>,
     /// Folder of files named after the digests of the images
     #[arg(long, value_name = "DIR", env = "QUORATE_DIGESTS")]
     digests: Option<PathBuf>,
@@ -93,7 +95,7 @@ pub(super) struct Arguments {
     plan: Option<PathBuf>,
     /// Further tag. May be repeated
     #[arg(long = "tag", value_name = "TAG", env = "QUORATE_ASSEMBLE_TAG")]
-    tags: Vec<List<Tag>>,
+    tags: Vec<SeparatedList<Tag>>,
     /// Use the tags and annotations of docker/metadata-action
     ///
     /// They are in the variable `DOCKER_METADATA_OUTPUT_JSON`. Set `flavor: latest=false` in the action, because only
@@ -102,7 +104,7 @@ pub(super) struct Arguments {
     docker_metadata: bool,
     /// Exact platforms of the index [default: platforms of the policy]
     #[arg(long, value_name = "PLATFORM", env = "QUORATE_PLATFORMS")]
-    platforms: Vec<List<AnyPlatform>>,
+    platforms: Vec<SeparatedList<PlatformArg>>,
     /// Accept only images of this commit (label or annotation `org.opencontainers.image.revision`)
     #[arg(long, value_name = "COMMIT", env = "QUORATE_ASSEMBLE_COMMIT")]
     commit: Option<CommitHash>,
@@ -116,13 +118,13 @@ pub(super) struct Arguments {
     #[arg(long = "annotation", value_name = "KEY=VALUE", value_delimiter = '\n', env = "QUORATE_ANNOTATION")]
     annotations: Vec<String>,
     /// Creation time of the index in seconds since 1970, such as `$SOURCE_DATE_EPOCH`
-    #[arg(long, value_name = "SECONDS", value_parser = seconds, env = "QUORATE_COMMIT_TIME")]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_unix_time, env = "QUORATE_COMMIT_TIME")]
     commit_time: Option<Timestamp>,
     /// Format of the index: `docker` writes a manifest list without annotations
     ///
     /// The default is `oci`, or `docker` if the registry refuses an OCI index for Docker images.
     #[arg(long, value_enum, value_name = "FORMAT", env = "QUORATE_INDEX_TYPE")]
-    index_type: Option<Whose>,
+    index_type: Option<IndexTypeArg>,
     /// Read every layer, and compare it with the configuration and the platform
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_CHECK_CONTENT")]
     check_content: bool,
@@ -141,7 +143,7 @@ pub(super) struct Arguments {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Whose {
+enum IndexTypeArg {
     /// `application/vnd.oci.image.index.v1+json`
     Oci,
     /// `application/vnd.docker.distribution.manifest.list.v2+json`
@@ -149,12 +151,12 @@ enum Whose {
 }
 
 #[derive(Clone)]
-struct Destination {
+struct IndexDestination {
     store: ImageStore,
     tag: Option<Tag>,
 }
 
-impl Destination {
+impl IndexDestination {
     /// The repository, for options that name images in it.
     fn repository(&self) -> Result<&Repository, Error> {
         match &self.store {
@@ -167,29 +169,30 @@ impl Destination {
     }
 }
 
-fn target(text: &str) -> Result<Destination, String> {
-    const NO_DIGEST: &str = "the images determine the digest of the index; use a repository or a tag";
-    let text = &*plain(text);
+fn parse_index_destination(text: &str) -> Result<IndexDestination, String> {
+    const DIGEST_NOT_ALLOWED: &str =
+        "the images determine the digest of the index; use a repository or a tag";
+    let text = &*normalize_image_name(text);
     if text.starts_with(LAYOUT_SCHEME) {
         let LayoutReference { path, entry } = text.parse()?;
         let tag = match entry {
             ImageSelector::Only => None,
             ImageSelector::Named(tag) => Some(tag),
-            ImageSelector::Digest(_) => return Err(NO_DIGEST.to_owned()),
+            ImageSelector::Digest(_) => return Err(DIGEST_NOT_ALLOWED.to_owned()),
             ImageSelector::Called(name) => {
                 return Err(format!("`{name}` is not a valid tag"));
             }
         };
-        return Ok(Destination { store: ImageStore::Layout(path), tag });
+        return Ok(IndexDestination { store: ImageStore::Layout(path), tag });
     }
     match text.parse::<Reference>() {
         Ok(Reference { repository, target: TagOrDigest::Tag(tag) }) => {
-            Ok(Destination { store: ImageStore::Repository(repository), tag: Some(tag) })
+            Ok(IndexDestination { store: ImageStore::Repository(repository), tag: Some(tag) })
         }
-        Ok(Reference { target: TagOrDigest::Digest(_), .. }) => Err(NO_DIGEST.to_owned()),
+        Ok(Reference { target: TagOrDigest::Digest(_), .. }) => Err(DIGEST_NOT_ALLOWED.to_owned()),
         Err(ReferenceError::NoTarget(_)) => {
             let repository = text.parse().map_err(|error: ReferenceError| error.to_string())?;
-            Ok(Destination { store: ImageStore::Repository(repository), tag: None })
+            Ok(IndexDestination { store: ImageStore::Repository(repository), tag: None })
         }
         Err(error) => Err(error.to_string()),
     }
@@ -197,9 +200,9 @@ fn target(text: &str) -> Result<Destination, String> {
 
 /// The end of a tag: an architecture or a Nix system.
 #[derive(Debug, Clone)]
-struct Ending(String);
+struct ArchSuffix(String);
 
-impl FromStr for Ending {
+impl FromStr for ArchSuffix {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -218,7 +221,7 @@ impl FromStr for Ending {
     }
 }
 
-fn seconds(text: &str) -> Result<Timestamp, String> {
+fn parse_unix_time(text: &str) -> Result<Timestamp, String> {
     text.parse()
         .ok()
         .filter(|seconds| *seconds >= 0)
@@ -227,40 +230,46 @@ fn seconds(text: &str) -> Result<Timestamp, String> {
 }
 
 /// The image with the tag of the index and this ending.
-fn one_of(repository: &Repository, tag: &Tag, ending: &str) -> Result<ImageSource, Error> {
-    let tag = format!("{tag}-{ending}").parse().map_err(|error: ReferenceError| {
-        Error::invalid_request(format!("`{tag}-{ending}` is not a valid tag")).caused_by(error)
+fn to_suffixed_source(repository: &Repository, tag: &Tag, suffix: &str) -> Result<ImageSource, Error> {
+    let tag = format!("{tag}-{suffix}").parse().map_err(|error: ReferenceError| {
+        Error::invalid_request(format!("`{tag}-{suffix}` is not a valid tag")).caused_by(error)
     })?;
     Ok(ImageLocation::Registry(repository.at_tag(tag)).into())
 }
 
-fn have_one_set_of_platforms(rules: &[&ImageRule]) -> bool {
+fn have_same_required_platforms(rules: &[&ImageRule]) -> bool {
     rules.windows(2).all(|pair| matches!(pair, [one, other] if one.required == other.required))
 }
 
-impl Command for Arguments {
+impl CliCommand for AssembleArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("assemble", &["target", "sources", "policy", "dry_run"])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { media_type: report::MEDIA_TYPE, ..defaults }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         if self.raw && session.options.output == OutputFormat::Json {
             return Err(Error::invalid_request("`--raw` and `--output json` cannot be combined")
                 .hint("leave one option out; `-o json` lists every image of the index"));
         }
         // Without images, the policy determines them, also the policy in the current folder.
-        let here = if self.policy.is_none() && self.names_no_image() { files::policy_here() } else { None };
-        let policy = self.policy.as_ref().or(here.as_ref()).map(|path| files::policy(path)).transpose()?;
+        let local_policy =
+            if self.policy.is_none() && self.has_no_sources() { files::policy_here() } else { None };
+        let policy =
+            self.policy.as_ref().or(local_policy.as_ref()).map(|path| files::policy(path)).transpose()?;
         let rules = policy.as_ref().zip(self.target.repository().ok());
         let rules =
             rules.map(|(policy, repository)| policy.rules_for_repository(repository)).unwrap_or_default();
-        let (request, mut notes) = self.request(&rules)?;
+        let (request, mut notes) = self.build_request(&rules)?;
         let stores = || request.sources.iter().map(|source| source.place.store());
         // Layers may be large.
         let reads_layers = self.check_content || stores().any(|store| store != self.target.store);
-        let registry = session.registry(if reads_layers { timeouts::TRANSFER } else { timeouts::CHECK })?;
+        let registry = session.registry_client(if reads_layers {
+            timeouts::TRANSFER_SECONDS
+        } else {
+            timeouts::CHECK_SECONDS
+        })?;
         for store in stores() {
             if let ImageStore::Repository(repository) = store {
                 registry.announce_access(&repository, Access::Pull)?;
@@ -269,22 +278,23 @@ impl Command for Arguments {
         if let ImageStore::Repository(repository) = &self.target.store {
             registry.announce_access(repository, if self.dry_run { Access::Pull } else { Access::Push })?;
         }
-        let differ = self.names_no_image() && self.platforms.is_empty() && !have_one_set_of_platforms(&rules);
+        let has_ambiguous_platforms =
+            self.has_no_sources() && self.platforms.is_empty() && !have_same_required_platforms(&rules);
         let result = run(&registry, request).await.map_err(|error| match error.kind() {
-            ErrorKind::Request if differ => error.hint(OTHER_PLATFORMS),
+            ErrorKind::Request if has_ambiguous_platforms => error.hint(AMBIGUOUS_PLATFORMS_HINT),
             _ => error,
         })?;
         let error = match &result {
-            Report::Assembled(done) => {
-                if self.index_type.is_none() && done.index.media_type == media_type::DOCKER_INDEX {
+            Report::Assembled(assembled) => {
+                if self.index_type.is_none() && assembled.index.media_type == media_type::DOCKER_INDEX {
                     notes.push(
                         "the registry refused an OCI index for Docker images, so this is a Docker manifest list \
                          (`--index-type docker`)"
                             .to_owned(),
                     );
                 }
-                notes.extend(done.notes());
-                if self.dry_run { None } else { self.write_files(done).err() }
+                notes.extend(assembled.notes());
+                if self.dry_run { None } else { self.write_output_files(assembled).err() }
             }
             Report::Refused(refusal) => Some(
                 Error::refusal(format!("the images do not fit together ({})", refusal.fault.code()))
@@ -293,15 +303,16 @@ impl Command for Arguments {
             ),
         };
         let report = AssembleReport { result, raw: self.raw, is_written: error.is_none() && !self.dry_run };
-        Ok(Finished::new(report, error).with_notes(notes))
+        Ok(CommandOutput::new(report, error).with_notes(notes))
     }
 }
 
-impl Arguments {
+impl AssembleArgs {
     /// The request, with notes.
-    fn request(&self, rules: &[&ImageRule]) -> Result<(Request, Vec<String>), Error> {
+    fn build_request(&self, rules: &[&ImageRule]) -> Result<(Request, Vec<String>), Error> {
         let repository = || self.target.repository();
-        let wrong = |error| Error::invalid_request("an annotation cannot be set").caused_by(error);
+        let invalid_annotation =
+            |error| Error::invalid_request("an annotation cannot be set").caused_by(error);
         let mut annotations = Annotations::default();
         for annotation in &self.annotations {
             annotations.add(annotation).map_err(|error| {
@@ -310,15 +321,16 @@ impl Arguments {
             })?;
         }
         if let Some(time) = self.commit_time {
-            annotations.add_to_index(CREATED, time.to_string()).map_err(wrong)?;
+            annotations.add_to_index(CREATED, time.to_string()).map_err(invalid_annotation)?;
         }
         let mut sources: Vec<ImageSource> = self.sources.iter().cloned().map(ImageSource::from).collect();
-        sources.extend(self.suffixed()?);
+        sources.extend(self.list_arch_sources()?);
         let mut notes = Vec::new();
-        if self.names_no_image() {
-            sources = self.of_the_policy(rules)?;
-            let named: Vec<String> = sources.iter().map(|source| format!("`{}`", source.place)).collect();
-            notes.push(format!("using {} for the platforms of the policy", named.join(", ")));
+        if self.has_no_sources() {
+            sources = self.derive_sources_from_policy(rules)?;
+            let source_names: Vec<String> =
+                sources.iter().map(|source| format!("`{}`", source.place)).collect();
+            notes.push(format!("using {} for the platforms of the policy", source_names.join(", ")));
         }
         if let Some(folder) = &self.digests {
             sources.extend(build_outputs::digests(folder, repository()?)?);
@@ -331,22 +343,21 @@ impl Arguments {
             sources.extend(plan.sources);
             let mut planned = Annotations::default();
             for (key, value) in plan.annotations {
-                planned.add_to_index(&key, value).map_err(wrong)?;
+                planned.add_to_index(&key, value).map_err(invalid_annotation)?;
             }
             annotations.add_missing(planned);
         }
         let mut tags = Vec::new();
-        for tag in self.target.tag.iter().cloned().chain(members(&self.tags)) {
+        for tag in self.target.tag.iter().cloned().chain(flatten_lists(&self.tags)) {
             tags.push(CandidateTag::new(tag, rules.iter().copied())?);
         }
         if self.docker_metadata {
             let metadata = build_outputs::docker_metadata(repository()?)?;
             for tag in metadata.tags {
-                let latest = tag.as_str() == "latest";
-                tags.push(
-                    CandidateTag::new(tag, rules.iter().copied())
-                        .map_err(|error| if latest { error.hint(LATEST_OF_THE_ACTION) } else { error })?,
-                );
+                let is_latest = tag.as_str() == "latest";
+                tags.push(CandidateTag::new(tag, rules.iter().copied()).map_err(|error| {
+                    if is_latest { error.hint(METADATA_ACTION_LATEST_HINT) } else { error }
+                })?);
             }
             annotations.add_missing(metadata.annotations);
             notes.extend(metadata.notes);
@@ -358,13 +369,13 @@ impl Arguments {
             tags,
             sources,
             expected: ReleaseRequirements {
-                platforms: self.platforms(rules),
+                platforms: self.required_platforms(rules),
                 commit: self.commit.as_ref().map(ToString::to_string),
             },
             annotations,
-            index_type: self.index_type.map(|whose| match whose {
-                Whose::Oci => IndexType::Oci,
-                Whose::Docker => IndexType::Docker,
+            index_type: self.index_type.map(|index_type| match index_type {
+                IndexTypeArg::Oci => IndexType::Oci,
+                IndexTypeArg::Docker => IndexType::Docker,
             }),
             check_content: self.check_content,
             dry_run: self.dry_run,
@@ -373,31 +384,31 @@ impl Arguments {
     }
 
     /// Whether only the policy can determine the images.
-    fn names_no_image(&self) -> bool {
-        let files = self.digests.is_none() && self.descriptors.is_empty() && self.plan.is_none();
-        files && self.sources.is_empty() && self.arch.is_empty()
+    fn has_no_sources(&self) -> bool {
+        let has_no_files = self.digests.is_none() && self.descriptors.is_empty() && self.plan.is_none();
+        has_no_files && self.sources.is_empty() && self.arch.is_empty()
     }
 
     /// The images whose tags end in an architecture of the policy.
-    fn of_the_policy(&self, rules: &[&ImageRule]) -> Result<Vec<ImageSource>, Error> {
+    fn derive_sources_from_policy(&self, rules: &[&ImageRule]) -> Result<Vec<ImageSource>, Error> {
         // If the policy has several images in the repository, it is not known yet which one this is. All their platforms
         // are required, so that the index is not incomplete.
-        let required: BTreeSet<Platform> = match self.platforms(&[]) {
+        let required: BTreeSet<Platform> = match self.required_platforms(&[]) {
             Some(platforms) => platforms.required,
             None => rules.iter().flat_map(|rule| rule.required.keys().cloned()).collect(),
         };
-        let Some((repository, tag)) = self.base()?.filter(|_| !required.is_empty()) else {
+        let Some((repository, tag)) = self.find_base_tag()?.filter(|_| !required.is_empty()) else {
             return Err(Error::invalid_request("there are no images for the index").hint(
                 "name them after TARGET; or use a policy and a TARGET with a tag, whose images then have the tags \
                  `TAG-amd64` and so on",
             ));
         };
         let suffixes = required.iter().filter_map(NixSystem::for_platform).map(|system| system.tag_suffix());
-        suffixes.map(|suffix| one_of(repository, tag, suffix)).collect()
+        suffixes.map(|suffix| to_suffixed_source(repository, tag, suffix)).collect()
     }
 
     /// The tag that the suffixes follow: that of `--from-tags`, or else that of TARGET.
-    fn base(&self) -> Result<Option<(&Repository, &Tag)>, Error> {
+    fn find_base_tag(&self) -> Result<Option<(&Repository, &Tag)>, Error> {
         match &self.from_tags {
             Some(Reference { repository, target: TagOrDigest::Tag(tag) }) => Ok(Some((repository, tag))),
             Some(base) => {
@@ -409,8 +420,8 @@ impl Arguments {
     }
 
     /// The images of `--arch`.
-    fn suffixed(&self) -> Result<Vec<ImageSource>, Error> {
-        let (base, arch) = (self.base()?, members(&self.arch));
+    fn list_arch_sources(&self) -> Result<Vec<ImageSource>, Error> {
+        let (base, arch) = (self.find_base_tag()?, flatten_lists(&self.arch));
         if arch.is_empty() {
             return Ok(Vec::new());
         }
@@ -418,14 +429,14 @@ impl Arguments {
             Error::invalid_request("`--arch` needs a tag for its suffixes")
                 .hint("add a tag to TARGET, or add `--from-tags`")
         })?;
-        arch.iter().map(|Ending(arch)| one_of(repository, tag, arch)).collect()
+        arch.iter().map(|ArchSuffix(arch)| to_suffixed_source(repository, tag, arch)).collect()
     }
 
     /// The required platforms: of the options, or of the policy. If several rules match, the votes determine the rule of the
     /// release later. Until then, only the platforms of all rules are required.
-    fn platforms(&self, rules: &[&ImageRule]) -> Option<RequiredPlatforms> {
+    fn required_platforms(&self, rules: &[&ImageRule]) -> Option<RequiredPlatforms> {
         if !self.platforms.is_empty() {
-            let required = members(&self.platforms).into_iter().map(|platform| platform.0).collect();
+            let required = flatten_lists(&self.platforms).into_iter().map(|platform| platform.0).collect();
             return Some(RequiredPlatforms { required, optional: BTreeSet::new(), by: "`--platforms`" });
         }
         let (required, optional): (BTreeSet<_>, BTreeSet<_>) = rules
@@ -436,15 +447,15 @@ impl Arguments {
     }
 
     /// Writes the files of the options, after the index.
-    fn write_files(&self, done: &Assembled) -> Result<(), Error> {
-        let digest = done.index.digest().to_string();
-        let metadata = to_pretty_json(&report::metadata(done));
+    fn write_output_files(&self, assembled: &Assembled) -> Result<(), Error> {
+        let digest = assembled.index.digest().to_string();
+        let metadata = to_pretty_json(&report::metadata(assembled));
         for (path, text) in [(&self.digest_file, digest), (&self.metadata_file, metadata)] {
             if let Some(path) = path {
                 files::write(path, text.as_bytes()).map_err(|error| {
                     Error::undecided(format!(
                         "{} is written, but `{}` cannot be written",
-                        done.image(),
+                        assembled.image(),
                         path.display()
                     ))
                     .caused_by(error)

@@ -5,15 +5,15 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::BoolishValueParser;
 
-use super::build::BuildArguments;
-use super::command::{Command, Finished, RunSettings};
+use super::build_args::BuildArgs;
+use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::option_files::{public_key, read, shown};
-use super::session::Session;
-use super::signing::{PASSPHRASE, SigningArguments};
+use super::option_files::{format_path, read_option_file, read_public_key};
+use super::session::CommandSession;
+use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
-use super::trust::TrustArguments;
-use super::typed::named;
+use super::trust::TrustArgs;
+use super::value_parsers::parse_image_name;
 use crate::attestation::{AcceptedSigner, NamedTrusts, PublicKey};
 use crate::ci;
 use crate::error::Error;
@@ -41,9 +41,9 @@ Examples:
   quorate attest ghcr.io/acme/app:git-0123abc --builder github \\
       --result x86_64-linux=./amd64 --result aarch64-linux=./arm64")]
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
-pub(super) struct Arguments {
+pub(super) struct AttestArgs {
     /// Image, by tag or digest: an index, or the image of one platform
-    #[arg(value_parser = named::<Reference>)]
+    #[arg(value_parser = parse_image_name::<Reference>)]
     image: Reference,
     /// Private key of the builder
     ///
@@ -51,7 +51,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FILE|env:NAME|program:PATH", env = "QUORATE_KEY", hide_env_values = true)]
     key: Option<KeySource>,
     /// Environment variable with the passphrase of an encrypted key
-    #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = PASSPHRASE)]
+    #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]
     key_passphrase_env: String,
     /// Slot of the builder in the policy, for registries without the referrers API [default: the builder's name]
     #[arg(long, value_name = "SLOT", env = "QUORATE_SLOT")]
@@ -72,7 +72,7 @@ pub(super) struct Arguments {
     #[arg(long, value_parser = BoolishValueParser::new(), requires = "bundle_out", env = "QUORATE_NO_ATTACH")]
     no_attach: bool,
     /// Store the vote in this repository. `verify` and `promote` then need `--evidence-from`
-    #[arg(long, value_name = "REPOSITORY", value_parser = named::<Repository>, env = "QUORATE_ATTACH_TO", conflicts_with = "no_attach")]
+    #[arg(long, value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>, env = "QUORATE_ATTACH_TO", conflicts_with = "no_attach")]
     attach_to: Option<Repository>,
     /// Attach this vote, which was signed before. Needs `--public-key` or `--policy`
     ///
@@ -88,40 +88,41 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]
-    trust: TrustArguments,
+    trust: TrustArgs,
     #[command(flatten)]
-    signing: SigningArguments,
+    signing: SigningArgs,
     #[command(flatten)]
-    build: BuildArguments,
+    build: BuildArgs,
 }
 
-impl Command for Arguments {
+impl CliCommand for AttestArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("attest", &["image", "result", "key", "builder", "policy"])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { media_type: report::MEDIA_TYPE, ..defaults }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let registry = session.registry(timeouts::TRANSFER)?;
-        let store = self.attach_to.as_ref().unwrap_or(&self.image.repository);
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
+        let vote_repository = self.attach_to.as_ref().unwrap_or(&self.image.repository);
         let reports = if let Some(path) = &self.bundle {
-            vec![Box::pin(self.attach_signed(path, &registry, store, session)).await?]
+            vec![Box::pin(self.attach_bundle_file(path, &registry, vote_repository, session)).await?]
         } else {
-            self.bundle_out.as_deref().map_or(Ok(()), writable)?;
-            let policy = self.policy_at_hand(session);
-            let trust = self.trust.for_votes_under(policy.as_ref());
-            let (trust, services) = trust.load_to_sign(&self.signing, &registry, session).await?;
-            let (key, passphrase) = (self.key.as_ref(), &self.key_passphrase_env);
-            let hand = self.signing.hand(key, "QUORATE_KEY", passphrase, &services).await?;
-            let builder = self.builder(policy.as_ref(), hand.key(), session);
+            self.bundle_out.as_deref().map_or(Ok(()), check_bundle_out_path)?;
+            let policy = self.read_policy_or_warn(session);
+            let trust = self.trust.for_signing_under(policy.as_ref());
+            let (trust, services) = trust.load_trust_and_services(&self.signing, &registry, session).await?;
+            let (key, passphrase_variable) = (self.key.as_ref(), &self.key_passphrase_env);
+            let hand =
+                self.signing.load_signing_method(key, "QUORATE_KEY", passphrase_variable, &services).await?;
+            let builder = self.find_builder_name(policy.as_ref(), hand.key(), session);
             let repository = &self.image.repository;
             let rules = policy.iter().flat_map(|policy| policy.rules_for_repository(repository));
             let mut build = self.build.clone();
             build.release_repositories =
                 rules.flat_map(|rule| rule.accepted_names().iter().cloned()).collect();
             build.release_repositories.push(repository.clone());
-            let builds = build.builds(builder.as_deref(), &registry, session.printer).await?;
+            let builds = build.resolve_builds(builder.as_deref(), &registry, session.printer).await?;
             for (policy, build) in
                 policy.iter().flat_map(|policy| builds.iter().map(move |build| (policy, build)))
             {
@@ -131,21 +132,24 @@ impl Command for Arguments {
                     session.warn(&format!("{vote} ({reason}): {detail}"));
                 }
             }
-            let several = builds.len() > 1;
-            if several && (self.record_dissent || self.bundle_out.is_some()) {
+            let has_several_builds = builds.len() > 1;
+            if has_several_builds && (self.record_dissent || self.bundle_out.is_some()) {
                 return Err(Error::invalid_request(
                     "`--record-dissent` and `--bundle-out` need the build of a single system",
                 ));
             }
             let builder = builder.as_deref().unwrap_or_default();
-            let named = policy
+            let policy_builder = policy
                 .as_ref()
                 .and_then(|policy| policy.builders().iter().find(|b| b.has_name_or_id(builder)));
-            let slot = self.slot.clone().or_else(|| named.and_then(|builder| builder.slots.first().cloned()));
+            let slot = self
+                .slot
+                .clone()
+                .or_else(|| policy_builder.and_then(|builder| builder.slots.first().cloned()));
             let request = Request {
                 image: self.image.clone(),
                 builds,
-                store: store.clone(),
+                store: vote_repository.clone(),
                 slot: slot.map_or_else(|| slot_of(builder), Ok)?,
                 agree: policy
                     .as_ref()
@@ -157,12 +161,15 @@ impl Command for Arguments {
                 bundle_out: self.bundle_out.clone(),
                 reuse_from: (!self.no_reuse).then(Vec::new),
             };
-            self.announce(&registry, store)?;
+            self.announce_access(&registry, vote_repository)?;
             let service = ServiceClient::with_client(registry.http());
             let signing = Signing { hand, services: &services, service: &service, trust: &trust };
             let reports = run(&registry, &signing, &request, |text| session.warn(text)).await?;
             if !reports.iter().any(|report| matches!(report, Report::Differs(_) | Report::Unfinished(_))) {
-                self.signing.told_too_much(key, &services).iter().for_each(|text| session.warn(text));
+                self.signing
+                    .token_exposure_warning(key, &services)
+                    .iter()
+                    .for_each(|text| session.warn(text));
             }
             reports
         };
@@ -180,45 +187,52 @@ impl Command for Arguments {
                 Report::Unfinished(unfinished) => error = error.or_else(|| Some(unfinished.error.clone())),
             }
         }
-        if *store != self.image.repository && !self.no_attach {
-            notes.push(format!("`verify` and `promote` find the vote only with `--evidence-from {store}`"));
+        if *vote_repository != self.image.repository && !self.no_attach {
+            notes.push(format!(
+                "`verify` and `promote` find the vote only with `--evidence-from {vote_repository}`"
+            ));
         }
         Ok(match error {
-            None => Finished::success(reports).with_notes(notes),
-            error => Finished::new(reports, error),
+            None => CommandOutput::success(reports).with_notes(notes),
+            error => CommandOutput::new(reports, error),
         })
     }
 }
 
-impl Arguments {
+impl AttestArgs {
     /// The policy, or `None` with a warning if it cannot be read. It does not change the vote.
-    fn policy_at_hand(&self, session: &Session) -> Option<Policy> {
-        let read = files::policy(&super::rules::at_hand(self.policy.as_deref(), session)?);
+    fn read_policy_or_warn(&self, session: &CommandSession) -> Option<Policy> {
+        let read = files::policy(&super::policy_args::find_policy_path(self.policy.as_deref(), session)?);
         read.map_err(|error| session.warn(&format!("the vote is not checked with a policy: {error}"))).ok()
     }
 
     /// The builder of `--builder`, or the owner of the key. CI jobs must name the builder: a job with the secret of another
     /// builder must not vote as this builder by accident.
-    fn builder(&self, policy: Option<&Policy>, key: Option<&PublicKey>, session: &Session) -> Option<String> {
+    fn find_builder_name(
+        &self,
+        policy: Option<&Policy>,
+        key: Option<&PublicKey>,
+        session: &CommandSession,
+    ) -> Option<String> {
         self.build.builder.clone().or_else(|| {
             let builder = policy.zip(key).filter(|_| !ci::is_job());
             let name =
                 builder.and_then(|(policy, key)| policy.find_builder(&key.clone().into()))?.name.clone();
-            session.note(&format!("using builder {name}, the owner of the key in the policy"));
+            session.print_note(&format!("using builder {name}, the owner of the key in the policy"));
             Some(name)
         })
     }
 
     /// Attaches a vote that was signed before. The policy names the trust of its signer.
-    async fn attach_signed(
+    async fn attach_bundle_file(
         &self,
         path: &Path,
         registry: &Registry,
-        store: &Repository,
-        session: &Session,
+        vote_repository: &Repository,
+        session: &CommandSession,
     ) -> Result<Report, Error> {
-        let bundle = read(path)?;
-        let key = self.public_key.as_deref().map(public_key).transpose()?;
+        let bundle = read_option_file(path)?;
+        let key = self.public_key.as_deref().map(read_public_key).transpose()?;
         let policy = self.policy.as_deref().map(files::policy).transpose()?;
         if key.is_none() && policy.is_none() {
             return Err(Error::invalid_request("the signer of `--bundle` is not known")
@@ -227,10 +241,10 @@ impl Arguments {
         // A policy without the key cannot verify it.
         let policy =
             policy.filter(|p| key.as_ref().is_none_or(|key| p.find_builder(&key.clone().into()).is_some()));
-        self.announce(registry, store)?;
+        self.announce_access(registry, vote_repository)?;
         let trusts = match &policy {
-            Some(policy) => self.trust.load_for(policy, registry, session).await?,
-            None => NamedTrusts::from_default_trust(self.trust.load(registry, session).await?),
+            Some(policy) => self.trust.load_policy_trusts(policy, registry, session).await?,
+            None => NamedTrusts::from_default_trust(self.trust.load_trust(registry, session).await?),
         };
         let key = key.map(AcceptedSigner::Key);
         let may_sign = match (&policy, &key) {
@@ -244,7 +258,7 @@ impl Arguments {
             image: self.image.clone(),
             bundle,
             again: self.again,
-            store: store.clone(),
+            store: vote_repository.clone(),
             may_sign,
             policy: policy.as_ref(),
             slot: self.slot.clone(),
@@ -253,21 +267,25 @@ impl Arguments {
     }
 
     /// Requests access to the repositories.
-    fn announce(&self, registry: &Registry, store: &Repository) -> Result<(), Error> {
-        if *store != self.image.repository {
+    fn announce_access(&self, registry: &Registry, vote_repository: &Repository) -> Result<(), Error> {
+        if *vote_repository != self.image.repository {
             registry.announce_access(&self.image.repository, Access::Pull)?;
         }
-        registry.announce_access(store, if self.no_attach { Access::Pull } else { Access::Push })?;
+        registry
+            .announce_access(vote_repository, if self.no_attach { Access::Pull } else { Access::Push })?;
         Ok(())
     }
 }
 
 /// Refuses a path that cannot be written, before anything is signed.
-fn writable(path: &Path) -> Result<(), Error> {
+fn check_bundle_out_path(path: &Path) -> Result<(), Error> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
     if path.is_dir() || folder.is_some_and(|folder| !folder.is_dir()) {
-        return Err(Error::invalid_request(format!("`--bundle-out` cannot be written to `{}`", shown(path)))
-            .hint("use the path of a file in an existing folder"));
+        return Err(Error::invalid_request(format!(
+            "`--bundle-out` cannot be written to `{}`",
+            format_path(path)
+        ))
+        .hint("use the path of a file in an existing folder"));
     }
     Ok(())
 }

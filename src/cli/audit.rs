@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::BoolishValueParser;
 
-use super::command::{Command, Finished, RunSettings};
-use super::help::{HelpPage, POLICY_REQUIRED};
-use super::option_files::shown;
-use super::rules::Judgement;
-use super::session::Session;
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{HelpPage, POLICY_REQUIRED_HELP};
+use super::option_files::format_path;
+use super::policy_args::ApprovalArgs;
+use super::session::CommandSession;
 use super::timeouts;
-use super::typed::{List, members};
+use super::value_parsers::{SeparatedList, flatten_lists};
 use crate::clock;
 use crate::cluster::object::{may_have_kind, parse_objects_and_list_skipped, require_no_skipped_documents};
 use crate::cluster::pin::ImagePins;
@@ -46,7 +46,7 @@ Examples:
   quorate audit deploy/ --policy quorate.toml --cluster cluster.toml
   quorate audit --policy quorate.toml --exempt > cluster.toml
   quorate audit deploy/web.yaml --policy quorate.toml --pin")]
-pub(super) struct Arguments {
+pub(super) struct AuditArgs {
     /// Manifests (YAML or JSON), or folders; `-` reads standard input [default: the Pods of the cluster]
     #[arg(value_name = "FILE|FOLDER")]
     files: Vec<PathBuf>,
@@ -54,7 +54,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FILE", env = "QUORATE_CLUSTER")]
     cluster: Option<PathBuf>,
     #[command(flatten)]
-    approval: Judgement,
+    approval: ApprovalArgs,
     /// Print an exemption for each repository without a rule. Five or more of one owner are one exemption
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_EXEMPT", conflicts_with_all = ["pin", "report"])]
     exempt: bool,
@@ -67,14 +67,14 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FILE", env = "QUORATE_REPORT")]
     report: Option<PathBuf>,
     #[command(flatten)]
-    pods: PodOptions,
+    pods: PodSelectionArgs,
 }
 
 /// Options for reading the Pods of a cluster.
 #[derive(Args)]
 #[command(next_help_heading = "Options for a cluster")]
 #[group(conflicts_with = "files")]
-struct PodOptions {
+struct PodSelectionArgs {
     /// Kubeconfig file [default: as for `kubectl`]
     #[arg(long, value_name = "FILE", env = "QUORATE_KUBECONFIG")]
     kubeconfig: Option<PathBuf>,
@@ -83,19 +83,19 @@ struct PodOptions {
     context: Option<String>,
     /// Check only this namespace. May be repeated [default: all]
     #[arg(short, long, value_name = "NAME", env = "QUORATE_AUDIT_NAMESPACE")]
-    namespace: Vec<List<String>>,
+    namespace: Vec<SeparatedList<String>>,
     /// Do not check this namespace. May be repeated
     #[arg(long, value_name = "NAMESPACE", env = "QUORATE_AUDIT_LEAVE_OUT")]
-    leave_out: Vec<List<String>>,
+    leave_out: Vec<SeparatedList<String>>,
     /// Write an Event for each Pod with an image that is refused or has no rule
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_EVENTS", conflicts_with = "exempt")]
     events: bool,
 }
 
-impl PodOptions {
+impl PodSelectionArgs {
     async fn list_pods(&self) -> Result<ClusterPods, Error> {
         let [selected, left_out] =
-            [&self.namespace, &self.leave_out].map(|names| BTreeSet::from_iter(members(names)));
+            [&self.namespace, &self.leave_out].map(|names| BTreeSet::from_iter(flatten_lists(names)));
         selected.iter().chain(&left_out).try_for_each(|name| check_namespace_name(name))?;
         let login =
             KubernetesLogin::from_kubeconfig_or_pod(self.kubeconfig.as_deref(), self.context.as_deref())
@@ -110,50 +110,52 @@ impl PodOptions {
 }
 
 /// From so many repositories of one owner on, `--exempt` prints one exemption for the owner.
-const MANY: usize = 5;
+const MIN_REPOSITORIES_FOR_WILDCARD: usize = 5;
 
 /// A text and the objects in it.
-struct InputFile {
+struct ParsedManifestFile {
     path: PathBuf,
     text: String,
     objects: KubernetesObjects,
 }
 
-impl Command for Arguments {
+impl CliCommand for AuditArgs {
     const HELP: &[HelpPage] =
         &[HelpPage::new("audit", &["files", "policy", "cluster", "exempt", "pin", "namespace"])
-            .with_policy_help(POLICY_REQUIRED)];
+            .with_policy_help(POLICY_REQUIRED_HELP)];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
             media_type: report::MEDIA_TYPE,
             report_file: self.report.clone(),
-            ..defaults.or_time_limit(timeouts::AUDIT)
+            ..defaults.or_time_limit(timeouts::AUDIT_SECONDS)
         }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let policy = self.approval.rules.policy()?;
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let policy = self.approval.rules.read_given_policy()?;
         let cluster = self.cluster.as_deref().map(|path| files::cluster(path, &policy)).transpose()?;
-        let (found, pods) = if self.files.is_empty() {
+        let (manifest_files, pods) = if self.files.is_empty() {
             (Vec::new(), Some(self.pods.list_pods().await?))
         } else {
-            (self.read_files(session)?, None)
+            (self.read_manifest_files(session)?, None)
         };
-        let of_files = || found.iter().flat_map(|one| one.objects.workloads.iter().cloned()).collect();
-        let workloads: Vec<Workload> = pods.as_ref().map_or_else(of_files, ClusterPods::workloads);
+        let workloads_of_files =
+            || manifest_files.iter().flat_map(|file| file.objects.workloads.iter().cloned()).collect();
+        let workloads: Vec<Workload> = pods.as_ref().map_or_else(workloads_of_files, ClusterPods::workloads);
         let mut unchecked = BTreeMap::new();
-        for (kind, count) in found.iter().flat_map(|one| &one.objects.unchecked) {
+        for (kind, count) in manifest_files.iter().flat_map(|file| &file.objects.unchecked) {
             *unchecked.entry(kind.clone()).or_default() += count;
         }
         if self.exempt {
-            let repositories = by_owner(&policy, uncovered(&policy, cluster.as_ref(), &workloads));
+            let repositories =
+                group_by_owner(&policy, list_uncovered_repositories(&policy, cluster.as_ref(), &workloads));
             let exemptions = ExemptReport { repositories, is_new_file: cluster.is_none() };
-            return Ok(Finished::success(exemptions).with_notes(report::unchecked(&unchecked)));
+            return Ok(CommandOutput::success(exemptions).with_notes(report::unchecked(&unchecked)));
         }
-        let audit = self.judged(session, &policy, cluster.as_ref(), workloads).await?;
+        let audit = self.judge_workloads(session, &policy, cluster.as_ref(), workloads).await?;
         let audit = Audit { unchecked, ..audit };
-        let (error, mut notes) = (refusal(&audit), Vec::new());
+        let (error, mut notes) = (to_audit_error(&audit), Vec::new());
         if audit.images.is_empty() {
             let what = if audit.unchecked.is_empty() { "uses an image" } else { "was checked" };
             notes.push(format!("no object {what}"));
@@ -162,38 +164,39 @@ impl Command for Arguments {
         if let Some(pods) = pods.filter(|_| self.pods.events) {
             notes.extend(pods.write_events(&audit).await);
         }
-        let pinned_input = if self.pin { pin(&found, &audit, &mut notes)? } else { None };
+        let pinned_input =
+            if self.pin { pin_approved_images(&manifest_files, &audit, &mut notes)? } else { None };
         // The next command in a pipe may ignore the exit code.
         let pinned_input =
             pinned_input.map(|text| if error.is_none() { text.into_bytes() } else { Vec::new() });
-        Ok(Finished::new(AuditReport { audit, pinned_input }, error).with_notes(notes))
+        Ok(CommandOutput::new(AuditReport { audit, pinned_input }, error).with_notes(notes))
     }
 }
 
-impl Arguments {
-    fn read_files(&self, session: &Session) -> Result<Vec<InputFile>, Error> {
-        let found: Vec<InputFile> = manifests::read(&self.files)?
+impl AuditArgs {
+    fn read_manifest_files(&self, session: &CommandSession) -> Result<Vec<ParsedManifestFile>, Error> {
+        let manifest_files: Vec<ParsedManifestFile> = manifests::read(&self.files)?
             .into_iter()
-            .filter_map(|one| self.found(one, session).transpose())
+            .filter_map(|manifest| self.parse_manifest_file(manifest, session).transpose())
             .collect::<Result<_, _>>()?;
-        if found.iter().all(|one| one.objects.count == 0) {
+        if manifest_files.iter().all(|file| file.objects.count == 0) {
             return Err(Error::invalid_request("the input has no objects")
                 .hint("with a pipe, check the command before `quorate`"));
         }
-        Ok(found)
+        Ok(manifest_files)
     }
 
     /// The objects of a manifest, or `None` for a file in a folder that contains none.
-    fn found(
+    fn parse_manifest_file(
         &self,
         Manifest { path, bytes, named }: Manifest,
-        session: &Session,
-    ) -> Result<Option<InputFile>, Error> {
+        session: &CommandSession,
+    ) -> Result<Option<ParsedManifestFile>, Error> {
         // With `--pin`, a byte-order mark stays in the file.
         let bytes = if self.pin { bytes } else { decode_byte_order_mark(bytes) };
-        let name = shown(&path);
-        let skipped = || {
-            session.note(&format!("skipping `{name}`: it has no Kubernetes object"));
+        let name = format_path(&path);
+        let skip_file = || {
+            session.print_note(&format!("skipping `{name}`: it has no Kubernetes object"));
             Ok(None)
         };
         let text = match String::from_utf8(bytes) {
@@ -203,27 +206,27 @@ impl Arguments {
                     && !is_utf16(error.as_bytes())
                     && !may_have_kind(&String::from_utf8_lossy(error.as_bytes())) =>
             {
-                return skipped();
+                return skip_file();
             }
             Err(error) => {
                 return Err(Error::invalid_request(format!("`{name}` is not UTF-8")).caused_by(error));
             }
         };
-        let read = parse_objects_and_list_skipped(&text, self.pin);
-        let is_for_others = match &read {
+        let parsed = parse_objects_and_list_skipped(&text, self.pin);
+        let is_not_kubernetes = match &parsed {
             // `kubectl` applies nothing without a `kind`.
             Ok((objects, skipped)) => objects.count == 0 && !skipped.is_empty(),
             Err(error) => matches!(error, KubernetesObjectError::Document(_)) && !may_have_kind(&text),
         };
-        if is_for_others && !named {
-            return skipped();
+        if is_not_kubernetes && !named {
+            return skip_file();
         }
         let objects = if named {
-            read.and_then(require_no_skipped_documents)
+            parsed.and_then(require_no_skipped_documents)
         } else {
-            read.map(|(objects, skipped)| {
+            parsed.map(|(objects, skipped)| {
                 for number in skipped {
-                    session.note(&format!("skipping document {number} of `{name}`: it has no `kind`"));
+                    session.print_note(&format!("skipping document {number} of `{name}`: it has no `kind`"));
                 }
                 objects
             })
@@ -241,18 +244,18 @@ impl Arguments {
             };
             Error::invalid_request(format!("cannot read the objects of `{name}`")).caused_by(error).hint(hint)
         })?;
-        Ok(Some(InputFile { path, text, objects }))
+        Ok(Some(ParsedManifestFile { path, text, objects }))
     }
 
-    async fn judged(
+    async fn judge_workloads(
         &self,
-        session: &Session,
+        session: &CommandSession,
         policy: &Policy,
         cluster: Option<&ClusterSettings>,
         workloads: Vec<Workload>,
     ) -> Result<Audit, Error> {
-        let registry = session.registry(timeouts::AUDIT)?;
-        let evidence_from = self.approval.rules.evidence_from(&registry)?;
+        let registry = session.registry_client(timeouts::AUDIT_SECONDS)?;
+        let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
         let images = workloads.iter().flat_map(|one| &one.uses).filter_map(|one| one.image.as_ref().ok());
         let repositories: BTreeSet<&Repository> = images.map(|image| &image.repository).collect();
         for repository in
@@ -260,21 +263,25 @@ impl Arguments {
         {
             registry.announce_access(repository, Access::Pull)?;
         }
-        let trusts = self.approval.rules.trust.load_for(policy, &registry, session).await?;
-        let request = |image: &Reference| {
+        let trusts = self.approval.rules.trust.load_policy_trusts(policy, &registry, session).await?;
+        let build_request = |image: &Reference| {
             Ok(Request {
                 image: image.clone(),
                 source: Source::Registry,
                 evidence_from: evidence_from.clone(),
                 bundles: files::Bundles::default(),
                 platforms: BTreeSet::new(),
-                raised: self.approval.raised(policy, &image.repository, &VerdictPurpose::Verify)?,
+                raised: self.approval.resolve_raised_quorum(
+                    policy,
+                    &image.repository,
+                    &VerdictPurpose::Verify,
+                )?,
                 commit: self.approval.expect_commit.0.clone(),
                 explain: false,
             })
         };
         let rules = Rules { policy, cluster, trusts: &trusts };
-        Ok(Box::pin(run(&registry, rules, workloads, request)).await)
+        Ok(Box::pin(run(&registry, rules, workloads, build_request)).await)
     }
 }
 
@@ -284,50 +291,54 @@ fn is_utf16(bytes: &[u8]) -> bool {
 }
 
 /// Writes digests behind the images whose quorum is met. Returns standard input with its digests.
-fn pin(found: &[InputFile], audit: &Audit, notes: &mut Vec<String>) -> Result<Option<String>, Error> {
+fn pin_approved_images(
+    manifest_files: &[ParsedManifestFile],
+    audit: &Audit,
+    notes: &mut Vec<String>,
+) -> Result<Option<String>, Error> {
     let mut uses = audit.uses();
-    let mut written = Vec::new();
-    for one in found {
+    let mut pinned_files = Vec::new();
+    for file in manifest_files {
         let mut pins = ImagePins::default();
-        let count = one.objects.workloads.iter().map(|workload| workload.uses.len()).sum();
+        let count = file.objects.workloads.iter().map(|workload| workload.uses.len()).sum();
         for (used, image) in uses.by_ref().take(count) {
             if let AdmissionDecision::Met(digest) = image.answer {
                 pins.add(used, digest);
             }
         }
-        let text = pins.apply_to(&one.text).map_err(|error| {
-            Error::invalid_request(format!("cannot add digests to `{}`", shown(&one.path)))
+        let text = pins.apply_to(&file.text).map_err(|error| {
+            Error::invalid_request(format!("cannot add digests to `{}`", format_path(&file.path)))
                 .caused_by(error)
                 .hint("add the digest by hand, or write the image as one string")
         })?;
-        written.push((&one.path, text, pins.len()));
+        pinned_files.push((&file.path, text, pins.len()));
     }
     let mut pinned_input = None;
-    for (path, text, count) in written {
+    for (path, text, count) in pinned_files {
         if path == Path::new("-") {
             pinned_input = Some(text);
             notes.extend(report::unchecked(&audit.unchecked));
             notes.extend(report::refusals(audit));
         } else if count > 0 {
             files::write(path, text.as_bytes()).map_err(|error| {
-                Error::undecided(format!("cannot write `{}`", shown(path))).caused_by(error)
+                Error::undecided(format!("cannot write `{}`", format_path(path))).caused_by(error)
             })?;
             let digests = if count == 1 { "digest" } else { "digests" };
-            notes.push(format!("added {count} {digests} to `{}`", shown(path)));
+            notes.push(format!("added {count} {digests} to `{}`", format_path(path)));
         }
     }
     Ok(pinned_input)
 }
 
 /// The repositories without a rule or an exemption, with the namespaces that use them.
-fn uncovered(
+fn list_uncovered_repositories(
     policy: &Policy,
     cluster: Option<&ClusterSettings>,
     workloads: &[Workload],
 ) -> BTreeMap<String, BTreeSet<String>> {
     let mut repositories: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for workload in workloads {
-        for image in workload.uses.iter().filter_map(|one| one.image.as_ref().ok()) {
+        for image in workload.uses.iter().filter_map(|image_use| image_use.image.as_ref().ok()) {
             let repository = &image.repository;
             if matches!(
                 find_image_coverage(policy, cluster, repository, None, clock::now()),
@@ -343,25 +354,24 @@ fn uncovered(
 
 /// Groups many repositories of one owner as `host/owner/*`, unless the policy has a rule for an image of this owner: its
 /// next image may need a quorum, too.
-fn by_owner(
+fn group_by_owner(
     policy: &Policy,
     repositories: BTreeMap<String, BTreeSet<String>>,
 ) -> BTreeMap<String, BTreeSet<String>> {
-    let owner = |repository: &str| {
+    let find_owner = |repository: &str| {
         let owner = repository.rsplit_once('/').map(|(owner, _)| format!("{owner}/"));
         // A whole registry is left to a person.
         owner.filter(|owner| owner.matches('/').count() > 1)
     };
-    let is_judged =
-        |owner: &str| policy.image_rules().iter().any(|rule| rule.repository().starts_with(owner));
+    let has_rule = |owner: &str| policy.image_rules().iter().any(|rule| rule.repository().starts_with(owner));
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
-    for owner in repositories.keys().filter_map(|repository| owner(repository)) {
+    for owner in repositories.keys().filter_map(|repository| find_owner(repository)) {
         *counts.entry(owner).or_default() += 1;
     }
-    counts.retain(|owner, count| *count >= MANY && !is_judged(owner));
+    counts.retain(|owner, count| *count >= MIN_REPOSITORIES_FOR_WILDCARD && !has_rule(owner));
     let mut grouped: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (repository, namespaces) in repositories {
-        let owner = owner(&repository).filter(|owner| counts.contains_key(owner));
+        let owner = find_owner(&repository).filter(|owner| counts.contains_key(owner));
         grouped.entry(owner.map_or(repository, |owner| owner + "*")).or_default().extend(namespaces);
     }
     grouped
@@ -371,11 +381,11 @@ fn by_owner(
 fn explain_old_replica_sets(audit: &Audit) -> Option<String> {
     let used_by = |is_replica_set: bool| -> BTreeSet<usize> {
         let workloads =
-            audit.workloads.iter().filter(|(one, _)| (one.kind == "ReplicaSet") == is_replica_set);
+            audit.workloads.iter().filter(|(workload, _)| (workload.kind == "ReplicaSet") == is_replica_set);
         workloads.flat_map(|(_, images)| images.iter().copied()).collect()
     };
     let would_not_run =
-        |number: &usize| audit.images.get(*number).is_some_and(|image| !image.answer.is_allowed());
+        |image_index: &usize| audit.images.get(*image_index).is_some_and(|image| !image.answer.is_allowed());
     used_by(true).difference(&used_by(false)).any(would_not_run).then(|| {
         "only ReplicaSets use some of these images. A Deployment keeps its old ReplicaSets, scaled to zero. Without a \
          file, `quorate audit` checks only the Pods"
@@ -384,7 +394,7 @@ fn explain_old_replica_sets(audit: &Audit) -> Option<String> {
 }
 
 /// The error if an image would not run.
-fn refusal(audit: &Audit) -> Option<Error> {
+fn to_audit_error(audit: &Audit) -> Option<Error> {
     let worst = audit.most_severe().filter(|image| !image.answer.is_allowed())?;
     let (kind, hint) = match worst.answer {
         AdmissionDecision::Undecided(kind) => {
@@ -396,6 +406,6 @@ fn refusal(audit: &Audit) -> Option<Error> {
         _ => (ErrorKind::No, "`quorate verify IMAGE` shows its votes"),
     };
     let count = audit.images.iter().filter(|image| !image.answer.is_allowed()).count();
-    let what = format!("{count} of {} images would not run", audit.images.len());
-    Some(Error::new(kind, what).hint(hint))
+    let message = format!("{count} of {} images would not run", audit.images.len());
+    Some(Error::new(kind, message).hint(hint))
 }

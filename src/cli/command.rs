@@ -4,22 +4,22 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::help::HelpPage;
-use super::session::Session;
+use super::session::CommandSession;
 use crate::error::Error;
 use crate::report::{self, Render};
 
 /// A command of `quorate`, with its parsed arguments.
-pub(super) trait Command {
+pub(super) trait CliCommand {
     /// The help page of the command, or of each of its subcommands.
     const HELP: &[HelpPage];
 
     /// The settings of a run, if they differ from `defaults`.
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         defaults
     }
 
     /// Does the work. An error means that there is no report; a refusal has one.
-    async fn run(&self, session: &Session) -> Result<Finished, Error>;
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error>;
 }
 
 /// The facts about a command that are needed before it runs, or if it ends without a report.
@@ -51,7 +51,7 @@ impl RunSettings {
 }
 
 /// The result of a command. The caller renders the report in the formats that the user asked for.
-pub(super) struct Finished {
+pub(super) struct CommandOutput {
     pub(super) report: Box<dyn Render>,
     /// The refusal, or the reason why the work is incomplete. It determines the exit code.
     pub(super) error: Option<Error>,
@@ -59,7 +59,7 @@ pub(super) struct Finished {
     pub(super) notes: Vec<String>,
 }
 
-impl Finished {
+impl CommandOutput {
     /// A success if there is no `error`.
     pub(super) fn new(report: impl Render + 'static, error: Option<Error>) -> Self {
         Self { report: Box::new(report), error, notes: Vec::new() }

@@ -4,11 +4,11 @@ use std::path::Path;
 
 use clap::Args;
 
-use super::command::{Command, Finished};
+use super::command::{CliCommand, CommandOutput};
 use super::help::HelpPage;
-use super::session::Session;
+use super::session::CommandSession;
 use super::timeouts;
-use super::typed::named;
+use super::value_parsers::parse_image_name;
 use crate::error::Error;
 use crate::image::built::Built;
 use crate::oci::ImageLocation;
@@ -25,43 +25,43 @@ use crate::report::compare as report;
 Examples:
   quorate compare ./one.tar ./two.tar
   quorate compare ghcr.io/acme/app:1.4.2 oci:./rebuilt")]
-pub(super) struct Arguments {
+pub(super) struct CompareArgs {
     /// Image in a registry, `oci:PATH` in a layout, or the result of a build
-    #[arg(value_name = "IMAGE", value_parser = source)]
+    #[arg(value_name = "IMAGE", value_parser = parse_compare_source)]
     one: Source,
     /// Other image
-    #[arg(value_name = "OTHER", value_parser = source)]
+    #[arg(value_name = "OTHER", value_parser = parse_compare_source)]
     other: Source,
 }
 
 /// An image, or a build result if such a path exists.
-fn source(text: &str) -> Result<Source, String> {
+fn parse_compare_source(text: &str) -> Result<Source, String> {
     let is_path = text.starts_with(['.', '/']) || Path::new(text).exists();
-    match named::<ImageLocation>(text) {
+    match parse_image_name::<ImageLocation>(text) {
         Ok(place) if !is_path => Ok(Source::Place(place)),
         Err(why) if !is_path && !text.contains("-archive:") => Err(why),
         _ => text.parse().map(|built: Built| Source::Built(built)),
     }
 }
 
-impl Command for Arguments {
+impl CliCommand for CompareArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("compare", &["one", "other"])];
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let registry = session.registry(timeouts::TRANSFER)?;
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
         for source in [&self.one, &self.other] {
-            announce(&registry, source)?;
+            announce_pull_access(&registry, source)?;
         }
         let compared = compare(&registry, &self.one, &self.other).await?;
         let error = (!compared.iter().all(report::is_same)).then(|| {
             Error::refusal("the images differ")
                 .hint("apply the fixes, and compare again; `quorate explain CODE` describes a cause")
         });
-        Ok(Finished::new(report::CompareReport(compared), error))
+        Ok(CommandOutput::new(report::CompareReport(compared), error))
     }
 }
 
-fn announce(registry: &Registry, source: &Source) -> Result<(), Error> {
+fn announce_pull_access(registry: &Registry, source: &Source) -> Result<(), Error> {
     if let Source::Place(ImageLocation::Registry(reference)) = source {
         registry.announce_access(&reference.repository, Access::Pull)?;
     }

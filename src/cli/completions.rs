@@ -4,9 +4,9 @@ use clap::{Args, CommandFactory as _};
 use clap_complete::Shell;
 
 use super::Cli;
-use super::command::{Command, Finished, RunSettings};
-use super::help::{HelpPage, JOB, NETWORK};
-use super::session::Session;
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
+use super::session::CommandSession;
 use crate::error::Error;
 use crate::report::completions::CompletionScript;
 
@@ -17,22 +17,23 @@ Examples:
   quorate completions bash > ~/.local/share/bash-completion/completions/quorate
   quorate completions fish > ~/.config/fish/completions/quorate.fish
   quorate completions zsh > ~/.zfunc/_quorate      # with ~/.zfunc in $fpath")]
-pub(super) struct Arguments {
+pub(super) struct CompletionsArgs {
     /// Shell
     shell: Shell,
 }
 
-impl Command for Arguments {
-    const HELP: &[HelpPage] = &[HelpPage::new("completions", &["shell"]).without(&[NETWORK, JOB])];
+impl CliCommand for CompletionsArgs {
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("completions", &["shell"]).hide_options(&[NETWORK_OPTIONS, CI_JOB_OPTIONS])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { shows_progress: false, ..defaults }
     }
 
-    async fn run(&self, _: &Session) -> Result<Finished, Error> {
+    async fn run(&self, _: &CommandSession) -> Result<CommandOutput, Error> {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut Cli::command(), "quorate", &mut script);
         let script = String::from_utf8_lossy(&script).into_owned();
-        Ok(Finished::success(CompletionScript { shell: self.shell.to_string(), script }))
+        Ok(CommandOutput::success(CompletionScript { shell: self.shell.to_string(), script }))
     }
 }

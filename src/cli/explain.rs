@@ -2,29 +2,30 @@
 
 use clap::Args;
 
-use super::command::{Command, Finished, RunSettings};
-use super::help::{HelpPage, JOB, NETWORK};
-use super::session::Session;
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
+use super::session::CommandSession;
 use crate::error::Error;
 use crate::report::explain::ExplainReport;
 
 /// Explain a reason code: its meaning, cause and fix
 #[derive(Args)]
 #[command(after_help = "Example:\n  quorate explain log-missing")]
-pub(super) struct Arguments {
+pub(super) struct ExplainArgs {
     /// The code. Without it, all codes are listed
     #[arg(value_name = "CODE")]
     code: Option<String>,
 }
 
-impl Command for Arguments {
-    const HELP: &[HelpPage] = &[HelpPage::new("explain", &["code"]).without(&[NETWORK, JOB])];
+impl CliCommand for ExplainArgs {
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("explain", &["code"]).hide_options(&[NETWORK_OPTIONS, CI_JOB_OPTIONS])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { shows_progress: false, ..defaults }
     }
 
-    async fn run(&self, _: &Session) -> Result<Finished, Error> {
+    async fn run(&self, _: &CommandSession) -> Result<CommandOutput, Error> {
         let report = match &self.code {
             None => ExplainReport::list_all(),
             Some(code) => ExplainReport::find(code).ok_or_else(|| {
@@ -32,6 +33,6 @@ impl Command for Arguments {
                     .hint("`quorate explain` lists all codes")
             })?,
         };
-        Ok(Finished::success(report))
+        Ok(CommandOutput::success(report))
     }
 }

@@ -8,19 +8,19 @@ use clap::{Arg, Command};
 use super::timeouts;
 
 /// Options of every command that `-h` shows.
-const COMMON: [&str; 2] = ["output", "verbose"];
+const SHORT_HELP_GLOBAL_OPTIONS: [&str; 2] = ["output", "verbose"];
 
 /// Options that only matter to a command that contacts a registry or a service.
-pub(super) const NETWORK: &[&str] =
+pub(super) const NETWORK_OPTIONS: &[&str] =
     &["verbose", "plain_http", "tls", "ca_file", "token_realm", "creds_env", "creds"];
 /// Options that only matter to a command that does work in a CI job.
-pub(super) const JOB: &[&str] = &["ci", "timeout"];
+pub(super) const CI_JOB_OPTIONS: &[&str] = &["ci", "timeout"];
 /// Options that only matter to a command that verifies votes.
-pub(super) const VOTES: &[&str] =
+pub(super) const VOTE_OPTIONS: &[&str] =
     &["trust", "trusted_root", "tuf_url", "tuf_root", "offline", "evidence_from"];
 
 /// The help of `--policy` for a command that never reads the policy in the current folder.
-pub(super) const POLICY_REQUIRED: &str = "Policy file (required)";
+pub(super) const POLICY_REQUIRED_HELP: &str = "Policy file (required)";
 
 /// A group of commands in the help of `quorate`.
 pub(super) struct HelpGroup {
@@ -51,7 +51,7 @@ impl HelpPage {
     }
 
     /// Hides options that have no effect on the command. They are accepted, because released versions had them.
-    pub(super) const fn without(self, hidden_options: &'static [&'static [&'static str]]) -> Self {
+    pub(super) const fn hide_options(self, hidden_options: &'static [&'static [&'static str]]) -> Self {
         Self { hidden_options, ..self }
     }
 
@@ -61,50 +61,71 @@ impl HelpPage {
     }
 }
 
-fn all_pages(groups: &[HelpGroup]) -> impl Iterator<Item = &HelpPage> {
+fn list_help_pages(groups: &[HelpGroup]) -> impl Iterator<Item = &HelpPage> {
     groups.iter().flat_map(|group| group.commands).copied().flatten()
 }
 
-/// The command line with its help pages. `short` is for a run that prints `-h`.
-pub(super) fn pages(command: Command, groups: &[HelpGroup], short: bool) -> Command {
-    let command = command.mut_args(|arg| adapted(arg, &COMMON, short));
-    let common: Vec<Arg> = command.get_arguments().filter(|arg| arg.is_global_set()).cloned().collect();
-    let command = below(command, "", groups, &common, short);
+/// The command line with its help pages. `is_short` is for a run that prints `-h`.
+pub(super) fn apply_help_pages(command: Command, groups: &[HelpGroup], is_short: bool) -> Command {
+    let command = command.mut_args(|arg| set_help_visibility(arg, &SHORT_HELP_GLOBAL_OPTIONS, is_short));
+    let global_args: Vec<Arg> = command.get_arguments().filter(|arg| arg.is_global_set()).cloned().collect();
+    let command = apply_subcommand_pages(command, "", groups, &global_args, is_short);
     let template = format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}{}\n{{options}}{{after-help}}",
-        list_commands(&command, groups, short),
-        heading("Options")
+        render_command_list(&command, groups, is_short),
+        format_heading("Options")
     );
     command.help_template(template)
 }
 
 /// The commands below a command, with their pages.
-fn below(command: Command, path: &str, groups: &[HelpGroup], common: &[Arg], short: bool) -> Command {
-    let names: Vec<String> = command.get_subcommands().map(|one| one.get_name().to_owned()).collect();
+fn apply_subcommand_pages(
+    command: Command,
+    path: &str,
+    groups: &[HelpGroup],
+    global_args: &[Arg],
+    is_short: bool,
+) -> Command {
+    let names: Vec<String> =
+        command.get_subcommands().map(|subcommand| subcommand.get_name().to_owned()).collect();
     names.into_iter().fold(command, |command, name| {
         let path = format!("{path} {name}").trim_start().to_owned();
         command.mut_subcommand(name, |command| {
-            below(page(command, &path, groups, common, short), &path, groups, common, short)
+            apply_subcommand_pages(
+                apply_help_page(command, &path, groups, global_args, is_short),
+                &path,
+                groups,
+                global_args,
+                is_short,
+            )
         })
     })
 }
 
-fn page(command: Command, path: &str, groups: &[HelpGroup], common: &[Arg], short: bool) -> Command {
-    let Some(page) = all_pages(groups).find(|page| page.path == path) else {
+fn apply_help_page(
+    command: Command,
+    path: &str,
+    groups: &[HelpGroup],
+    global_args: &[Arg],
+    is_short: bool,
+) -> Command {
+    let Some(page) = list_help_pages(groups).find(|page| page.path == path) else {
         // A group of commands, such as `key`. The page of each command has its options.
-        let commands = heading("Commands");
+        let commands = format_heading("Commands");
         return command.help_template(format!(
             "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{commands}\n{{subcommands}}{{after-help}}"
         ));
     };
-    let long = command.get_after_help().map(ToString::to_string).unwrap_or_default();
-    let example = first_example(&long);
-    let mut command = command.mut_args(|arg| adapted(arg, page.main_arguments, short)).after_long_help(long);
+    let examples = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let example = extract_first_example(&examples);
+    let mut command = command
+        .mut_args(|arg| set_help_visibility(arg, page.main_arguments, is_short))
+        .after_long_help(examples);
     if let Some(help) = page.policy_help {
         command = command.mut_arg("policy", |arg| arg.help(help));
     }
     let hidden_options = page.hidden_options.concat();
-    if let Some(timeout) = common.iter().find(|arg| arg.get_id() == "timeout")
+    if let Some(timeout) = global_args.iter().find(|arg| arg.get_id() == "timeout")
         && !hidden_options.contains(&"timeout")
         && let Some(default) = path.split(' ').next().and_then(timeouts::describe_default)
     {
@@ -112,7 +133,7 @@ fn page(command: Command, path: &str, groups: &[HelpGroup], common: &[Arg], shor
     }
     for id in &hidden_options {
         // clap copies a common option into each command that does not have it.
-        command = match common.iter().find(|arg| arg.get_id() == id) {
+        command = match global_args.iter().find(|arg| arg.get_id() == id) {
             Some(arg) => command.arg(arg.clone().hide(true)),
             None => command.mut_arg(id, |arg| arg.hide(true)),
         };
@@ -121,13 +142,13 @@ fn page(command: Command, path: &str, groups: &[HelpGroup], common: &[Arg], shor
 }
 
 /// An argument, which `-h` shows if it is in the list.
-fn adapted(arg: Arg, shown: &[&str], short: bool) -> Arg {
-    let is_shown = shown.contains(&arg.get_id().as_str());
-    arg.hide_short_help(!is_shown).hide_env(short)
+fn set_help_visibility(arg: Arg, short_help_ids: &[&str], is_short: bool) -> Arg {
+    let is_shown = short_help_ids.contains(&arg.get_id().as_str());
+    arg.hide_short_help(!is_shown).hide_env(is_short)
 }
 
 /// The first of the examples below a page.
-fn first_example(page: &str) -> String {
+fn extract_first_example(page: &str) -> String {
     let mut lines = page.lines().skip_while(|line| !line.starts_with("Example")).skip(1);
     let mut example = "Example:\n".to_owned();
     for line in lines.by_ref() {
@@ -139,19 +160,19 @@ fn first_example(page: &str) -> String {
     String::new()
 }
 
-fn heading(text: &str) -> String {
+fn format_heading(text: &str) -> String {
     let style = Styles::styled();
     let style = style.get_header();
     format!("{style}{text}:{style:#}")
 }
 
 /// The commands in their groups.
-fn list_commands(command: &Command, groups: &[HelpGroup], short: bool) -> String {
+fn render_command_list(command: &Command, groups: &[HelpGroup], is_short: bool) -> String {
     let mut text = String::new();
     for (number, group) in groups.iter().enumerate() {
         let names = group.command_names();
-        let _ = writeln!(text, "{}", heading(group.title));
-        if short && number + 1 == groups.len() {
+        let _ = writeln!(text, "{}", format_heading(group.title));
+        if is_short && number + 1 == groups.len() {
             let _ = writeln!(text, "  {}", names.join(", "));
         } else {
             for command in names.iter().filter_map(|name| command.find_subcommand(name)) {
@@ -172,9 +193,10 @@ mod tests {
     use crate::cli::{Cli, HELP_GROUPS};
 
     /// The commands that do something, with their paths.
-    fn leaves(command: &Command, path: &str) -> Vec<(String, Command)> {
-        let below = command.get_subcommands().filter(|one| one.get_name() != "help");
-        let all = below.map(|one| leaves(one, format!("{path} {}", one.get_name()).trim_start()));
+    fn list_leaf_commands(command: &Command, path: &str) -> Vec<(String, Command)> {
+        let subcommands = command.get_subcommands().filter(|one| one.get_name() != "help");
+        let all =
+            subcommands.map(|one| list_leaf_commands(one, format!("{path} {}", one.get_name()).trim_start()));
         let all: Vec<_> = all.flatten().collect();
         if all.is_empty() { vec![(path.to_owned(), command.clone())] } else { all }
     }
@@ -186,16 +208,16 @@ mod tests {
         let grouped: BTreeSet<&str> = HELP_GROUPS.iter().flat_map(HelpGroup::command_names).collect();
         let known: BTreeSet<&str> = command.get_subcommands().map(Command::get_name).collect();
         assert_eq!(grouped, known.into_iter().filter(|name| *name != "help").collect());
-        let fits = |page: &str, most: usize| {
+        let fits = |page: &str, max_lines: usize| {
             let is_narrow = |line: &str| line.chars().count() <= 80 || line.starts_with("Usage:");
-            page.lines().count() <= most && page.lines().all(is_narrow)
+            page.lines().count() <= max_lines && page.lines().all(is_narrow)
         };
-        let top = command.render_help().to_string();
-        assert!(fits(&top, 38), "{top}");
-        let leaves = leaves(&command, "");
-        assert_eq!(leaves.len(), all_pages(HELP_GROUPS).count());
+        let top_page = command.render_help().to_string();
+        assert!(fits(&top_page, 38), "{top_page}");
+        let leaves = list_leaf_commands(&command, "");
+        assert_eq!(leaves.len(), list_help_pages(HELP_GROUPS).count());
         for (path, mut command) in leaves {
-            for id in all_pages(HELP_GROUPS).find(|page| page.path == path).unwrap().main_arguments {
+            for id in list_help_pages(HELP_GROUPS).find(|page| page.path == path).unwrap().main_arguments {
                 assert!(command.get_arguments().any(|arg| arg.get_id() == id), "{path}: {id}");
             }
             let page = command.render_help().to_string();

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 
-use super::command::{Command, Finished, RunSettings};
-use super::help::{HelpPage, NETWORK};
-use super::option_files::public_key;
-use super::session::Session;
-use super::typed::{AnyPlatform, List, members, named};
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{HelpPage, NETWORK_OPTIONS};
+use super::option_files::read_public_key;
+use super::session::CommandSession;
+use super::value_parsers::{PlatformArg, SeparatedList, flatten_lists, parse_image_name};
 use crate::attestation::PublicKey;
 use crate::ci::pieces::{copies, installed_from, released_archives};
 use crate::credentials::Secret;
@@ -48,7 +48,7 @@ Examples:
   quorate init
   quorate init --dry-run
   quorate init --build 'sh ./build' --platform amd64")]
-pub(super) struct Arguments {
+pub(super) struct InitArgs {
     /// CI system [default: by the host of the repository, or by the CI files]
     #[arg(long, value_name = "github|gitlab|forgejo|gitea", env = "QUORATE_FORGE")]
     forge: Option<Forge>,
@@ -56,16 +56,16 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "URI", env = "QUORATE_SOURCE_URI")]
     source_uri: Option<ForgeRepository>,
     /// Repository of the image [default: as the old workflow, or the forge's registry]
-    #[arg(long, value_name = "REPOSITORY", value_parser = named::<Repository>, env = "QUORATE_IMAGE")]
+    #[arg(long, value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>, env = "QUORATE_IMAGE")]
     image: Option<Repository>,
     /// Platforms of each release [default: as the old workflow, or amd64,arm64]
     #[arg(long, value_name = "PLATFORM", env = "QUORATE_INIT_PLATFORM")]
-    platform: Vec<List<AnyPlatform>>,
+    platform: Vec<SeparatedList<PlatformArg>>,
     /// Flake package of the image [default: the only image of the flake]
     #[arg(long, value_name = "NAME", env = "QUORATE_PACKAGE")]
     package: Option<FlakePackage>,
     /// Without a flake: command that builds the image as `$RESULT` [default: builds the Dockerfile]
-    #[arg(long, value_name = "COMMAND", value_parser = one_line, env = "QUORATE_INIT_BUILD")]
+    #[arg(long, value_name = "COMMAND", value_parser = parse_one_line_command, env = "QUORATE_INIT_BUILD")]
     build: Option<String>,
     /// Repository and commit of the CI workflows of quorate [default: where this program was installed from; if that is
     /// unknown, the project gets copies]
@@ -80,7 +80,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "VAR", env = "QUORATE_FORGE_LOGIN_ENV")]
     forge_login_env: Option<String>,
     /// On GitLab: container image of the jobs, with bash, git, quorate, and nix or what `--build` runs
-    #[arg(long, value_name = "IMAGE", value_parser = named::<Reference>, env = "QUORATE_JOB_IMAGE")]
+    #[arg(long, value_name = "IMAGE", value_parser = parse_image_name::<Reference>, env = "QUORATE_JOB_IMAGE")]
     job_image: Option<Reference>,
     /// Do not look for the tag `latest` in the registry
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_INIT_OFFLINE")]
@@ -91,17 +91,17 @@ pub(super) struct Arguments {
 }
 
 /// The facts that `init` found in the checkout and in the environment.
-struct Detected {
+struct DetectedProject {
     checkout: Checkout,
     home: ForgeRepository,
-    old: ExistingCiJobs,
+    old_jobs: ExistingCiJobs,
     flake_images: Vec<FlakeImage>,
     linked_sources: LinkedSources,
     sigstore: PrivateSigstore,
 }
 
 /// The settings that `init` derives, unless the user gives them.
-struct Settings {
+struct InitSettings {
     image: DerivedSetting<Repository>,
     systems: DerivedSetting<Vec<NixSystem>>,
     build: DerivedSetting<BuildMethod>,
@@ -110,30 +110,30 @@ struct Settings {
 }
 
 /// An option that must be given, and its explanation.
-type Missing = (&'static str, String);
+type MissingOption = (&'static str, String);
 
-impl Command for Arguments {
+impl CliCommand for InitArgs {
     const HELP: &[HelpPage] =
         &[HelpPage::new("init", &["image", "platform", "package", "build", "forge_login_env", "dry_run"])
-            .without(&[NETWORK])];
+            .hide_options(&[NETWORK_OPTIONS])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { media_type: report::MEDIA_TYPE, shows_progress: false, ..defaults }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let found = self.detect(session).await?;
-        let top = &found.checkout.top;
-        let (forge, answers) = self.ask_for_missing(&found, session).await?;
-        let settings = self.derive_settings(forge, &found, &answers, session).await?;
-        let (public_key, new_key) = self.choose_key(forge, &found, &answers)?;
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let detected = self.detect_project(session).await?;
+        let top = &detected.checkout.top;
+        let (forge, answers) = self.ask_for_missing(&detected, session).await?;
+        let settings = self.derive_settings(forge, &detected, &answers, session).await?;
+        let (public_key, new_key) = self.choose_key(forge, &detected, &answers)?;
         let origin = if self.pieces.is_some() { None } else { installed_from().await };
         let extras = OptionalProjectSettings {
             key: public_key,
             job_image: answers.job_image,
             ..OptionalProjectSettings::default()
         };
-        let project = self.build_project(forge, &found, &settings, extras, origin.clone())?;
+        let project = self.build_project(forge, &detected, &settings, extras, origin.clone())?;
         if project.build_lacks_result() {
             session.warn(
                 "`--build` does not mention `$RESULT`, and the job fails if the image is not there. For a Dockerfile, leave \
@@ -144,12 +144,12 @@ impl Command for Arguments {
         if let BuildMethod::Dockerfile(build) = &settings.build.value {
             files.push(build.render_script());
         }
-        let shown = report::shown(&files);
-        files.extend(init::without_existing(top, self.collect_copies(&project, &found, origin).await));
+        let preview = report::shown(&files);
+        files.extend(init::without_existing(top, self.collect_copies(&project, &detected, origin).await));
 
         let mut forge_changes = ForgeChanges::default();
         if self.dry_run {
-            session.printer.talk(&format!("{shown}\n\nnothing was written\n"));
+            session.printer.talk(&format!("{preview}\n\nnothing was written\n"));
         } else {
             let api = self.log_in_to_forge(&project, session).await?;
             new_key.iter().try_for_each(BuilderKey::save)?;
@@ -161,9 +161,9 @@ impl Command for Arguments {
         }
         let advice = InitAdvice {
             project: &project,
-            settings: &settings.describe(&project),
-            old: &found.old,
-            linked_sources: &found.linked_sources,
+            settings: &settings.to_setting_rows(&project),
+            old: &detected.old_jobs,
+            linked_sources: &detected.linked_sources,
             has_new_script: matches!(settings.build.value, BuildMethod::Dockerfile(_)),
             latest: settings.latest,
             key_file: new_key.as_ref().map(|key| key.file.as_path()),
@@ -171,87 +171,95 @@ impl Command for Arguments {
         };
         let advice = advice.render(session.printer.message_columns().unwrap_or(usize::MAX));
         let report = report::InitReport { top: top.clone(), files, is_written: !self.dry_run };
-        Ok(Finished::success(report).with_notes([advice]))
+        Ok(CommandOutput::success(report).with_notes([advice]))
     }
 }
 
-impl Arguments {
-    async fn detect(&self, session: &Session) -> Result<Detected, Error> {
+impl InitArgs {
+    async fn detect_project(&self, session: &CommandSession) -> Result<DetectedProject, Error> {
         let checkout = checkout().await?;
         let home = match &self.source_uri {
             Some(given) => given.clone(),
             None => home().await?,
         };
-        let sigstore = PrivateSigstore::find(read_variable)?.unwrap_or_default();
-        let private =
+        let sigstore = PrivateSigstore::find(read_nonempty_env_var)?.unwrap_or_default();
+        let private_variables =
             ["QUORATE_TUF_URL", "QUORATE_SIGNING_CONFIG", "QUORATE_REKOR_URL", "QUORATE_FULCIO_URL"];
-        if let Some(name) =
-            private.iter().find(|name| sigstore.files.is_empty() && read_variable(name).is_some())
+        if let Some(name) = private_variables
+            .iter()
+            .find(|name| sigstore.files.is_empty() && read_nonempty_env_var(name).is_some())
         {
             session.warn(&format!(
                 "{name} is set, but the jobs will use the public Sigstore. For a private Sigstore, run `init` with \
                  QUORATE_TRUSTED_ROOT and QUORATE_SIGNING_CONFIG"
             ));
         }
-        let old = init::find_old_jobs(&checkout.top, &home, &checkout.tags);
+        let old_jobs = init::find_old_jobs(&checkout.top, &home, &checkout.tags);
         let flake_images = init::find_image_packages(&checkout.top);
         let linked_sources =
             LinkedSources::find(&home, |path| init::read_checkout_file(&checkout.top, path).ok());
-        Ok(Detected { checkout, home, old, flake_images, linked_sources, sigstore })
+        Ok(DetectedProject { checkout, home, old_jobs, flake_images, linked_sources, sigstore })
     }
 
     /// The forge, and the values that cannot be derived.
-    async fn ask_for_missing(&self, found: &Detected, session: &Session) -> Result<(Forge, Answers), Error> {
-        let (top, prompt) = (&found.checkout.top, Prompt(is_attended().then_some(session.printer)));
+    async fn ask_for_missing(
+        &self,
+        detected: &DetectedProject,
+        session: &CommandSession,
+    ) -> Result<(Forge, PromptAnswers), Error> {
+        let (top, prompt) =
+            (&detected.checkout.top, TerminalPrompt(is_attended().then_some(session.printer)));
         let forge =
-            self.forge.or_else(|| Forge::from_known_host(&found.home)).or_else(|| init::detect_forge(top));
+            self.forge.or_else(|| Forge::from_known_host(&detected.home)).or_else(|| init::detect_forge(top));
         let (forge, questions) = match forge {
             Some(forge) => (forge, MAX_QUESTIONS),
-            None => (prompt.forge(&self.list_missing(None, found)).await?, MAX_QUESTIONS - 1),
+            None => (prompt.ask_for_forge(&self.list_missing(None, detected)).await?, MAX_QUESTIONS - 1),
         };
         // Existing files are an error before the first question.
         match free(top, &[POLICY_PATH, forge.release_workflow_path()]) {
             Err(taken) if self.dry_run => {
-                session.note(&format!("{taken}; without `--dry-run` this is an error"));
+                session.print_note(&format!("{taken}; without `--dry-run` this is an error"));
             }
             free => free?,
         }
-        let answers = prompt.answer_all(&self.list_missing(Some(forge), found), questions).await?;
-        Ok((forge, Answers { job_image: self.job_image.clone().or(answers.job_image), ..answers }))
+        let answers = prompt.ask_for_all(&self.list_missing(Some(forge), detected), questions).await?;
+        Ok((forge, PromptAnswers { job_image: self.job_image.clone().or(answers.job_image), ..answers }))
     }
 
     /// Options that must be given. Without a forge, these are the options that every unknown forge needs.
-    fn list_missing(&self, forge: Option<Forge>, found: &Detected) -> Vec<Missing> {
+    fn list_missing(&self, forge: Option<Forge>, detected: &DetectedProject) -> Vec<MissingOption> {
         let mut missing = Vec::new();
-        let mut need = |is_needed: bool, option, about: &str| {
+        let mut add_if = |is_needed: bool, option, about: &str| {
             if is_needed {
                 missing.push((option, about.to_owned()));
             }
         };
-        need(
+        add_if(
             forge.is_none(),
             "--forge",
             "the CI system: github, gitlab, forgejo or gitea (gitlab needs `--image` and `--job-image`, too)",
         );
         let forge = forge.unwrap_or(Forge::Gitea);
-        let derived = || found.old.derive_image(forge, &found.home).map(|image| image.value);
+        let derived = || detected.old_jobs.derive_image(forge, &detected.home).map(|image| image.value);
         let image = self.image.clone().or_else(derived);
-        need(image.is_none(), "--image", "the repository of the image, such as `registry.example/app`");
-        need(
-            self.public_key.is_none() && found.needs_key(forge) && BuilderKey::locate(&found.home).is_none(),
+        add_if(image.is_none(), "--image", "the repository of the image, such as `registry.example/app`");
+        add_if(
+            self.public_key.is_none()
+                && detected.needs_key(forge)
+                && BuilderKey::locate(&detected.home).is_none(),
             "--public-key",
             "the public key of the CI jobs, a file; `quorate key generate ../builder.key` creates ../builder.key.pub",
         );
-        need(
+        add_if(
             self.job_image.is_none() && forge == Forge::GitLab,
             "--job-image",
             "the container image of the jobs, with bash, git, quorate, and nix or BuildKit",
         );
-        if let Err(finding) = self.choose_build(image.as_ref(), found, None) {
+        if let Err(finding) = self.choose_build(image.as_ref(), detected, None) {
             let finding =
                 finding.map(|finding| format!(" ({})", to_printable_line(&finding))).unwrap_or_default();
             let about = "the command that builds the image as `$RESULT`; or `--package`, the flake package of the image";
-            need(true, "--build", &format!("{about}{finding}"));
+            add_if(true, "--build", &format!("{about}{finding}"));
         }
         missing
     }
@@ -260,10 +268,11 @@ impl Arguments {
     fn choose_build(
         &self,
         image: Option<&Repository>,
-        found: &Detected,
+        detected: &DetectedProject,
         answer: Option<&str>,
     ) -> Result<DerivedSetting<BuildMethod>, Option<String>> {
-        let answered_image = found.flake_images.iter().find(|image| Some(image.package.as_str()) == answer);
+        let answered_image =
+            detected.flake_images.iter().find(|image| Some(image.package.as_str()) == answer);
         let package = self.package.as_ref().or(answered_image.map(|image| &image.package));
         match (self.build.as_deref().or(answer.filter(|_| answered_image.is_none())), package) {
             (Some(command), _) => {
@@ -273,8 +282,8 @@ impl Arguments {
                 Ok(DerivedSetting::from_option(BuildMethod::Flake(package.clone()), "--package"))
             }
             (None, None) => {
-                let read_file = |path: &str| init::read_checkout_file(&found.checkout.top, path).ok();
-                found.old.select_release_jobs(image).derive_build(&found.flake_images, read_file)
+                let read_file = |path: &str| init::read_checkout_file(&detected.checkout.top, path).ok();
+                detected.old_jobs.select_release_jobs(image).derive_build(&detected.flake_images, read_file)
             }
         }
     }
@@ -282,53 +291,53 @@ impl Arguments {
     async fn derive_settings(
         &self,
         forge: Forge,
-        found: &Detected,
-        answers: &Answers,
-        session: &Session,
-    ) -> Result<Settings, Error> {
+        detected: &DetectedProject,
+        answers: &PromptAnswers,
+        session: &CommandSession,
+    ) -> Result<InitSettings, Error> {
         let given = self.image.clone().or_else(|| answers.image.clone());
         let image = given.map(|image| DerivedSetting::from_option(image, "--image"));
-        let image = image.or_else(|| found.old.derive_image(forge, &found.home));
+        let image = image.or_else(|| detected.old_jobs.derive_image(forge, &detected.home));
         let image = image.ok_or_else(|| Error::invalid_request("`--image` is missing"))?;
-        let build = self.choose_build(Some(&image.value), found, answers.build.as_deref());
+        let build = self.choose_build(Some(&image.value), detected, answers.build.as_deref());
         let build = build.map_err(|finding| {
             Error::invalid_request("`--build` or `--package` is missing").hint(finding.unwrap_or_default())
         })?;
         let (latest, published) = if self.offline {
             (LatestTagState::Unknown, Vec::new())
         } else {
-            init::read_latest(&session.registry(REGISTRY_TIMEOUT_SECONDS)?, &image.value).await
+            init::read_latest(&session.registry_client(REGISTRY_TIMEOUT_SECONDS)?, &image.value).await
         };
-        let jobs = found.old.select_release_jobs(Some(&image.value));
+        let jobs = detected.old_jobs.select_release_jobs(Some(&image.value));
         let systems = if self.platform.is_empty() {
             jobs.derive_systems(&published)
         } else {
             DerivedSetting::from_option(self.parse_systems()?, "--platform")
         };
         let image_tag_prefix = jobs.derive_tag_prefix();
-        Ok(Settings { image, systems, build, image_tag_prefix, latest })
+        Ok(InitSettings { image, systems, build, image_tag_prefix, latest })
     }
 
     fn parse_systems(&self) -> Result<Vec<NixSystem>, Error> {
-        let find_system = |AnyPlatform(platform)| {
+        let find_system = |PlatformArg(platform)| {
             NixSystem::for_platform(&platform).ok_or_else(|| {
                 Error::invalid_request(format!("`--platform`: quorate does not support {platform}"))
             })
         };
-        members(&self.platform).into_iter().map(find_system).collect()
+        flatten_lists(&self.platform).into_iter().map(find_system).collect()
     }
 
     /// The public key of the jobs, if they need one, and its private key if `init` creates it.
     fn choose_key(
         &self,
         forge: Forge,
-        found: &Detected,
-        answers: &Answers,
+        detected: &DetectedProject,
+        answers: &PromptAnswers,
     ) -> Result<(Option<PublicKey>, Option<BuilderKey>), Error> {
         if let Some(file) = self.public_key.as_ref().or(answers.public_key.as_ref()) {
-            return Ok((Some(public_key(file)?), None));
+            return Ok((Some(read_public_key(file)?), None));
         }
-        let file = BuilderKey::locate(&found.home).filter(|_| found.needs_key(forge));
+        let file = BuilderKey::locate(&detected.home).filter(|_| detected.needs_key(forge));
         let key = file.map(BuilderKey::load_or_generate).transpose()?;
         Ok((key.as_ref().map(|key| key.public.clone()), key))
     }
@@ -337,8 +346,8 @@ impl Arguments {
     fn build_project(
         &self,
         forge: Forge,
-        Detected { checkout, home, sigstore, .. }: &Detected,
-        settings: &Settings,
+        DetectedProject { checkout, home, sigstore, .. }: &DetectedProject,
+        settings: &InitSettings,
         extras: OptionalProjectSettings,
         origin: Option<WorkflowSource>,
     ) -> Result<ProjectSettings, Error> {
@@ -369,10 +378,10 @@ impl Arguments {
     async fn collect_copies(
         &self,
         project: &ProjectSettings,
-        found: &Detected,
+        detected: &DetectedProject,
         origin: Option<WorkflowSource>,
     ) -> Vec<GeneratedFile> {
-        let mut files = found.sigstore.files.clone();
+        let mut files = detected.sigstore.files.clone();
         if project.has_workflow_copies() {
             let archives = match origin.filter(|_| !self.offline) {
                 Some(origin) => released_archives(&origin).await,
@@ -387,7 +396,7 @@ impl Arguments {
     async fn log_in_to_forge(
         &self,
         project: &ProjectSettings,
-        session: &Session,
+        session: &CommandSession,
     ) -> Result<Option<ForgeApi>, Error> {
         let Some(variable) = &self.forge_login_env else { return Ok(None) };
         if !matches!(project.forge(), Forge::Forgejo | Forge::Gitea) {
@@ -395,16 +404,16 @@ impl Arguments {
                 .hint("leave out the option, and follow the printed steps"));
         }
         // The value may be the login itself, so the error does not show it.
-        let login = read_variable(variable).map(Secret::new).ok_or_else(|| {
+        let login = read_nonempty_env_var(variable).map(Secret::new).ok_or_else(|| {
             Error::invalid_request("the variable of `--forge-login-env` is not set")
                 .hint("export a variable with `user:password`, and give the option its name")
         })?;
-        let service = ServiceClient::with_client(session.registry(FORGE_TIMEOUT_SECONDS)?.http());
+        let service = ServiceClient::with_client(session.registry_client(FORGE_TIMEOUT_SECONDS)?.http());
         ForgeApi::log_in(service, project.repository(), &login).await.map(Some)
     }
 }
 
-impl Detected {
+impl DetectedProject {
     /// Whether the jobs cannot sign with their identity.
     fn needs_key(&self, forge: Forge) -> bool {
         !forge.supports_keyless_signing(&self.home)
@@ -412,8 +421,8 @@ impl Detected {
     }
 }
 
-impl Settings {
-    fn describe(&self, project: &ProjectSettings) -> [ShownSetting; 5] {
+impl InitSettings {
+    fn to_setting_rows(&self, project: &ProjectSettings) -> [ShownSetting; 5] {
         let (build, build_option) = match &self.build.value {
             BuildMethod::Flake(package) => (format!("nix build .#{}", package.as_str()), "`--package`"),
             build => (build.command().unwrap_or_default().to_owned(), "`--build`"),
@@ -465,19 +474,19 @@ impl Settings {
     }
 }
 
-fn read_variable(name: &str) -> Option<String> {
+fn read_nonempty_env_var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 /// A command for one line of a workflow.
-fn one_line(text: &str) -> Result<String, &'static str> {
-    let is_one = !text.trim().is_empty() && !text.contains(char::is_control);
-    if is_one { Ok(text.to_owned()) } else { Err("use one line; put longer commands into a script") }
+fn parse_one_line_command(text: &str) -> Result<String, &'static str> {
+    let is_one_line = !text.trim().is_empty() && !text.contains(char::is_control);
+    if is_one_line { Ok(text.to_owned()) } else { Err("use one line; put longer commands into a script") }
 }
 
 /// The answers of the user, by option.
 #[derive(Default)]
-struct Answers {
+struct PromptAnswers {
     image: Option<Repository>,
     public_key: Option<PathBuf>,
     job_image: Option<Reference>,
@@ -485,39 +494,51 @@ struct Answers {
 }
 
 /// The user, if the run has a terminal.
-struct Prompt(Option<Printer>);
+struct TerminalPrompt(Option<Printer>);
 
-impl Prompt {
+impl TerminalPrompt {
     /// Asks for the forge, if the other missing values can be asked for as well.
-    async fn forge(&self, missing: &[Missing]) -> Result<Forge, Error> {
+    async fn ask_for_forge(&self, missing: &[MissingOption]) -> Result<Forge, Error> {
         match missing {
             [(option, about), ..] if self.0.is_some() && missing.len() <= MAX_QUESTIONS => {
-                self.ask(option, about, str::parse).await
+                self.ask_until_valid(option, about, str::parse).await
             }
-            _ => Err(missing_options(missing)),
+            _ => Err(missing_options_error(missing)),
         }
     }
 
     /// Asks for the missing values. Without a terminal, or if there are too many, the error lists all of them.
-    async fn answer_all(&self, missing: &[Missing], questions: usize) -> Result<Answers, Error> {
-        let mut answers = Answers::default();
+    async fn ask_for_all(
+        &self,
+        missing: &[MissingOption],
+        max_questions: usize,
+    ) -> Result<PromptAnswers, Error> {
+        let mut answers = PromptAnswers::default();
         if missing.is_empty() {
             return Ok(answers);
         }
-        if self.0.is_none() || missing.len() > questions {
-            return Err(missing_options(missing));
+        if self.0.is_none() || missing.len() > max_questions {
+            return Err(missing_options_error(missing));
         }
         for (option, about) in missing {
             match *option {
-                "--image" => answers.image = Some(self.ask(option, about, named::<Repository>).await?),
-                "--job-image" => answers.job_image = Some(self.ask(option, about, named::<Reference>).await?),
-                "--build" => answers.build = Some(self.ask(option, about, one_line).await?),
+                "--image" => {
+                    answers.image =
+                        Some(self.ask_until_valid(option, about, parse_image_name::<Repository>).await?)
+                }
+                "--job-image" => {
+                    answers.job_image =
+                        Some(self.ask_until_valid(option, about, parse_image_name::<Reference>).await?)
+                }
+                "--build" => {
+                    answers.build = Some(self.ask_until_valid(option, about, parse_one_line_command).await?)
+                }
                 _ => {
-                    let file = |text: &str| {
+                    let parse_key_file = |text: &str| {
                         let file = PathBuf::from(text);
-                        public_key(&file).map(|_| file).map_err(|error| error.to_string())
+                        read_public_key(&file).map(|_| file).map_err(|error| error.to_string())
                     };
-                    answers.public_key = Some(self.ask(option, about, file).await?);
+                    answers.public_key = Some(self.ask_until_valid(option, about, parse_key_file).await?);
                 }
             }
         }
@@ -525,14 +546,14 @@ impl Prompt {
     }
 
     /// Asks until the answer is valid.
-    async fn ask<T, E: Display>(
+    async fn ask_until_valid<T, E: Display>(
         &self,
         option: &str,
         about: &str,
         parse: impl Fn(&str) -> Result<T, E>,
     ) -> Result<T, Error> {
         let mut question = format!("{about}:");
-        while let Some(answer) = self.answer(question).await? {
+        while let Some(answer) = self.read_answer(question).await? {
             match parse(&answer) {
                 Ok(value) => return Ok(value),
                 Err(why) => question = format!("{why}\n{about}:"),
@@ -542,7 +563,7 @@ impl Prompt {
     }
 
     /// The answer to a question, or `None` at the end of the input. The run can be interrupted while it waits.
-    async fn answer(&self, question: String) -> Result<Option<String>, Error> {
+    async fn read_answer(&self, question: String) -> Result<Option<String>, Error> {
         let Some(printer) = self.0 else { return Ok(None) };
         let answer = tokio::task::spawn_blocking(move || printer.ask(&question)).await;
         answer
@@ -566,7 +587,7 @@ a Dockerfile for the job image (for a flake: `FROM nixos/nix`, without `RUN`):
 }
 
 /// The error for options that must be given.
-fn missing_options(missing: &[Missing]) -> Error {
+fn missing_options_error(missing: &[MissingOption]) -> Error {
     let options: Vec<String> = missing.iter().map(|(option, _)| format!("`{option}`")).collect();
     let lines: Vec<String> = missing.iter().map(|(option, about)| format!("\n  {option}: {about}")).collect();
     let verb = if missing.len() == 1 { "is" } else { "are" };

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::command::{Command, Finished, RunSettings};
+use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::session::Session;
+use super::session::CommandSession;
 use super::timeouts;
-use super::trust::TrustArguments;
-use super::typed::named;
+use super::trust::TrustArgs;
+use super::value_parsers::parse_image_name;
 use crate::error::Error;
 use crate::files;
 use crate::oci::Reference;
@@ -24,35 +24,35 @@ use crate::report::inspect as report;
 #[command(after_help = "\
 Example:
   quorate inspect ghcr.io/acme/app:1.4.2 --policy quorate.toml")]
-pub(super) struct Arguments {
+pub(super) struct InspectArgs {
     /// Image, by tag or digest
-    #[arg(value_parser = named::<Reference>)]
+    #[arg(value_parser = parse_image_name::<Reference>)]
     image: Reference,
     /// Verify the votes with this policy file
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]
-    trust: TrustArguments,
+    trust: TrustArgs,
 }
 
-impl Command for Arguments {
+impl CliCommand for InspectArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("inspect", &["image", "policy"])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
-        RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(timeouts::CHECK) }
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(timeouts::CHECK_SECONDS) }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.policy.as_deref().map(files::policy).transpose()?;
-        let verified = policy.is_some();
-        let registry = session.registry(timeouts::CHECK)?;
+        let is_verified = policy.is_some();
+        let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         let trusts = match &policy {
-            Some(policy) => Some(self.trust.load_for(policy, &registry, session).await?),
+            Some(policy) => Some(self.trust.load_policy_trusts(policy, &registry, session).await?),
             None => None,
         };
         registry.announce_access(&self.image.repository, Access::Pull)?;
-        let found = run(&registry, &Request { image: self.image.clone(), policy, trusts }).await?;
+        let inspected = run(&registry, &Request { image: self.image.clone(), policy, trusts }).await?;
         let note = "the votes are not verified; add `--policy FILE` to verify them";
-        Ok(Finished::success(found).with_notes((!verified).then(|| note.to_owned())))
+        Ok(CommandOutput::success(inspected).with_notes((!is_verified).then(|| note.to_owned())))
     }
 }

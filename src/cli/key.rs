@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 
-use super::command::{Command, Finished, RunSettings};
-use super::help::{HelpPage, JOB, NETWORK};
-use super::option_files::shown;
-use super::session::Session;
-use super::signing::PASSPHRASE;
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
+use super::option_files::format_path;
+use super::session::CommandSession;
+use super::signing::DEFAULT_PASSPHRASE_VARIABLE;
 use crate::error::Error;
 use crate::files;
 use crate::report::key::KeyReport;
@@ -17,13 +17,13 @@ use crate::sigstore::signer::{KeyPair, KeySource};
 
 /// Create a builder's key, or print its public key
 #[derive(Args)]
-pub(super) struct Arguments {
+pub(super) struct KeyArgs {
     #[command(subcommand)]
-    action: Action,
+    action: KeySubcommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
+enum KeySubcommand {
     /// Create a key pair (ECDSA P-256)
     ///
     /// Writes the private key to FILE, and the public key to FILE.pub. The private key is not encrypted; `openssl pkcs8
@@ -40,51 +40,52 @@ enum Action {
         #[arg(value_name = "FILE|env:NAME|program:PATH")]
         key: KeySource,
         /// Environment variable with the passphrase of an encrypted key
-        #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = PASSPHRASE)]
+        #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]
         key_passphrase_env: String,
     },
 }
 
-impl Command for Arguments {
+impl CliCommand for KeyArgs {
     const HELP: &[HelpPage] = &[
-        HelpPage::new("key generate", &["file"]).without(&[NETWORK, JOB]),
-        HelpPage::new("key public", &["key"]).without(&[NETWORK, JOB]),
+        HelpPage::new("key generate", &["file"]).hide_options(&[NETWORK_OPTIONS, CI_JOB_OPTIONS]),
+        HelpPage::new("key public", &["key"]).hide_options(&[NETWORK_OPTIONS, CI_JOB_OPTIONS]),
     ];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { shows_progress: false, ..defaults }
     }
 
-    async fn run(&self, _: &Session) -> Result<Finished, Error> {
+    async fn run(&self, _: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
-            Action::Generate { file } => {
+            KeySubcommand::Generate { file } => {
                 let mut public = file.clone().into_os_string();
                 public.push(".pub");
                 let public = PathBuf::from(public);
                 if public.exists() {
-                    return Err(Error::invalid_request(format!("`{}` exists already", shown(&public)))
+                    return Err(Error::invalid_request(format!("`{}` exists already", format_path(&public)))
                         .hint("nothing was written; use another file name"));
                 }
-                let (signer, pem) = KeyPair::generate()?;
-                let write = |path: &Path, bytes: &[u8], secret: bool| {
-                    files::write_new(path, bytes, secret).map_err(|error| {
-                        Error::invalid_request(format!("cannot write `{}`", shown(path))).caused_by(error)
+                let (key_pair, pem) = KeyPair::generate()?;
+                let write = |path: &Path, bytes: &[u8], is_secret: bool| {
+                    files::write_new(path, bytes, is_secret).map_err(|error| {
+                        Error::invalid_request(format!("cannot write `{}`", format_path(path)))
+                            .caused_by(error)
                     })
                 };
                 write(file, pem.as_bytes(), true)?;
-                write(&public, signer.public().to_pem().as_bytes(), false)?;
-                Ok(Finished::success(KeyReport::Generated {
-                    key: signer.public().clone(),
-                    private_file: shown(file),
-                    public_file: shown(&public),
+                write(&public, key_pair.public().to_pem().as_bytes(), false)?;
+                Ok(CommandOutput::success(KeyReport::Generated {
+                    key: key_pair.public().clone(),
+                    private_file: format_path(file),
+                    public_file: format_path(&public),
                 }))
             }
-            Action::Public { key, key_passphrase_env } => {
+            KeySubcommand::Public { key, key_passphrase_env } => {
                 let public = match key {
                     KeySource::Program(path) => Program::new(path).await?.public().clone(),
                     key => KeyPair::load(key, key_passphrase_env)?.public().clone(),
                 };
-                Ok(Finished::success(KeyReport::Public(public)))
+                Ok(CommandOutput::success(KeyReport::Public(public)))
             }
         }
     }

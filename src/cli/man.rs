@@ -6,10 +6,10 @@ use clap::Args;
 use clap_mangen::Man;
 
 use super::Cli;
-use super::command::{Command, Finished, RunSettings};
-use super::help::{HelpPage, JOB, NETWORK};
-use super::option_files::shown;
-use super::session::Session;
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
+use super::option_files::format_path;
+use super::session::CommandSession;
 use crate::error::Error;
 use crate::files;
 use crate::report::man::{ManPage, ManReport};
@@ -20,48 +20,49 @@ use crate::report::man::{ManPage, ManReport};
 Examples:
   quorate man | man -l -
   quorate man ~/.local/share/man/man1")]
-pub(super) struct Arguments {
+pub(super) struct ManArgs {
     /// Write the pages of all commands to this folder
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
 }
 
-impl Command for Arguments {
-    const HELP: &[HelpPage] = &[HelpPage::new("man", &["folder"]).without(&[NETWORK, JOB])];
+impl CliCommand for ManArgs {
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("man", &["folder"]).hide_options(&[NETWORK_OPTIONS, CI_JOB_OPTIONS])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { shows_progress: false, ..defaults }
     }
 
-    async fn run(&self, _: &Session) -> Result<Finished, Error> {
+    async fn run(&self, _: &CommandSession) -> Result<CommandOutput, Error> {
         let mut command = Cli::with_help(false).disable_help_subcommand(true);
         command.build();
         let Some(folder) = &self.folder else {
-            let (name, page) = page(&command)?;
+            let (name, page) = render_man_page(&command)?;
             let text = String::from_utf8_lossy(&page).into_owned();
-            return Ok(Finished::success(ManReport(vec![ManPage { file: name, text: Some(text) }])));
+            return Ok(CommandOutput::success(ManReport(vec![ManPage { file: name, text: Some(text) }])));
         };
-        let cannot = |path: &Path, error: std::io::Error| {
-            Error::invalid_request(format!("cannot write `{}`", shown(path))).caused_by(error)
+        let write_error = |path: &Path, error: std::io::Error| {
+            Error::invalid_request(format!("cannot write `{}`", format_path(path))).caused_by(error)
         };
-        std::fs::create_dir_all(folder).map_err(|error| cannot(folder, error))?;
+        std::fs::create_dir_all(folder).map_err(|error| write_error(folder, error))?;
         let mut written = Vec::new();
-        let mut rest = vec![&command];
-        while let Some(command) = rest.pop() {
-            let (name, page) = page(command)?;
+        let mut pending_commands = vec![&command];
+        while let Some(command) = pending_commands.pop() {
+            let (name, page) = render_man_page(command)?;
             let file = folder.join(name);
-            files::write(&file, &page).map_err(|error| cannot(&file, error))?;
-            written.push(shown(&file));
-            rest.extend(command.get_subcommands());
+            files::write(&file, &page).map_err(|error| write_error(&file, error))?;
+            written.push(format_path(&file));
+            pending_commands.extend(command.get_subcommands());
         }
         written.sort();
         let pages = written.into_iter().map(|file| ManPage { file, text: None }).collect();
-        Ok(Finished::success(ManReport(pages)))
+        Ok(CommandOutput::success(ManReport(pages)))
     }
 }
 
 /// The file name and the content of a command's page.
-fn page(command: &clap::Command) -> Result<(String, Vec<u8>), Error> {
+fn render_man_page(command: &clap::Command) -> Result<(String, Vec<u8>), Error> {
     let man =
         // With an empty date, readers would show the source as the date.
         Man::new(command.clone()).date(" ").source(concat!("quorate ", env!("CARGO_PKG_VERSION")));

@@ -4,7 +4,7 @@ mod anchor;
 mod assemble;
 mod attest;
 mod audit;
-mod build;
+mod build_args;
 mod command;
 mod compare;
 mod completions;
@@ -21,19 +21,19 @@ mod option_files;
 mod output;
 mod pack;
 mod policy;
+mod policy_args;
 mod predicate;
 mod promote;
 mod push;
 mod rebuild;
 mod resolve;
-mod rules;
 mod run;
 mod service;
 mod session;
 mod signing;
 pub(crate) mod timeouts;
 mod trust;
-mod typed;
+mod value_parsers;
 mod verify;
 mod webhook;
 
@@ -41,13 +41,13 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
 
-use self::command::{Command, Finished, RunSettings};
+use self::command::{CliCommand, CommandOutput, RunSettings};
 use self::help::HelpGroup;
 pub use self::run::{main, run_with_version};
-use self::session::{GlobalOptions, Session};
+use self::session::{CommandSession, GlobalArgs};
 use crate::error::Error;
 
-/// Defines the enum of all commands, and their groups in the help. The arguments of each command implement [`Command`].
+/// Defines the enum of all commands, and their groups in the help. The arguments of each command implement [`CliCommand`].
 macro_rules! commands {
     ($($title:literal: [$($variant:ident($arguments:ty)),+ $(,)?])+) => {
         #[derive(Subcommand)]
@@ -62,11 +62,11 @@ macro_rules! commands {
         impl AnyCommand {
             fn settings(&self, defaults: RunSettings) -> RunSettings {
                 match self {
-                    $($(Self::$variant(command) => command.settings(defaults),)+)+
+                    $($(Self::$variant(command) => command.run_settings(defaults),)+)+
                 }
             }
 
-            fn run<'a>(&'a self, session: &'a Session) -> LocalBoxFuture<'a, Result<Finished, Error>> {
+            fn run<'a>(&'a self, session: &'a CommandSession) -> LocalBoxFuture<'a, Result<CommandOutput, Error>> {
                 match self {
                     $($(Self::$variant(command) => command.run(session).boxed_local(),)+)+
                 }
@@ -77,35 +77,35 @@ macro_rules! commands {
 
 commands! {
     "Release": [
-        Init(init::Arguments),
-        Key(key::Arguments),
-        Push(push::Arguments),
-        Assemble(assemble::Arguments),
-        Attest(attest::Arguments),
-        Rebuild(rebuild::Arguments),
-        Promote(promote::Arguments),
+        Init(init::InitArgs),
+        Key(key::KeyArgs),
+        Push(push::PushArgs),
+        Assemble(assemble::AssembleArgs),
+        Attest(attest::AttestArgs),
+        Rebuild(rebuild::RebuildArgs),
+        Promote(promote::PromoteArgs),
     ]
     "Check": [
-        Verify(verify::Arguments),
-        Inspect(inspect::Arguments),
-        Compare(compare::Arguments),
-        Policy(policy::Arguments),
-        Explain(explain::Arguments),
+        Verify(verify::VerifyArgs),
+        Inspect(inspect::InspectArgs),
+        Compare(compare::CompareArgs),
+        Policy(policy::PolicyArgs),
+        Explain(explain::ExplainArgs),
     ]
     "Cluster": [
-        Audit(audit::Arguments),
-        Webhook(webhook::Arguments),
-        Node(node::Arguments),
-        Monitor(monitor::Arguments),
+        Audit(audit::AuditArgs),
+        Webhook(webhook::WebhookArgs),
+        Node(node::NodeArgs),
+        Monitor(monitor::MonitorArgs),
     ]
     "More": [
-        Anchor(anchor::Arguments),
-        Pack(pack::Arguments),
-        Resolve(resolve::Arguments),
-        Predicate(predicate::Arguments),
-        NarHash(nar_hash::Arguments),
-        Completions(completions::Arguments),
-        Man(man::Arguments),
+        Anchor(anchor::AnchorArgs),
+        Pack(pack::PackArgs),
+        Resolve(resolve::ResolveArgs),
+        Predicate(predicate::PredicateArgs),
+        NarHash(nar_hash::NarHashArgs),
+        Completions(completions::CompletionsArgs),
+        Man(man::ManArgs),
     ]
 }
 
@@ -114,10 +114,10 @@ commands! {
 /// Each builder builds the same commit and votes for its result. `quorate` moves tags only if enough builders got the same
 /// image on every platform, and repeats this check before the image runs.
 #[derive(Parser)]
-#[command(name = "quorate", version, max_term_width = 100, after_help = MORE_HELP, after_long_help = EXIT_CODES)]
+#[command(name = "quorate", version, max_term_width = 100, after_help = SHORT_HELP_FOOTER, after_long_help = LONG_HELP_FOOTER)]
 struct Cli {
     #[command(flatten)]
-    options: GlobalOptions,
+    options: GlobalArgs,
     #[command(subcommand)]
     command: AnyCommand,
 }
@@ -125,13 +125,14 @@ struct Cli {
 impl Cli {
     /// The command line with its help pages. `is_short` is for a run that prints `-h`.
     fn with_help(is_short: bool) -> clap::Command {
-        help::pages(Self::command(), HELP_GROUPS, is_short)
+        help::apply_help_pages(Self::command(), HELP_GROUPS, is_short)
     }
 }
 
-const MORE_HELP: &str = "`quorate COMMAND -h` shows the main options of a command, `--help` all of them.";
+const SHORT_HELP_FOOTER: &str =
+    "`quorate COMMAND -h` shows the main options of a command, `--help` all of them.";
 
-const EXIT_CODES: &str = "\
+const LONG_HELP_FOOTER: &str = "\
 Exit codes:
   0    success: the image is approved, or the work is done
   1    refused

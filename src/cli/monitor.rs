@@ -9,15 +9,18 @@ use clap::builder::BoolishValueParser;
 use jiff::SignedDuration;
 use url::Url;
 
-use super::command::{Command, Finished, RunSettings};
+use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::option_files::shown;
-use super::rules::Rules;
-use super::service::ServiceArguments;
-use super::session::Session;
-use super::signing::secure;
+use super::option_files::format_path;
+use super::policy_args::PolicySourceArgs;
+use super::service::ServiceArgs;
+use super::session::CommandSession;
+use super::signing::require_secure_url;
 use super::timeouts;
-use super::typed::{List, NAMES, PATHS, list_of, members, named, parse_path, time};
+use super::value_parsers::{
+    NAME_SEPARATORS, PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration,
+    parse_image_name, parse_path,
+};
 use crate::attestation::MonitoredLog;
 use crate::error::Error;
 use crate::files;
@@ -40,14 +43,14 @@ Examples:
   quorate monitor --policy quorate.toml --state monitor.json --every 5m
 
 Exit codes: 1 with a finding, 3 without a finding if not everything could be read.")]
-pub(super) struct Arguments {
+pub(super) struct MonitorArgs {
     #[command(flatten)]
-    rules: Rules,
+    rules: PolicySourceArgs,
     /// File for the position in each log. Protect it: an attacker could hide findings with it
     #[arg(long, value_name = "FILE", env = "QUORATE_STATE")]
     state: PathBuf,
     #[command(flatten)]
-    service: ServiceArguments,
+    service: ServiceArgs,
     /// Start monitoring a new log. Without this option, missing state is an error (exit code 3)
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_FIRST")]
     first: bool,
@@ -55,26 +58,26 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "ENTRY", env = "QUORATE_MONITOR_FROM")]
     from: Option<u64>,
     /// File with the signatures of the builders' owners: output of `attest -o json`, or digests. May be repeated
-    #[arg(long, value_name = "FILE", value_parser = list_of(PATHS, parse_path), env = "QUORATE_MONITOR_RECORD")]
-    record: Vec<List<PathBuf>>,
+    #[arg(long, value_name = "FILE", value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_MONITOR_RECORD")]
+    record: Vec<SeparatedList<PathBuf>>,
     /// Checkpoint of a log, from another place. The log must contain it. May be repeated
-    #[arg(long, value_name = "FILE", value_parser = list_of(PATHS, parse_path), env = "QUORATE_CHECKPOINT")]
-    checkpoint: Vec<List<PathBuf>>,
+    #[arg(long, value_name = "FILE", value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_CHECKPOINT")]
+    checkpoint: Vec<SeparatedList<PathBuf>>,
     /// Also search this repository, if the policy only has a path with `/*`. May be repeated
-    #[arg(long, value_name = "REPOSITORY", value_parser = list_of(NAMES, named::<Repository>), env = "QUORATE_REPOSITORY")]
-    repository: Vec<List<Repository>>,
+    #[arg(long, value_name = "REPOSITORY", value_parser = list_parser(NAME_SEPARATORS, parse_image_name::<Repository>), env = "QUORATE_REPOSITORY")]
+    repository: Vec<SeparatedList<Repository>>,
     /// How long to wait for the votes of other operators
-    #[arg(long, value_name = "TIME", value_parser = time, default_value = "1h", env = "QUORATE_AGREE_WITHIN")]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1h", env = "QUORATE_AGREE_WITHIN")]
     agree_within: Duration,
     /// How long to wait before reporting a signature that is not attached to any image
-    #[arg(long, value_name = "TIME", value_parser = time, default_value = "1m", env = "QUORATE_SETTLE")]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "1m", env = "QUORATE_SETTLE")]
     settle: Duration,
     /// Name of a log, and the URL from which to read it, if it is not in the trusted root. May be repeated
-    #[arg(long, value_name = "LOG=URL", value_parser = list_of(NAMES, address), env = "QUORATE_LOG_URL")]
-    log_url: Vec<List<(String, Url)>>,
+    #[arg(long, value_name = "LOG=URL", value_parser = list_parser(NAME_SEPARATORS, parse_log_url), env = "QUORATE_LOG_URL")]
+    log_url: Vec<SeparatedList<(String, Url)>>,
 }
 
-fn address(text: &str) -> Result<(String, Url), String> {
+fn parse_log_url(text: &str) -> Result<(String, Url), String> {
     // A log without a URL is named after its ID, which ends with the padding of base64.
     let url = text.split_once('=').map_or("", |(_, rest)| rest.trim_start_matches('='));
     let log = text.strip_suffix(url).and_then(|log| log.strip_suffix('=')).ok_or("use LOG=URL")?;
@@ -82,30 +85,30 @@ fn address(text: &str) -> Result<(String, Url), String> {
     Ok((log.trim().to_owned(), url))
 }
 
-impl Command for Arguments {
+impl CliCommand for MonitorArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("monitor", &["policy", "state", "every", "first"])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
-        let time_limit = defaults.time_limit.unwrap_or(Duration::from_secs(timeouts::MONITOR));
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
+        let time_limit = defaults.time_limit.unwrap_or(Duration::from_secs(timeouts::MONITOR_SECONDS));
         let time_limit = self.service.every.is_none().then_some(time_limit);
         RunSettings { media_type: report::MEDIA_TYPE, time_limit, ..defaults }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        self.service.run(session, async || self.once(session).await, report::ended).await
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        self.service.run_once_or_repeat(session, async || self.run_once(session).await, report::ended).await
     }
 }
 
-impl Arguments {
+impl MonitorArgs {
     /// The result of one run, and its metrics.
-    async fn once(&self, session: &Session) -> Result<(Finished, String), Error> {
+    async fn run_once(&self, session: &CommandSession) -> Result<(CommandOutput, String), Error> {
         if session.options.timeout.is_some_and(|timeout| Duration::from_secs(timeout) <= self.settle) {
             return Err(Error::invalid_request("`--timeout` must be longer than `--settle`")
                 .hint("use a shorter `--settle`"));
         }
-        let policy = self.rules.policy_at_hand(session)?;
-        let registry = session.registry(timeouts::MONITOR)?;
-        let trusts = self.rules.trust.load_for(&policy, &registry, session).await?;
+        let policy = self.rules.read_given_or_local_policy(session)?;
+        let registry = session.registry_client(timeouts::MONITOR_SECONDS)?;
+        let trusts = self.rules.trust.load_policy_trusts(&policy, &registry, session).await?;
         let (logs, _) = trusts.monitored_logs();
         if logs.is_empty() {
             return Err(Error::invalid_request(
@@ -114,124 +117,130 @@ impl Arguments {
             .hint("use `transparency = \"rekor\"` in the policy"));
         }
         if let Some((name, _)) =
-            members(&self.log_url).iter().find(|(name, _)| logs.iter().all(|log| log.name() != name))
+            flatten_lists(&self.log_url).iter().find(|(name, _)| logs.iter().all(|log| log.name() != name))
         {
             let known: Vec<&str> = logs.iter().map(MonitoredLog::name).collect();
             return Err(Error::invalid_request(format!("`--log-url`: the policy has no log `{name}`"))
                 .hint(format!("use one of: {}", known.join(", "))));
         }
-        let also = self.rules.evidence_from(&registry)?;
-        for (_, url) in &members(&self.log_url) {
-            secure(url, &session.plain_http_hosts())?;
+        let evidence_from = self.rules.announce_vote_repositories(&registry)?;
+        for (_, url) in &flatten_lists(&self.log_url) {
+            require_secure_url(url, &session.plain_http_hosts())?;
         }
         let request = Request {
-            state: state(&self.state)?,
+            state: read_monitor_state(&self.state)?,
             from: self.from,
-            addresses: members(&self.log_url).into_iter().collect(),
-            record: self.records()?,
-            checkpoints: self.checkpoints(&logs)?,
-            places: members(&self.repository),
+            addresses: flatten_lists(&self.log_url).into_iter().collect(),
+            record: self.read_records()?,
+            checkpoints: self.read_checkpoints(&logs)?,
+            places: flatten_lists(&self.repository),
             patience: SignedDuration::try_from(self.agree_within).unwrap_or(SignedDuration::MAX),
             settle: self.settle,
             first: self.first,
             progress: Some(self.state.clone()),
         };
-        let (mut state, round) = run(&registry, &policy, &trusts, &also, &request).await;
-        let told = self.tell(&ServiceClient::with_client(registry.http()), &mut state, &round).await;
+        let (mut state, round) = run(&registry, &policy, &trusts, &evidence_from, &request).await;
+        let notified =
+            self.notify_new_findings(&ServiceClient::with_client(registry.http()), &mut state, &round).await;
         let metrics = report::metrics(&round);
         // If no log could be read, the next run is a first run too.
-        let kept = if state.trees.is_empty() {
+        let state_saved = if state.trees.is_empty() {
             Ok(())
         } else {
-            super::option_files::write(&self.state, &state.to_bytes())
+            super::option_files::write_option_file(&self.state, &state.to_bytes())
         };
-        let counted = self.service.write_metrics(&metrics);
+        let metrics_written = self.service.write_metrics(&metrics);
         // Findings are the first error, also if a notification failed.
-        let mut errors =
-            refusal(&round).into_iter().chain([told, kept, counted].into_iter().filter_map(Result::err));
+        let mut errors = to_monitor_error(&round)
+            .into_iter()
+            .chain([notified, state_saved, metrics_written].into_iter().filter_map(Result::err));
         let error = errors.next();
         errors.for_each(|error| session.printer.error(&error));
-        Ok((Finished::new(round, error), metrics))
+        Ok((CommandOutput::new(round, error), metrics))
     }
 
     /// Sends notifications about new findings. After an error, the next run sends them again.
-    async fn tell(
+    async fn notify_new_findings(
         &self,
         service: &ServiceClient,
         state: &mut MonitorState,
         round: &Round,
     ) -> Result<(), Error> {
-        let found = round.names();
-        state.told.retain(|name| found.contains(name));
-        if self.service.notifies() && !found.is_subset(&state.told) {
-            self.service.notify(service, &report::json(round)).await?;
-            state.told = found;
+        let findings = round.names();
+        state.told.retain(|name| findings.contains(name));
+        if self.service.has_notification_target() && !findings.is_subset(&state.told) {
+            self.service.send_notification(service, &report::json(round)).await?;
+            state.told = findings;
         }
         Ok(())
     }
 
-    fn records(&self) -> Result<SignatureRecord, Error> {
+    fn read_records(&self) -> Result<SignatureRecord, Error> {
         let mut record = SignatureRecord::default();
-        for path in &members(&self.record) {
-            record.add_file_text(&text(path)?).map_err(|why| refused(path, &why))?;
+        for path in &flatten_lists(&self.record) {
+            record.add_file_text(&read_text_file(path)?).map_err(|why| unusable_file_error(path, &why))?;
         }
         Ok(record)
     }
 
     /// The given checkpoints. Each must belong to a log of the policy.
-    fn checkpoints(&self, logs: &[MonitoredLog<'_>]) -> Result<Vec<String>, Error> {
-        let mut all = Vec::new();
-        for path in &members(&self.checkpoint) {
-            for given in gossip::extract_checkpoints(&text(path)?).map_err(|why| refused(path, &why))? {
-                let why: Vec<String> =
+    fn read_checkpoints(&self, logs: &[MonitoredLog<'_>]) -> Result<Vec<String>, Error> {
+        let mut checkpoints = Vec::new();
+        for path in &flatten_lists(&self.checkpoint) {
+            for given in gossip::extract_checkpoints(&read_text_file(path)?)
+                .map_err(|why| unusable_file_error(path, &why))?
+            {
+                let rejections: Vec<String> =
                     logs.iter().filter_map(|log| log.verify_checkpoint(&given).err()).collect();
-                if why.len() == logs.len() {
-                    return Err(refused(
+                if rejections.len() == logs.len() {
+                    return Err(unusable_file_error(
                         path,
-                        &format!("no log of the policy signed it: {}", why.join("; ")),
+                        &format!("no log of the policy signed it: {}", rejections.join("; ")),
                     ));
                 }
-                all.push(given);
+                checkpoints.push(given);
             }
         }
-        Ok(all)
+        Ok(checkpoints)
     }
 }
 
 /// The error for findings and for logs that could not be read.
-fn refusal(round: &Round) -> Option<Error> {
-    let sum = round.sum();
+fn to_monitor_error(round: &Round) -> Option<Error> {
+    let totals = round.sum();
     if round.found() > 0 {
-        return Some(Error::refusal(sum).hint("`quorate explain CODE` has the fix of each finding"));
+        return Some(Error::refusal(totals).hint("`quorate explain CODE` has the fix of each finding"));
     }
-    let begun: Vec<&str> = round.begun().map(|log| log.log.as_str()).collect();
-    if !begun.is_empty() {
+    let logs_without_state: Vec<&str> = round.begun().map(|log| log.log.as_str()).collect();
+    if !logs_without_state.is_empty() {
         return Some(
-            Error::undecided(format!("no saved state for log {}", begun.join(", "))).hint(
+            Error::undecided(format!("no saved state for log {}", logs_without_state.join(", "))).hint(
                 "add `--first` to start monitoring a new log; otherwise, restore the file of `--state`",
             ),
         );
     }
-    (round.unread() > 0)
-        .then(|| Error::undecided(sum).hint("run the command again: it continues with the missing entries"))
+    (round.unread() > 0).then(|| {
+        Error::undecided(totals).hint("run the command again: it continues with the missing entries")
+    })
 }
 
-fn text(path: &Path) -> Result<String, Error> {
-    String::from_utf8(decode_byte_order_mark(super::option_files::read(path)?))
-        .map_err(|error| refused(path, &error.to_string()))
+fn read_text_file(path: &Path) -> Result<String, Error> {
+    String::from_utf8(decode_byte_order_mark(super::option_files::read_option_file(path)?))
+        .map_err(|error| unusable_file_error(path, &error.to_string()))
 }
 
-fn refused(path: &Path, why: &str) -> Error {
-    Error::invalid_request(format!("`{}` cannot be used: {why}", shown(path)))
+fn unusable_file_error(path: &Path, why: &str) -> Error {
+    Error::invalid_request(format!("`{}` cannot be used: {why}", format_path(path)))
 }
 
 /// The saved state, if there is one.
-fn state(path: &Path) -> Result<Option<MonitorState>, Error> {
+fn read_monitor_state(path: &Path) -> Result<Option<MonitorState>, Error> {
     match files::read(path) {
         Ok(bytes) => MonitorState::parse(&bytes).map(Some).map_err(|why| {
-            refused(path, &why).hint("if the file is damaged, remove it and start again with `--first`")
+            unusable_file_error(path, &why)
+                .hint("if the file is damaged, remove it and start again with `--first`")
         }),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(refused(path, "it cannot be read").caused_by(error)),
+        Err(error) => Err(unusable_file_error(path, "it cannot be read").caused_by(error)),
     }
 }

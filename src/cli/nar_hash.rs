@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::command::{Command, Finished};
-use super::help::{HelpPage, NETWORK};
-use super::option_files::shown;
-use super::session::Session;
+use super::command::{CliCommand, CommandOutput};
+use super::help::{HelpPage, NETWORK_OPTIONS};
+use super::option_files::format_path;
+use super::session::CommandSession;
 use crate::error::Error;
 use crate::image::tree;
 use crate::report::nar_hash::NarHashReport;
@@ -18,18 +18,18 @@ use crate::report::nar_hash::NarHashReport;
 /// which it points.
 #[derive(Args)]
 #[command(after_help = "Example:\n  quorate nar-hash \"$(readlink -f result)\"")]
-pub(super) struct Arguments {
+pub(super) struct NarHashArgs {
     /// File, folder or symbolic link
     path: PathBuf,
 }
 
-impl Command for Arguments {
-    const HELP: &[HelpPage] = &[HelpPage::new("nar-hash", &["path"]).without(&[NETWORK])];
+impl CliCommand for NarHashArgs {
+    const HELP: &[HelpPage] = &[HelpPage::new("nar-hash", &["path"]).hide_options(&[NETWORK_OPTIONS])];
 
-    async fn run(&self, _: &Session) -> Result<Finished, Error> {
+    async fn run(&self, _: &CommandSession) -> Result<CommandOutput, Error> {
         let hash = tree::nar_hash(&self.path).map_err(|error| {
-            Error::invalid_request(format!("cannot hash `{}`", shown(&self.path))).caused_by(error)
+            Error::invalid_request(format!("cannot hash `{}`", format_path(&self.path))).caused_by(error)
         })?;
-        Ok(Finished::success(NarHashReport { path: shown(&self.path), hash }))
+        Ok(CommandOutput::success(NarHashReport { path: format_path(&self.path), hash }))
     }
 }

@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 use clap::{Args, Subcommand};
 use jiff::SignedDuration;
 
-use super::command::{Command, Finished, RunSettings};
-use super::help::{HelpPage, VOTES};
-use super::option_files::read;
-use super::rules::Rules;
-use super::session::Session;
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{HelpPage, VOTE_OPTIONS};
+use super::option_files::read_option_file;
+use super::policy_args::PolicySourceArgs;
+use super::session::CommandSession;
 use super::timeouts;
-use super::trust::TrustArguments;
+use super::trust::TrustArgs;
 use crate::admission::admit::{AdmissionGuard, ImageDecision};
 use crate::admission::containerd::{self, ContainerdHostProbe};
 use crate::admission::rules;
@@ -40,20 +40,20 @@ const TRUSTED_ROOT_REFRESH_AFTER: Duration = Duration::from_secs(6 * 3_600);
 
 /// Check images before containerd pulls them
 #[derive(Args)]
-pub(super) struct Arguments {
+pub(super) struct NodeArgs {
     #[command(subcommand)]
-    action: Action,
+    action: NodeSubcommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    Verify(Verify),
-    Check(Check),
+enum NodeSubcommand {
+    Verify(NodeVerifyArgs),
+    Check(NodeCheckArgs),
 }
 
 /// The settings of a node.
 #[derive(Args)]
-struct Settings {
+struct NodeSettingsArgs {
     /// Folder with the settings
     ///
     /// It contains the policy `quorate.toml`, and optionally `cluster.toml`, `trusted_root.json`, `config.json` with logins,
@@ -66,7 +66,7 @@ struct Settings {
     )]
     folder: PathBuf,
     #[command(flatten)]
-    rules: Rules,
+    rules: PolicySourceArgs,
     /// Cluster file (TOML): exemptions, and whether nodes refuse images
     #[arg(long, value_name = "FILE", env = "QUORATE_CLUSTER")]
     cluster: Option<PathBuf>,
@@ -80,12 +80,12 @@ struct Settings {
 #[command(after_help = "\
 Example:
   quorate node verify ghcr.io/acme/app:1.4.2@sha256:…")]
-struct Verify {
+struct NodeVerifyArgs {
     /// Image with its digest
     #[arg(value_name = "IMAGE")]
     image: String,
     #[command(flatten)]
-    settings: Settings,
+    settings: NodeSettingsArgs,
     /// Folder for cached votes, which are used while a registry does not answer
     #[arg(long, value_name = "FOLDER", default_value = "/var/lib/quorate", env = "QUORATE_KEEP")]
     keep: PathBuf,
@@ -101,77 +101,78 @@ struct Verify {
 #[command(after_help = "\
 Example:
   containerd config dump | quorate node check")]
-struct Check {
+struct NodeCheckArgs {
     /// Output of `containerd config dump`; `-` reads it from stdin
     #[arg(value_name = "FILE", default_value = "-")]
     config: PathBuf,
     #[command(flatten)]
-    settings: Settings,
+    settings: NodeSettingsArgs,
 }
 
-impl Command for Arguments {
+impl CliCommand for NodeArgs {
     const HELP: &[HelpPage] = &[
         HelpPage::new("node verify", &["image", "folder"]),
-        HelpPage::new("node check", &["config", "folder"]).without(&[VOTES]),
+        HelpPage::new("node check", &["config", "folder"]).hide_options(&[VOTE_OPTIONS]),
     ];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
-        let timeout = defaults.time_limit.unwrap_or(Duration::from_secs(timeouts::NODE));
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
+        let timeout = defaults.time_limit.unwrap_or(Duration::from_secs(timeouts::NODE_SECONDS));
         // containerd waits only a little longer.
         let time_limit = Some(timeout.saturating_sub(Duration::from_secs(1)));
         RunSettings { time_limit, shows_progress: false, ..defaults }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
-            Action::Verify(arguments) => Ok(arguments.run(session).await),
-            Action::Check(arguments) => arguments.run(session).await,
+            NodeSubcommand::Verify(arguments) => Ok(arguments.run(session).await),
+            NodeSubcommand::Check(arguments) => arguments.run(session).await,
         }
     }
 }
 
-impl Settings {
-    fn policy(&self) -> Result<Policy, Error> {
+impl NodeSettingsArgs {
+    fn read_policy(&self) -> Result<Policy, Error> {
         let path = self.rules.policy.clone().unwrap_or_else(|| self.folder.join("quorate.toml"));
-        self.rules.pinned(&path)
+        self.rules.read_pinned_policy(&path)
     }
 
-    fn cluster(&self) -> Option<PathBuf> {
-        self.cluster.clone().or_else(|| self.file("cluster.toml"))
+    fn find_cluster_file(&self) -> Option<PathBuf> {
+        self.cluster.clone().or_else(|| self.find_settings_file("cluster.toml"))
     }
 
-    fn trust(&self) -> TrustArguments {
+    fn trust_args(&self) -> TrustArgs {
         let trust = self.rules.trust.clone();
-        match self.file("trusted_root.json") {
-            Some(root) => trust.or_file(root),
+        match self.find_settings_file("trusted_root.json") {
+            Some(root) => trust.with_default_root_file(root),
             None => trust,
         }
     }
 
-    fn registry(&self, session: &Session) -> Result<Registry, Error> {
-        let credentials = match self.file("config.json") {
+    fn registry_client(&self, session: &CommandSession) -> Result<Registry, Error> {
+        let credentials = match self.find_settings_file("config.json") {
             Some(file) => Credentials::none().with_file(file),
             None => Credentials::from_environment(),
         };
-        let ca_file = session.options.ca_file.clone().or_else(|| self.file("ca.crt"));
-        session.registry_with(timeouts::NODE, credentials, ca_file)
+        let ca_file = session.options.ca_file.clone().or_else(|| self.find_settings_file("ca.crt"));
+        session.registry_client_with(timeouts::NODE_SECONDS, credentials, ca_file)
     }
 
     /// An optional file in the folder. If it cannot be read, its settings are unknown, and reading it fails.
-    fn file(&self, name: &str) -> Option<PathBuf> {
+    fn find_settings_file(&self, name: &str) -> Option<PathBuf> {
         Some(self.folder.join(name)).filter(|path| !files::is_absent(path))
     }
 }
 
-impl Check {
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let policy = self.settings.policy()?;
-        let cluster = self.settings.cluster().map(|path| files::cluster(&path, &policy)).transpose()?;
-        let registry = self.settings.registry(session)?;
+impl NodeCheckArgs {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let policy = self.settings.read_policy()?;
+        let cluster =
+            self.settings.find_cluster_file().map(|path| files::cluster(&path, &policy)).transpose()?;
+        let registry = self.settings.registry_client(session)?;
         let dump = if self.config == Path::new("-") {
             files::stdin().map_err(|error| Error::invalid_request("cannot read stdin").caused_by(error))?
         } else {
-            read(&self.config)?
+            read_option_file(&self.config)?
         };
         let mut containerd = ContainerdConfig::parse(&String::from_utf8_lossy(&dump)).map_err(|error| {
             Error::invalid_request(
@@ -180,62 +181,64 @@ impl Check {
             .caused_by(error)
             .hint("run `containerd config dump | quorate node check`")
         })?;
-        let needed = session.options.timeout.unwrap_or(timeouts::NODE);
-        let needed = SignedDuration::from_secs(i64::try_from(needed).unwrap_or(i64::MAX));
+        let timeout_seconds = session.options.timeout.unwrap_or(timeouts::NODE_SECONDS);
+        let timeout = SignedDuration::from_secs(i64::try_from(timeout_seconds).unwrap_or(i64::MAX));
         containerd
-            .check_verifier_folder(containerd::read_verifier_folder(Path::new(&containerd.folder))?, needed);
+            .check_verifier_folder(containerd::read_verifier_folder(Path::new(&containerd.folder))?, timeout);
         if cluster.as_ref().is_some_and(|cluster| cluster.mode_on_nodes() == EnforcementMode::Enforce) {
             let standing =
                 |one: &Repository| find_image_coverage(&policy, cluster.as_ref(), one, None, clock::now());
             containerd.check_sandbox_image(|one| !matches!(standing(one), ImageCoverage::Uncovered));
         }
-        let time = session.timeout_or(timeouts::NODE).saturating_sub(DEADLINE_MARGIN);
+        let probe_timeout = session.timeout_or(timeouts::NODE_SECONDS).saturating_sub(DEADLINE_MARGIN);
         let hosts =
-            containerd::probe_configured_hosts(&containerd, &policy, &registry.with_deadline(time)).await;
+            containerd::probe_configured_hosts(&containerd, &policy, &registry.with_deadline(probe_timeout))
+                .await;
         containerd.problems.extend(hosts.iter().filter_map(ContainerdHostProbe::unreachable_problem));
         let error = (!containerd.problems.is_empty()).then(|| {
             Error::refusal("containerd does not check all images with quorate")
                 .hint("`quorate explain CODE` has the fix of each problem")
         });
         let report = NodeCheck::new(&containerd, &policy, cluster.as_ref());
-        Ok(Finished::new(report, error).with_notes(hosts.iter().filter_map(ContainerdHostProbe::mirror_note)))
+        Ok(CommandOutput::new(report, error)
+            .with_notes(hosts.iter().filter_map(ContainerdHostProbe::mirror_note)))
     }
 }
 
-impl Verify {
+impl NodeVerifyArgs {
     /// Errors reach containerd in the same way as refusals.
-    async fn run(&self, session: &Session) -> Finished {
-        let cluster = self.settings.cluster();
+    async fn run(&self, session: &CommandSession) -> CommandOutput {
+        let cluster = self.settings.find_cluster_file();
         let mode = cluster.as_deref().map_or(Ok(EnforcementMode::default()), files::node_mode);
-        let asked = match &mode {
-            Ok(_) => self.judge(cluster.as_deref(), session).await,
+        let image_answer = match &mode {
+            Ok(_) => self.judge_image(cluster.as_deref(), session).await,
             Err(error) => ImageDecision::from_error(error),
         };
-        let ImageDecision { decision: answer, reason: why, uses_kept_votes: is_late } = asked;
+        let ImageDecision { decision: answer, reason, uses_kept_votes } = image_answer;
         // If the cluster file cannot be read, it may require refusals.
         let mode = mode.unwrap_or(EnforcementMode::Enforce);
-        let report = NodeAnswer::new(&self.image, answer, &why, is_late, mode);
+        let report = NodeAnswer::new(&self.image, answer, &reason, uses_kept_votes, mode);
         let line = &report.line;
         if is_allowed(answer, mode) {
-            if mode != EnforcementMode::Audit && (is_late || !answer.is_allowed()) {
+            if mode != EnforcementMode::Audit && (uses_kept_votes || !answer.is_allowed()) {
                 syslog::send_syslog_warning(&self.log, &format!("{}: {line}", self.image));
             }
-            return Finished::success(report);
+            return CommandOutput::success(report);
         }
         let error = match answer {
             AdmissionDecision::Undecided(kind) => Error::new(kind, line),
             _ => Error::refusal(line),
         };
-        Finished::new(report, Some(error))
+        CommandOutput::new(report, Some(error))
     }
 
-    async fn judge(&self, cluster: Option<&Path>, session: &Session) -> ImageDecision {
-        let begun = Instant::now();
-        let given = session.timeout_or(timeouts::NODE);
-        match self.guard(cluster, session).await {
+    async fn judge_image(&self, cluster: Option<&Path>, session: &CommandSession) -> ImageDecision {
+        let start = Instant::now();
+        let timeout = session.timeout_or(timeouts::NODE_SECONDS);
+        match self.prepare_check(cluster, session).await {
             Ok((guard, pulled)) => {
-                let left = given.saturating_sub(begun.elapsed() + DEADLINE_MARGIN);
-                let answer = guard.decide_pull(&pulled, left).await;
+                let time_left = timeout.saturating_sub(start.elapsed() + DEADLINE_MARGIN);
+                let answer = guard.decide_pull(&pulled, time_left).await;
                 if let Some(trouble) = guard.take_storage_error() {
                     session.printer.error(&trouble);
                 }
@@ -245,23 +248,25 @@ impl Verify {
         }
     }
 
-    async fn guard(
+    async fn prepare_check(
         &self,
         cluster: Option<&Path>,
-        session: &Session,
+        session: &CommandSession,
     ) -> Result<(Arc<AdmissionGuard>, ImagePull), Error> {
-        let pulled = self.pulled()?;
-        let policy = self.settings.policy()?;
+        let pulled = self.parse_pulled_image()?;
+        let policy = self.settings.read_policy()?;
         let cluster = cluster.map(|path| files::cluster(path, &policy)).transpose()?;
-        let registry = self.settings.registry(session)?;
-        let trust = self.settings.trust().kept(self.keep.join("tuf"), TRUSTED_ROOT_REFRESH_AFTER);
-        let trusts = trust.load_for(&policy, &registry.with_deadline(TRUSTED_ROOT_TIMEOUT), session).await?;
-        let evidence_from = self.settings.rules.evidence_from(&registry)?;
+        let registry = self.settings.registry_client(session)?;
+        let trust =
+            self.settings.trust_args().with_root_cache(self.keep.join("tuf"), TRUSTED_ROOT_REFRESH_AFTER);
+        let trusts =
+            trust.load_policy_trusts(&policy, &registry.with_deadline(TRUSTED_ROOT_TIMEOUT), session).await?;
+        let evidence_from = self.settings.rules.announce_vote_repositories(&registry)?;
         let rules = rules::AdmissionRules { policy, cluster, trusts, evidence_from };
         Ok((AdmissionGuard::new(rules, registry, VoteFolder::open(&self.keep.join("heard"))?), pulled))
     }
 
-    fn pulled(&self) -> Result<ImagePull, Error> {
+    fn parse_pulled_image(&self) -> Result<ImagePull, Error> {
         let (name, digest) = self.image.rsplit_once('@').ok_or_else(|| {
             Error::invalid_request(format!("`{}` has no digest", self.image))
                 .hint("`quorate resolve IMAGE` prints the digest")
@@ -281,7 +286,7 @@ pub(super) struct ProgramArguments {
 }
 
 /// Translates the arguments of containerd (`-name IMAGE -digest DIGEST …`) to `node verify`. Other arguments stay.
-pub(super) fn translated(arguments: impl IntoIterator<Item = OsString>) -> ProgramArguments {
+pub(super) fn translate_containerd_args(arguments: impl IntoIterator<Item = OsString>) -> ProgramArguments {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let is_name = |argument: &OsString| argument == "-name";
     if !arguments.get(1).is_some_and(|first| first.to_string_lossy().starts_with('-'))
@@ -290,11 +295,11 @@ pub(super) fn translated(arguments: impl IntoIterator<Item = OsString>) -> Progr
         return ProgramArguments { arguments, is_from_containerd: false };
     }
     // Newer versions of containerd may add arguments.
-    let value = |name: &str| {
+    let find_value = |name: &str| {
         let at = arguments.iter().position(|argument| argument == name)?;
         arguments.get(at + 1).map(|value| value.to_string_lossy().into_owned())
     };
-    let [name, digest] = ["-name", "-digest"].map(|name| value(name).unwrap_or_default());
+    let [name, digest] = ["-name", "-digest"].map(|name| find_value(name).unwrap_or_default());
     let program = arguments.first().cloned().unwrap_or_default();
     let arguments =
         vec![program, "node".into(), "verify".into(), "--".into(), format!("{name}@{digest}").into()];

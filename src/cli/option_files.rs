@@ -7,25 +7,28 @@ use crate::error::Error;
 use crate::files;
 
 /// The content of a file that an option names.
-pub(super) fn read(path: &Path) -> Result<Vec<u8>, Error> {
-    files::read(path)
-        .map_err(|error| Error::invalid_request(format!("cannot read `{}`", shown(path))).caused_by(error))
-}
-
-/// Writes a file that an option names.
-pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), Error> {
-    files::write(path, bytes)
-        .map_err(|error| Error::undecided(format!("cannot write `{}`", shown(path))).caused_by(error))
-}
-
-/// The public key in a file that an option names.
-pub(super) fn public_key(path: &Path) -> Result<PublicKey, Error> {
-    PublicKey::from_text(&pem::decode_key_file(read(path)?).unwrap_or_default()).map_err(|error| {
-        Error::invalid_request(format!("`{}` is not a public key", shown(path))).caused_by(error)
+pub(super) fn read_option_file(path: &Path) -> Result<Vec<u8>, Error> {
+    files::read(path).map_err(|error| {
+        Error::invalid_request(format!("cannot read `{}`", format_path(path))).caused_by(error)
     })
 }
 
+/// Writes a file that an option names.
+pub(super) fn write_option_file(path: &Path, bytes: &[u8]) -> Result<(), Error> {
+    files::write(path, bytes)
+        .map_err(|error| Error::undecided(format!("cannot write `{}`", format_path(path))).caused_by(error))
+}
+
+/// The public key in a file that an option names.
+pub(super) fn read_public_key(path: &Path) -> Result<PublicKey, Error> {
+    PublicKey::from_text(&pem::decode_key_file(read_option_file(path)?).unwrap_or_default()).map_err(
+        |error| {
+            Error::invalid_request(format!("`{}` is not a public key", format_path(path))).caused_by(error)
+        },
+    )
+}
+
 /// A path as text.
-pub(super) fn shown(path: &Path) -> String {
+pub(super) fn format_path(path: &Path) -> String {
     path.display().to_string()
 }

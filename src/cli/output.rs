@@ -3,56 +3,58 @@
 
 use std::path::Path;
 
-use super::command::Finished;
-use super::option_files::shown;
-use super::session::{OutputFormat, Session};
+use super::command::CommandOutput;
+use super::option_files::format_path;
+use super::session::{CommandSession, OutputFormat};
 use crate::ci::Ci;
 use crate::error::Error;
 use crate::files;
 use crate::report::{Render, html, markdown};
 
 /// The places that get the report of this run.
-pub(super) struct Outputs<'a> {
-    session: &'a Session,
+pub(super) struct ReportOutputs<'a> {
+    session: &'a CommandSession,
     ci: Option<Ci>,
     /// The file of `--report`, if it can be written.
     report_file: Option<&'a Path>,
 }
 
-impl<'a> Outputs<'a> {
-    pub(super) fn new(session: &'a Session, ci: Option<Ci>) -> Self {
+impl<'a> ReportOutputs<'a> {
+    pub(super) fn new(session: &'a CommandSession, ci: Option<Ci>) -> Self {
         Self { session, ci, report_file: None }
     }
 
     /// Finds out whether all files can be written, before a tag moves. It replaces the report of an earlier run.
-    pub(super) fn prepare(&mut self, report_file: Option<&'a Path>) -> Result<(), Error> {
+    pub(super) fn check_writable(&mut self, report_file: Option<&'a Path>) -> Result<(), Error> {
         if let Some(file) = report_file {
             let unfinished = Error::undecided("this run has not finished, or was killed");
-            write_report(file, &html::undecided(&unfinished.hint("run the same command again")))?;
+            write_html_report(file, &html::undecided(&unfinished.hint("run the same command again")))?;
             self.report_file = Some(file);
         }
         self.ci.as_ref().map_or(Ok(()), Ci::ready)
     }
 
     /// Prints the report, the notes and the error, and writes the files. Returns whether every place got the report.
-    pub(super) fn deliver(&self, finished: &Finished) -> bool {
-        let Finished { report, error, notes } = finished;
+    pub(super) fn deliver_report(&self, output: &CommandOutput) -> bool {
+        let CommandOutput { report, error, notes } = output;
         let printer = self.session.printer;
-        let printed = self.print(report.as_ref());
+        let printed = self.print_report(report.as_ref());
         for note in notes {
-            self.session.note(note);
+            self.session.print_note(note);
         }
         if let Some(error) = error {
             printer.error(error);
         }
-        let written =
-            self.report_file.map_or(Ok(()), |file| write_report(file, &report.html().unwrap_or_default()));
-        let told = self.ci.as_ref().map_or(Ok(()), |ci| write_step_results(ci, finished));
-        let lost: Vec<Error> = [printed, written, told].into_iter().filter_map(Result::err).collect();
-        for error in &lost {
+        let written = self
+            .report_file
+            .map_or(Ok(()), |file| write_html_report(file, &report.html().unwrap_or_default()));
+        let step_results = self.ci.as_ref().map_or(Ok(()), |ci| write_step_results(ci, output));
+        let output_errors: Vec<Error> =
+            [printed, written, step_results].into_iter().filter_map(Result::err).collect();
+        for error in &output_errors {
             printer.error(error);
         }
-        if !lost.is_empty()
+        if !output_errors.is_empty()
             && let Some(changes) = report.describe_changes()
         {
             printer.error(
@@ -60,10 +62,10 @@ impl<'a> Outputs<'a> {
                     .hint("run the same command again: it prints the same result"),
             );
         }
-        lost.is_empty()
+        output_errors.is_empty()
     }
 
-    fn print(&self, report: &dyn Render) -> Result<(), Error> {
+    fn print_report(&self, report: &dyn Render) -> Result<(), Error> {
         let printer = self.session.printer;
         let printed = if self.session.options.output == OutputFormat::Json {
             printer.data(&report.json_text())
@@ -78,7 +80,7 @@ impl<'a> Outputs<'a> {
 }
 
 /// Writes the step outputs with the JSON document, and the summary. Without a summary, the job shows the error.
-fn write_step_results(ci: &Ci, Finished { report, error, .. }: &Finished) -> Result<(), Error> {
+fn write_step_results(ci: &Ci, CommandOutput { report, error, .. }: &CommandOutput) -> Result<(), Error> {
     let mut outputs = report.step_outputs();
     outputs.push(("json", report.json().to_string()));
     let summary = match (report.markdown(), error) {
@@ -89,8 +91,8 @@ fn write_step_results(ci: &Ci, Finished { report, error, .. }: &Finished) -> Res
     ci.tell(&outputs, &summary)
 }
 
-fn write_report(file: &Path, page: &str) -> Result<(), Error> {
+fn write_html_report(file: &Path, page: &str) -> Result<(), Error> {
     files::write(file, page.as_bytes()).map_err(|error| {
-        Error::undecided(format!("cannot write the report `{}`", shown(file))).caused_by(error)
+        Error::undecided(format!("cannot write the report `{}`", format_path(file))).caused_by(error)
     })
 }

@@ -7,13 +7,13 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use url::Url;
 
-use super::command::{Command, Finished, RunSettings};
+use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::option_files::shown;
-use super::rules::Judgement;
-use super::session::Session;
+use super::option_files::format_path;
+use super::policy_args::ApprovalArgs;
+use super::session::CommandSession;
 use super::timeouts;
-use super::typed::{named, web_address};
+use super::value_parsers::{parse_image_name, parse_page_url};
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
 use crate::ops::pack::{Request, pack_image};
@@ -34,12 +34,12 @@ Examples:
   quorate pack ghcr.io/acme/app:1.4.2 --out app.pack.json
   quorate pack ghcr.io/acme/app:1.4.2 --attach
   quorate pack ghcr.io/acme/app:1.4.2 --page quorate-page.html --out app.html")]
-pub(super) struct Arguments {
+pub(super) struct PackArgs {
     /// Image, by tag or digest
-    #[arg(value_parser = named::<Reference>)]
+    #[arg(value_parser = parse_image_name::<Reference>)]
     image: Reference,
     #[command(flatten)]
-    approval: Judgement,
+    approval: ApprovalArgs,
     /// Write the offline bundle to this file
     #[arg(long, value_name = "FILE", env = "QUORATE_OUT", required_unless_present = "attach")]
     out: Option<PathBuf>,
@@ -55,58 +55,58 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FILE", env = "QUORATE_PAGE", requires = "out")]
     page: Option<PathBuf>,
     /// With `--page`: link to this address for the page of the newest release
-    #[arg(long, value_name = "URL", value_parser = web_address, env = "QUORATE_CURRENT_URL")]
+    #[arg(long, value_name = "URL", value_parser = parse_page_url, env = "QUORATE_CURRENT_URL")]
     current_url: Option<Url>,
 }
 
-impl Command for Arguments {
+impl CliCommand for PackArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("pack", &["image", "policy", "out", "attach", "page"])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
-        RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(timeouts::CHECK) }
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
+        RunSettings { media_type: report::MEDIA_TYPE, ..defaults.or_time_limit(timeouts::CHECK_SECONDS) }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let policy = self.approval.rules.policy_at_hand(session)?;
-        let empty = self.page.as_deref().map(empty_page).transpose()?;
-        let registry = session.registry(timeouts::CHECK)?;
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let policy = self.approval.rules.read_given_or_local_policy(session)?;
+        let page_template = self.page.as_deref().map(read_empty_page).transpose()?;
+        let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         let repository = &self.image.repository;
         registry.announce_access(repository, if self.attach { Access::Push } else { Access::Pull })?;
         let request = Request {
             image: self.image.clone(),
-            evidence_from: self.approval.rules.evidence_from(&registry)?,
-            raised: self.approval.raised(&policy, repository, &VerdictPurpose::Verify)?,
+            evidence_from: self.approval.rules.announce_vote_repositories(&registry)?,
+            raised: self.approval.resolve_raised_quorum(&policy, repository, &VerdictPurpose::Verify)?,
             commit: self.approval.expect_commit.0.clone(),
             attach: self.attach,
         };
         let trust = &self.approval.rules.trust;
-        let (trusts, roots) = trust.load_with_roots(&policy, &registry, session).await?;
+        let (trusts, roots) = trust.load_trusts_and_roots(&policy, &registry, session).await?;
         let mut notes = Vec::new();
-        let keep = |bundle: &[u8]| match (&self.out, &empty) {
+        let write_bundle = |bundle: &[u8]| match (&self.out, &page_template) {
             (None, _) => Ok(()),
-            (Some(path), None) => write("offline bundle", path, bundle),
+            (Some(path), None) => write_pack_output("offline bundle", path, bundle),
             (Some(path), Some(empty)) => {
-                let page = empty.fill(&self.page_data(&policy, bundle, roots)?);
+                let page = empty.fill(&self.build_page_data(&policy, bundle, roots)?);
                 notes.push(format!(
                     "the release page `{}` has the digest\n{}",
-                    shown(path),
+                    format_path(path),
                     Digest::of(page.as_bytes())
                 ));
-                write("release page", path, page.as_bytes())
+                write_pack_output("release page", path, page.as_bytes())
             }
         };
-        let note = |note: VerdictNoteCode| session.note(note.text());
-        let report = Box::pin(pack_image(&registry, &policy, &trusts, &request, keep, note)).await?;
+        let note = |note: VerdictNoteCode| session.print_note(note.text());
+        let report = Box::pin(pack_image(&registry, &policy, &trusts, &request, write_bundle, note)).await?;
         Ok(match refusal(&report.verdict) {
-            None => Finished::success(report).with_notes(notes),
-            error => Finished::new(report, error),
+            None => CommandOutput::success(report).with_notes(notes),
+            error => CommandOutput::new(report, error),
         })
     }
 }
 
-impl Arguments {
+impl PackArgs {
     /// The data for a release page. It is an error if a browser would not approve it under `policy`.
-    fn page_data(
+    fn build_page_data(
         &self,
         policy: &Policy,
         bundle: &[u8],
@@ -117,8 +117,8 @@ impl Arguments {
         files::policy_and(&path, |name, bytes| {
             policy_files.insert(name.to_owned(), Base64(bytes.to_vec()));
         })?;
-        let failed = || Error::undecided("cannot make the release page");
-        let text = files::read(&path).map_err(|error| failed().caused_by(error))?;
+        let page_error = || Error::undecided("cannot make the release page");
+        let text = files::read(&path).map_err(|error| page_error().caused_by(error))?;
         let now = clock::now();
         let data = PageData {
             repository: self.image.repository.to_string(),
@@ -129,9 +129,9 @@ impl Arguments {
             created: Some(now),
             current_url: self.current_url.as_ref().map(Url::to_string),
         };
-        let verdict = data.check(now).map_err(|error| failed().caused_by(error))?.verified.verdict;
+        let verdict = data.check(now).map_err(|error| page_error().caused_by(error))?.verified.verdict;
         if verdict.policy != policy.digest() {
-            return Err(failed()
+            return Err(page_error()
                 .caused_by("the policy changed during the run")
                 .hint("run the same command again"));
         }
@@ -142,20 +142,20 @@ impl Arguments {
     }
 }
 
-fn empty_page(path: &Path) -> Result<EmptyPage, Error> {
+fn read_empty_page(path: &Path) -> Result<EmptyPage, Error> {
     let hint = "in the source of quorate, `.ci/page build FILE` creates the empty page";
     let file = files::read(path).map_err(|error| {
-        Error::invalid_request(format!("cannot read the empty page `{}`", shown(path)))
+        Error::invalid_request(format!("cannot read the empty page `{}`", format_path(path)))
             .caused_by(error)
             .hint(hint)
     })?;
     EmptyPage::parse(&file).ok_or_else(|| {
-        Error::invalid_request(format!("`{}` is not an empty release page", shown(path))).hint(hint)
+        Error::invalid_request(format!("`{}` is not an empty release page", format_path(path))).hint(hint)
     })
 }
 
-fn write(kind: &str, path: &Path, bytes: &[u8]) -> Result<(), Error> {
+fn write_pack_output(kind: &str, path: &Path, bytes: &[u8]) -> Result<(), Error> {
     files::write(path, bytes).map_err(|error| {
-        Error::undecided(format!("cannot write the {kind} `{}`", shown(path))).caused_by(error)
+        Error::undecided(format!("cannot write the {kind} `{}`", format_path(path))).caused_by(error)
     })
 }

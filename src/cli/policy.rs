@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
 
-use super::command::{Command, Finished, RunSettings};
-use super::help::{HelpPage, NETWORK};
-use super::option_files::shown;
-use super::session::Session;
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{HelpPage, NETWORK_OPTIONS};
+use super::option_files::format_path;
+use super::session::CommandSession;
 use super::timeouts;
-use super::typed::named;
+use super::value_parsers::parse_image_name;
 use crate::clock;
 use crate::error::Error;
 use crate::files;
@@ -23,13 +23,13 @@ use crate::report::policy::{self as report, NewBuilder, PolicyCheck, WithdrawRep
 
 /// Check or extend a policy
 #[derive(Args)]
-pub(super) struct Arguments {
+pub(super) struct PolicyArgs {
     #[command(subcommand)]
-    action: Action,
+    action: PolicySubcommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
+enum PolicySubcommand {
     /// Show the rules of a policy and their weak spots
     ///
     /// Weak spots are allowed, and marked with `!`. An invalid policy is an error (exit code 2).
@@ -39,7 +39,7 @@ enum Action {
         #[arg(env = "QUORATE_POLICY")]
         file: PathBuf,
         /// Show only the rule for this repository
-        #[arg(long, value_name = "REPOSITORY", value_parser = named::<Repository>, env = "QUORATE_IMAGE")]
+        #[arg(long, value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>, env = "QUORATE_IMAGE")]
         image: Option<Repository>,
         /// Also show the exemptions in this cluster file
         #[arg(long, value_name = "FILE", env = "QUORATE_CLUSTER")]
@@ -57,7 +57,7 @@ enum Action {
     )]
     Withdraw {
         /// Image, by tag or digest
-        #[arg(value_parser = named::<Reference>)]
+        #[arg(value_parser = parse_image_name::<Reference>)]
         image: Reference,
         /// Reason, which `verify` shows
         #[arg(long, value_name = "TEXT", default_value = "withdrawn", env = "QUORATE_REASON")]
@@ -87,7 +87,7 @@ Examples:
             value_name = "URL",
             env = "QUORATE_ISSUER",
             requires = "san",
-            conflicts_with = "public_key"
+            conflicts_with = "read_public_key"
         )]
         issuer: Option<String>,
         /// For a CI job without a key: identity in its certificates
@@ -105,30 +105,31 @@ Examples:
     },
 }
 
-impl Command for Arguments {
+impl CliCommand for PolicyArgs {
     const HELP: &[HelpPage] = &[
-        HelpPage::new("policy check", &["file", "image", "cluster", "strict"]).without(&[NETWORK]),
+        HelpPage::new("policy check", &["file", "image", "cluster", "strict"])
+            .hide_options(&[NETWORK_OPTIONS]),
         HelpPage::new("policy withdraw", &["image", "reason"]),
         HelpPage::new("policy add-builder", &["name", "operator", "public_key", "issuer", "san"])
-            .without(&[NETWORK]),
+            .hide_options(&[NETWORK_OPTIONS]),
     ];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
-        let media_type = if matches!(self.action, Action::Check { .. }) {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
+        let media_type = if matches!(self.action, PolicySubcommand::Check { .. }) {
             report::MEDIA_TYPE
         } else {
             defaults.media_type
         };
-        RunSettings { media_type, shows_progress: false, ..defaults.or_time_limit(timeouts::CHECK) }
+        RunSettings { media_type, shows_progress: false, ..defaults.or_time_limit(timeouts::CHECK_SECONDS) }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
-            Action::Check { file, image, cluster, strict } => {
-                check(file, image.as_ref(), cluster.as_deref(), *strict)
+            PolicySubcommand::Check { file, image, cluster, strict } => {
+                check_policy(file, image.as_ref(), cluster.as_deref(), *strict)
             }
-            Action::Withdraw { image, reason } => {
-                let registry = session.registry(timeouts::CHECK)?;
+            PolicySubcommand::Withdraw { image, reason } => {
+                let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
                 registry.announce_access(&image.repository, Access::Pull)?;
                 let (digest, configs) = withdraw::run(&registry, image).await?;
                 let version = match &image.target {
@@ -136,41 +137,41 @@ impl Command for Arguments {
                     TagOrDigest::Digest(_) => None,
                 };
                 let (repository, reason) = (image.repository.clone(), reason.clone());
-                Ok(Finished::success(WithdrawReport { repository, digest, version, configs, reason }))
+                Ok(CommandOutput::success(WithdrawReport { repository, digest, version, configs, reason }))
             }
-            Action::AddBuilder { name, operator, public_key, issuer, san, policy } => {
-                let key = public_key.as_deref().map(super::option_files::public_key).transpose()?;
-                let known_by = match (&key, issuer, san) {
+            PolicySubcommand::AddBuilder { name, operator, public_key, issuer, san, policy } => {
+                let key = public_key.as_deref().map(super::option_files::read_public_key).transpose()?;
+                let identity_fields = match (&key, issuer, san) {
                     (Some(key), ..) => vec![("key", key.to_pem())],
                     (None, issuer, san) => {
                         let given = [("issuer", issuer), ("san", san)];
                         given.into_iter().filter_map(|(field, value)| Some((field, value.clone()?))).collect()
                     }
                 };
-                let builder = NewBuilder::new(name, operator, &known_by);
-                let with_it = files::policy_with(policy, &format!("\n{}", builder.to_toml()))?;
+                let builder = NewBuilder::new(name, operator, &identity_fields);
+                let extended_policy = files::policy_with(policy, &format!("\n{}", builder.to_toml()))?;
                 let operators =
-                    with_it.image_rules().iter().map(|image| image.voices).min().unwrap_or_default();
+                    extended_policy.image_rules().iter().map(|image| image.voices).min().unwrap_or_default();
                 let note = format!(
                     "{operators} operators can vote with this builder; `quorum` is the number that must agree"
                 );
-                Ok(Finished::success(builder).with_notes([note]))
+                Ok(CommandOutput::success(builder).with_notes([note]))
             }
         }
     }
 }
 
-fn check(
+fn check_policy(
     file: &Path,
     image: Option<&Repository>,
     cluster: Option<&Path>,
     strict: bool,
-) -> Result<Finished, Error> {
+) -> Result<CommandOutput, Error> {
     let policy = files::policy(file)?;
     if let Some(image) = image.filter(|image| policy.rules_for_repository(image).is_empty()) {
         return Err(Error::refusal(format!(
             "the policy `{}` has no rule for `{image}` ({})",
-            shown(file),
+            format_path(file),
             Reason::NoRule
         ))
         .hint("add an `[[image]]`; without it, every release of this repository is refused"));
@@ -180,12 +181,12 @@ fn check(
         (cluster, spots)
     });
     let report = PolicyCheck { policy, image: image.cloned(), cluster };
-    let weak = report.count_weak_spots();
-    if strict && weak > 0 {
-        let s = if weak == 1 { "" } else { "s" };
-        let error = Error::refusal(format!("the policy `{}` has {weak} weak spot{s}", shown(file)))
+    let weak_spot_count = report.count_weak_spots();
+    if strict && weak_spot_count > 0 {
+        let plural = if weak_spot_count == 1 { "" } else { "s" };
+        let error = Error::refusal(format!("the policy `{}` has {weak_spot_count} weak spot{plural}", format_path(file)))
             .hint("`quorate explain CODE` has the fix of each weak spot; without `--strict`, weak spots are allowed");
-        return Ok(Finished::new(report, Some(error)));
+        return Ok(CommandOutput::new(report, Some(error)));
     }
-    Ok(Finished::success(report))
+    Ok(CommandOutput::success(report))
 }

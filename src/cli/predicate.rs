@@ -2,10 +2,10 @@
 
 use clap::Args;
 
-use super::build::BuildArguments;
-use super::command::{Command, Finished};
+use super::build_args::BuildArgs;
+use super::command::{CliCommand, CommandOutput};
 use super::help::HelpPage;
-use super::session::Session;
+use super::session::CommandSession;
 use super::timeouts;
 use crate::error::Error;
 use crate::report::predicate::PredicateReport;
@@ -18,19 +18,22 @@ use crate::report::predicate::PredicateReport;
 #[command(after_help = "\
 Example:
   quorate predicate --builder garnix --system x86_64-linux --result ./result > predicate.json")]
-pub(super) struct Arguments {
+pub(super) struct PredicateArgs {
     #[command(flatten)]
-    build: BuildArguments,
+    build: BuildArgs,
 }
 
-impl Command for Arguments {
+impl CliCommand for PredicateArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("predicate", &["builder", "system", "result"])];
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let build = self.build.build(&session.registry(timeouts::TRANSFER)?, session.printer).await?;
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let build = self
+            .build
+            .resolve_single_build(&session.registry_client(timeouts::TRANSFER_SECONDS)?, session.printer)
+            .await?;
         let json = build
             .to_predicate()
             .map_err(|why| Error::invalid_request(format!("these values do not make a valid vote: {why}")))?;
-        Ok(Finished::success(PredicateReport(json)))
+        Ok(CommandOutput::success(PredicateReport(json)))
     }
 }

@@ -11,14 +11,16 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use url::Url;
 
-use super::anchor::{anchoring, log_keys};
-use super::command::{Command, Finished, RunSettings};
+use super::anchor::{check_log_keys, load_log_keys};
+use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::rules::Judgement;
-use super::session::Session;
-use super::signing::{PASSPHRASE, SigningArguments};
+use super::policy_args::ApprovalArgs;
+use super::session::CommandSession;
+use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
-use super::typed::{List, members, named, parse_keys, time, web_address};
+use super::value_parsers::{
+    SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_key_sources, parse_page_url,
+};
 use crate::attestation::{SigstoreTrust, VerifierId};
 use crate::ci::git;
 use crate::error::Error;
@@ -40,8 +42,8 @@ use crate::sigstore::signer::KeySource;
 use crate::sigstore::signing_config::Services;
 use crate::terminal::Printer;
 
-/// The most steps of a promotion that have the time limit [`timeouts::CHECK`].
-const MAX_STEPS: u32 = 10;
+/// The most steps of a promotion that have the time limit [`timeouts::CHECK_SECONDS`].
+const MAX_TIMED_STEPS: u32 = 10;
 
 /// Move tags to an image that enough builders approve
 ///
@@ -53,40 +55,40 @@ const MAX_STEPS: u32 = 10;
 Examples:
   quorate promote ghcr.io/acme/app:git-0123abc --wait 30m
   quorate promote ghcr.io/acme/app:git-0123abc --tag latest,1.4.2 --policy quorate.toml")]
-pub(super) struct Arguments {
+pub(super) struct PromoteArgs {
     /// Image, by tag or digest
-    #[arg(value_parser = named::<Reference>)]
+    #[arg(value_parser = parse_image_name::<Reference>)]
     image: Reference,
     /// Tag for the image. May be repeated [default: all tags of the policy]
     #[arg(long = "tag", value_name = "TAG", env = "QUORATE_PROMOTE_TAG")]
-    tags: Vec<List<Tag>>,
+    tags: Vec<SeparatedList<Tag>>,
     #[command(flatten)]
-    approval: Judgement,
+    approval: ApprovalArgs,
     /// Move the tag only if it names this image now, or does not exist (`absent`). May be repeated
     #[arg(long, value_name = "TAG=DIGEST", env = "QUORATE_EXPECT_OLD")]
-    expect_old: Vec<List<Expectation>>,
+    expect_old: Vec<SeparatedList<ExpectedTagValue>>,
     /// Allow tags to move back to an older release
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_ALLOW_ROLLBACK")]
     allow_rollback: bool,
     /// Allow tags to move away from this image, which the policy does not approve. May be repeated
     #[arg(long, value_name = "OLD_DIGEST", env = "QUORATE_ADOPT")]
-    adopt: Vec<List<Digest>>,
+    adopt: Vec<SeparatedList<Digest>>,
     /// Wait this long for missing votes, such as `30m`
     ///
     /// `quorate` also waits for the image's tag, and outlasts outages and rate limits. It does not wait if a builder
     /// disagrees. `--timeout` limits each single step.
-    #[arg(long, value_name = "TIME", value_parser = time, env = "QUORATE_WAIT")]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, env = "QUORATE_WAIT")]
     wait: Option<Duration>,
     /// Afterwards, remove this tag of a single platform. May be repeated
     ///
     /// The tag must name an image of the release. The image stays. Some registries cannot remove a tag without its image;
     /// there, the tag stays too.
     #[arg(long, value_name = "TAG", env = "QUORATE_UNTAG", conflicts_with = "to")]
-    untag: Vec<List<Tag>>,
+    untag: Vec<SeparatedList<Tag>>,
     /// Copy the image with its votes and attachments to this repository, and move the tags there
     ///
     /// The policy rule of this repository applies. Its `names` must contain the original repository.
-    #[arg(long, value_name = "REPOSITORY", value_parser = named::<Repository>, env = "QUORATE_TO")]
+    #[arg(long, value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>, env = "QUORATE_TO")]
     to: Option<Repository>,
     /// With `--to`: do not copy SBOMs, signatures and other attachments
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NO_ATTACHMENTS")]
@@ -110,17 +112,17 @@ pub(super) struct Arguments {
     )]
     key: Option<KeySource>,
     /// Environment variable with the passphrase of an encrypted key
-    #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = PASSPHRASE)]
+    #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]
     key_passphrase_env: String,
     /// Private key of a release log (`[[anchor]]` in the policy), to add the release to the log. May be repeated
     #[arg(
         long,
         value_name = "FILE|env:NAME",
-        value_parser = parse_keys,
+        value_parser = parse_key_sources,
         env = "QUORATE_ANCHOR",
         hide_env_values = true
     )]
-    anchor: Vec<List<KeySource>>,
+    anchor: Vec<SeparatedList<KeySource>>,
     /// Write each step to this file. After an interrupted run, the same command continues from it
     #[arg(long, value_name = "FILE", env = "QUORATE_JOURNAL")]
     journal: Option<PathBuf>,
@@ -128,84 +130,92 @@ pub(super) struct Arguments {
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_DRY_RUN")]
     dry_run: bool,
     /// Print this address of the release page (`pack --page`) after the promotion
-    #[arg(long, value_name = "URL", value_parser = web_address, env = "QUORATE_PAGE_URL")]
+    #[arg(long, value_name = "URL", value_parser = parse_page_url, env = "QUORATE_PAGE_URL")]
     page_url: Option<Url>,
     /// Write a report as one HTML file
     #[arg(long, value_name = "FILE", env = "QUORATE_REPORT")]
     report: Option<PathBuf>,
     #[command(flatten)]
-    signing: SigningArguments,
+    signing: SigningArgs,
 }
 
-impl Command for Arguments {
+impl CliCommand for PromoteArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("promote", &["image", "tags", "policy", "wait", "dry_run"])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
             media_type: report::MEDIA_TYPE,
             report_file: self.report.clone(),
-            time_limit: Some(self.limit(defaults.time_limit)),
+            time_limit: Some(self.total_time_limit(defaults.time_limit)),
             ..defaults
         }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let policy = self.approval.rules.policy_at_hand(session)?;
-        let registry = session.registry(timeouts::CHECK)?;
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let policy = self.approval.rules.read_given_or_local_policy(session)?;
+        let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         let access = if self.dry_run { Access::Pull } else { Access::Push };
-        let place = self.to.as_ref().unwrap_or(&self.image.repository);
-        if *place != self.image.repository {
+        let destination = self.to.as_ref().unwrap_or(&self.image.repository);
+        if *destination != self.image.repository {
             registry.announce_access(&self.image.repository, Access::Pull)?;
         }
-        registry.announce_access(place, access)?;
-        let evidence_from = self.approval.rules.evidence_from(&registry)?;
-        let raised = self.approval.raised(&policy, place, &VerdictPurpose::Promote(members(&self.tags)))?;
-        let (old, untag) = (self.old()?, self.untag(&policy)?);
-        let options = &self.approval.rules.trust;
-        let trusts = options.load_for(&policy, &registry, session).await?;
+        registry.announce_access(destination, access)?;
+        let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
+        let raised_quorum = self.approval.resolve_raised_quorum(
+            &policy,
+            destination,
+            &VerdictPurpose::Promote(flatten_lists(&self.tags)),
+        )?;
+        let (expect_old, untag) = (self.collect_expected_tags()?, self.list_tags_to_remove(&policy)?);
+        let trust_args = &self.approval.rules.trust;
+        let trusts = trust_args.load_policy_trusts(&policy, &registry, session).await?;
         let service = ServiceClient::with_client(registry.http());
-        let given;
+        let trust_and_services;
         let mut warning = None;
         let recording = if self.record {
-            given = options.load_to_sign(&self.signing, &registry, session).await?;
-            warning = self.signing.told_too_much(self.key.as_ref(), &given.1);
-            Some(self.recording(&policy, &given.1, &service, &given.0).await?)
+            trust_and_services =
+                trust_args.load_trust_and_services(&self.signing, &registry, session).await?;
+            warning = self.signing.token_exposure_warning(self.key.as_ref(), &trust_and_services.1);
+            Some(
+                self.prepare_record_signer(&policy, &trust_and_services.1, &service, &trust_and_services.0)
+                    .await?,
+            )
         } else {
             None
         };
         let anchoring = if self.anchor.is_empty() {
             None
         } else {
-            let keys = log_keys(&members(&self.anchor), &self.key_passphrase_env)?;
-            Some(anchoring(keys, &policy.release_logs_for(place), session)?)
+            let keys = load_log_keys(&flatten_lists(&self.anchor), &self.key_passphrase_env)?;
+            Some(check_log_keys(keys, &policy.release_logs_for(destination), session)?)
         };
         let request = PromoteRequest {
             anchoring: anchoring.as_ref(),
             image: self.image.clone(),
             evidence_from,
             to: self.to.clone(),
-            tags: members(&self.tags),
+            tags: flatten_lists(&self.tags),
             no_attachments: self.no_attachments,
-            raised_quorum: raised,
+            raised_quorum,
             commit: self.approval.expect_commit.0.clone(),
             // The checkout only tells which votes to wait for.
             checkout: if self.wait.is_some() { git::find_head_commit().await } else { None },
-            expect_old: old,
+            expect_old,
             allow_rollback: self.allow_rollback,
-            adopt: members(&self.adopt),
+            adopt: flatten_lists(&self.adopt),
             wait: self.wait,
-            step_timeout: session.timeout_or(timeouts::CHECK),
-            copy_timeout: session.timeout_or(timeouts::TRANSFER),
+            step_timeout: session.timeout_or(timeouts::CHECK_SECONDS),
+            copy_timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
             recording: recording.as_ref(),
             journal: self.journal.clone(),
             untag,
             dry_run: self.dry_run,
             interrupt: &session.interrupt,
         };
-        let tell = |text: &str| session.printer.talk(text);
+        let progress = |text: &str| session.printer.talk(text);
         let mut report = tokio::select! {
-            report = promote(&registry, &policy, &trusts, &request, &tell) => report?,
-            never = acknowledge(&session.interrupt, session.printer) => match never {},
+            report = promote(&registry, &policy, &trusts, &request, &progress) => report?,
+            never = acknowledge_interrupt(&session.interrupt, session.printer) => match never {},
         };
         if let Some(text) = warning.filter(|_| report.record.is_some()) {
             session.warn(&text);
@@ -216,28 +226,29 @@ impl Command for Arguments {
             Outcome::Moved | Outcome::Unchanged => {
                 let mut notes = report.notes();
                 notes.extend(report.record.iter().flat_map(|record| record.notes().to_vec()));
-                return Ok(Finished::success(report).with_notes(notes));
+                return Ok(CommandOutput::success(report).with_notes(notes));
             }
             Outcome::Undecided => report.unfinished.clone(),
-            Outcome::Refused => refusal(&report.verdict).or_else(|| tags_refused(&report)),
+            Outcome::Refused => refusal(&report.verdict).or_else(|| to_tag_refusal_error(&report)),
         };
         let error = error.unwrap_or_else(|| Error::refusal("no tag moved: no tag can name this release"));
-        Ok(Finished::new(report, Some(error)))
+        Ok(CommandOutput::new(report, Some(error)))
     }
 }
 
-impl Arguments {
+impl PromoteArgs {
     /// The longest time that a promotion can take: waiting, copying and several checks.
-    fn limit(&self, given: Option<Duration>) -> Duration {
-        let look = given.unwrap_or(Duration::from_secs(timeouts::CHECK));
-        let copying = self.to.as_ref().map(|_| given.unwrap_or(Duration::from_secs(timeouts::TRANSFER)));
-        self.wait.unwrap_or_default() + copying.unwrap_or_default() + look * MAX_STEPS
+    fn total_time_limit(&self, timeout: Option<Duration>) -> Duration {
+        let step_timeout = timeout.unwrap_or(Duration::from_secs(timeouts::CHECK_SECONDS));
+        let copy_timeout =
+            self.to.as_ref().map(|_| timeout.unwrap_or(Duration::from_secs(timeouts::TRANSFER_SECONDS)));
+        self.wait.unwrap_or_default() + copy_timeout.unwrap_or_default() + step_timeout * MAX_TIMED_STEPS
     }
 
-    fn old(&self) -> Result<BTreeMap<Tag, ExpectedTagTarget>, Error> {
-        let mut olds = BTreeMap::new();
-        for Expectation(tag, old) in &members(&self.expect_old) {
-            match olds.entry(tag.clone()) {
+    fn collect_expected_tags(&self) -> Result<BTreeMap<Tag, ExpectedTagTarget>, Error> {
+        let mut expected = BTreeMap::new();
+        for ExpectedTagValue(tag, old) in &flatten_lists(&self.expect_old) {
+            match expected.entry(tag.clone()) {
                 Entry::Vacant(entry) => entry.insert(*old),
                 Entry::Occupied(entry) if entry.get() == old => continue,
                 Entry::Occupied(_) => {
@@ -246,19 +257,22 @@ impl Arguments {
                 }
             };
         }
-        Ok(olds)
+        Ok(expected)
     }
 
     /// The signer of the record. A builder's key is refused before the first request.
-    async fn recording<'a>(
+    async fn prepare_record_signer<'a>(
         &self,
         policy: &Policy,
         services: &'a Services,
         service: &'a ServiceClient,
         trust: &'a SigstoreTrust,
     ) -> Result<Recording<'a>, Error> {
-        let (key, passphrase) = (self.key.as_ref(), &self.key_passphrase_env);
-        let hand = self.signing.hand(key, "QUORATE_PROMOTE_KEY", passphrase, services).await?;
+        let (key, passphrase_variable) = (self.key.as_ref(), &self.key_passphrase_env);
+        let hand = self
+            .signing
+            .load_signing_method(key, "QUORATE_PROMOTE_KEY", passphrase_variable, services)
+            .await?;
         if let Some(key) = hand.key() {
             gate(policy, &key.clone().into())?;
         }
@@ -266,9 +280,9 @@ impl Arguments {
         Ok(Recording { signing, verifier: self.verifier_id.clone() })
     }
 
-    fn untag(&self, policy: &Policy) -> Result<Vec<CandidateTag>, Error> {
+    fn list_tags_to_remove(&self, policy: &Policy) -> Result<Vec<CandidateTag>, Error> {
         let rules = policy.rules_for_repository(&self.image.repository);
-        let mut tags = members(&self.untag);
+        let mut tags = flatten_lists(&self.untag);
         tags.sort();
         tags.dedup();
         tags.into_iter()
@@ -285,9 +299,9 @@ impl Arguments {
 
 /// The image that a tag must name before it moves.
 #[derive(Debug, Clone)]
-struct Expectation(Tag, ExpectedTagTarget);
+struct ExpectedTagValue(Tag, ExpectedTagTarget);
 
-impl FromStr for Expectation {
+impl FromStr for ExpectedTagValue {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -304,7 +318,7 @@ impl FromStr for Expectation {
 }
 
 /// Why an approved release has no tag.
-fn tags_refused(report: &Report) -> Option<Error> {
+fn to_tag_refusal_error(report: &Report) -> Option<Error> {
     let Some(TagReport { tag, before, refusal: Some((reason, _)), .. }) = report.refused() else {
         let (reason, detail) = report.tags.iter().find_map(|tag| tag.refusal.as_ref())?;
         return Some(Error::refusal(format!("no tag moved: {detail} ({reason})")).hint(reason.hint()));
@@ -315,17 +329,17 @@ fn tags_refused(report: &Report) -> Option<Error> {
         // On its own line, the option fits a terminal.
         (Reason::TagUnverified, Some(_)) => error.hint(format!(
             "check the image that the tag names; if the tag may leave it, add this option:\n--adopt {}",
-            images_to_adopt(report)
+            format_adopt_value(report)
         )),
         (Reason::TagImmutable, _) => {
-            error.hint(without_build_metadata(report).unwrap_or_else(|| reason.hint().to_owned()))
+            error.hint(build_metadata_hint(report).unwrap_or_else(|| reason.hint().to_owned()))
         }
         _ => error.hint(reason.hint()),
     })
 }
 
 /// The value of `--adopt` that lets all tags move. It includes the images that this run already adopts.
-fn images_to_adopt(report: &Report) -> String {
+fn format_adopt_value(report: &Report) -> String {
     let unapproved = report.tags.iter().filter(|tag| {
         tag.allowed == Some("adopt") || matches!(tag.refusal, Some((Reason::TagUnverified, _)))
     });
@@ -334,11 +348,11 @@ fn images_to_adopt(report: &Report) -> String {
 }
 
 /// The next step for a git tag such as `v1.30.1+k3s2`, if the version tag names `v1.30.1+k3s1`.
-fn without_build_metadata(report: &Report) -> Option<String> {
+fn build_metadata_hint(report: &Report) -> Option<String> {
     let approval = report.verdict.approval()?;
     let git_tag = approval.git_ref()?.strip_prefix("refs/tags/").filter(|git_tag| git_tag.contains('+'))?;
-    let own: Option<Tag> = git_tag.replace('+', "-").parse().ok();
-    let next = match own.filter(|own| approval.permitted_tag_kind(own).is_some()) {
+    let own_tag: Option<Tag> = git_tag.replace('+', "-").parse().ok();
+    let next_step = match own_tag.filter(|own| approval.permitted_tag_kind(own).is_some()) {
         Some(own) => {
             let others = report.tags.iter().filter(|tag| tag.refusal.is_none()).map(|tag| tag.tag.as_str());
             let tags: Vec<&str> = [own.as_str()].into_iter().chain(others).collect();
@@ -347,12 +361,12 @@ fn without_build_metadata(report: &Report) -> Option<String> {
         None => "choose a new version".to_owned(),
     };
     Some(format!(
-        "build metadata does not count: without what follows the `+`, `{git_tag}` is the version of another release; {next}"
+        "build metadata does not count: without what follows the `+`, `{git_tag}` is the version of another release; {next_step}"
     ))
 }
 
 /// Tells the user why the run does not end at once after an interrupt.
-async fn acknowledge(interrupt: &Interrupt, printer: Printer) -> Infallible {
+async fn acknowledge_interrupt(interrupt: &Interrupt, printer: Printer) -> Infallible {
     interrupt.coming_while_held().await;
     // Stderr may block, and restoring the tags must not wait for it.
     tokio::task::spawn_blocking(move || printer.talk("stopping safely; interrupt again to exit at once"));

@@ -6,11 +6,11 @@ use std::str::FromStr as _;
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 
-use super::command::{Command, Finished, RunSettings};
+use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::session::Session;
+use super::session::CommandSession;
 use super::timeouts;
-use super::typed::{List, members, plain};
+use super::value_parsers::{SeparatedList, flatten_lists, normalize_image_name};
 use crate::attestation::CommitHash;
 use crate::error::Error;
 use crate::files;
@@ -45,16 +45,16 @@ Examples:
   quorate push ./result ghcr.io/acme/app --digests-dir /tmp/digests
   quorate push ./result ghcr.io/acme/app quay.io/acme/app \\
       --tag-commit \"$GITHUB_SHA\" --suffix arch --descriptor images/")]
-pub(super) struct Arguments {
+pub(super) struct PushArgs {
     /// Result of the build
     #[arg(value_name = "SOURCE", value_parser = Built::from_str)]
     source: Built,
     /// Repositories for the image, with or without a tag
-    #[arg(value_name = "TARGET", required = true, value_parser = target)]
+    #[arg(value_name = "TARGET", required = true, value_parser = parse_push_target)]
     targets: Vec<(Repository, Option<Tag>)>,
     /// Further tag in every repository. May be repeated
     #[arg(long = "tag", value_name = "TAG", env = "QUORATE_PUSH_TAG")]
-    tags: Vec<List<Tag>>,
+    tags: Vec<SeparatedList<Tag>>,
     /// Add the tag `git-<commit>`
     #[arg(long, value_name = "COMMIT", env = "QUORATE_TAG_COMMIT")]
     tag_commit: Option<CommitHash>,
@@ -72,7 +72,7 @@ pub(super) struct Arguments {
     pr_prefix: String,
     /// Add the architecture or Nix system of the image to each tag
     #[arg(long, value_enum, value_name = "FORM", env = "QUORATE_SUFFIX")]
-    suffix: Option<Form>,
+    suffix: Option<TagSuffixArg>,
     /// Nix system of the image. Only needed for arm images of nix2container
     #[arg(long, value_name = "SYSTEM", value_parser = NixSystem::from_any_name, env = "QUORATE_SYSTEM")]
     system: Option<NixSystem>,
@@ -80,7 +80,7 @@ pub(super) struct Arguments {
     ///
     /// The default is gzip, unless the registry already has the image in another form.
     #[arg(long, value_enum, value_name = "HOW", env = "QUORATE_COMPRESS")]
-    compress: Option<Compress>,
+    compress: Option<CompressionArg>,
     /// Do not skip layers that this machine has compressed or checked before
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NO_REUSE")]
     no_reuse: bool,
@@ -110,7 +110,7 @@ pub(super) struct Arguments {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Form {
+enum TagSuffixArg {
     /// `-amd64`
     Arch,
     /// `-x86_64-linux`
@@ -118,7 +118,7 @@ enum Form {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Compress {
+enum CompressionArg {
     /// The same bytes on every machine with this version of quorate
     Gzip,
     /// Smaller and faster than gzip, but old runtimes cannot read it
@@ -127,8 +127,8 @@ enum Compress {
     None,
 }
 
-fn target(text: &str) -> Result<(Repository, Option<Tag>), String> {
-    let text = &*plain(text);
+fn parse_push_target(text: &str) -> Result<(Repository, Option<Tag>), String> {
+    let text = &*normalize_image_name(text);
     match text.parse::<Reference>() {
         Ok(Reference { repository, target: TagOrDigest::Tag(tag) }) => Ok((repository, Some(tag))),
         Ok(Reference { target: TagOrDigest::Digest(_), .. }) => {
@@ -142,36 +142,36 @@ fn target(text: &str) -> Result<(Repository, Option<Tag>), String> {
     }
 }
 
-impl Command for Arguments {
+impl CliCommand for PushArgs {
     const HELP: &[HelpPage] =
         &[HelpPage::new("push", &["source", "targets", "suffix", "tag_commit", "dry_run"])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { media_type: report::MEDIA_TYPE, ..defaults }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let request = Request {
             source: self.source.clone(),
-            targets: self.targets()?,
+            targets: self.collect_targets()?,
             suffix: self.suffix.map(|form| match form {
-                Form::Arch => Suffix::Architecture,
-                Form::System => Suffix::System,
+                TagSuffixArg::Arch => Suffix::Architecture,
+                TagSuffixArg::System => Suffix::System,
             }),
             system: self.system,
             how: How {
                 store_root: self.store_root.clone(),
-                gzip: self.compress == Some(Compress::Gzip),
+                gzip: self.compress == Some(CompressionArg::Gzip),
                 run: self.run,
                 system: self.system,
             },
-            zstd: self.compress == Some(Compress::Zstd),
+            zstd: self.compress == Some(CompressionArg::Zstd),
             reuse: !self.no_reuse,
             usual: self.compress.is_none(),
             policy: self.policy.as_deref().map(files::policy).transpose()?,
             dry_run: self.dry_run,
         };
-        let registry = session.registry(timeouts::TRANSFER)?;
+        let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
         if !self.dry_run {
             for (repository, _) in &request.targets {
                 registry.announce_access(repository, Access::Push)?;
@@ -185,9 +185,9 @@ impl Command for Arguments {
                     .caused_by(refusal.detail.clone())
                     .hint(refusal.fault.hint()),
             ),
-            Report::Pushed(pushed) if self.dry_run => failure(pushed),
+            Report::Pushed(pushed) if self.dry_run => to_push_error(pushed),
             Report::Pushed(pushed) => {
-                let error = failure(pushed).or_else(|| self.write_files(pushed).err());
+                let error = to_push_error(pushed).or_else(|| self.write_output_files(pushed).err());
                 if error.is_none() {
                     notes = pushed.notes();
                 }
@@ -195,30 +195,30 @@ impl Command for Arguments {
             }
         };
         let report = PushReport { result, is_written: error.is_none() && !self.dry_run };
-        Ok(Finished::new(report, error).with_notes(notes))
+        Ok(CommandOutput::new(report, error).with_notes(notes))
     }
 }
 
-impl Arguments {
+impl PushArgs {
     /// Each repository once, with its tags.
-    fn targets(&self) -> Result<Vec<(Repository, Vec<Tag>)>, Error> {
-        let mut common = members(&self.tags);
+    fn collect_targets(&self) -> Result<Vec<(Repository, Vec<Tag>)>, Error> {
+        let mut common_tags = flatten_lists(&self.tags);
         if let Some(commit) = &self.tag_commit {
             let digits = commit.to_string();
             let digits = self.commit_length.and_then(|length| digits.get(..length.into())).unwrap_or(&digits);
-            common.push(tag(&self.commit_prefix, digits)?);
+            common_tags.push(parse_prefixed_tag(&self.commit_prefix, digits)?);
         }
         if let Some(number) = self.tag_pr {
-            common.push(tag(&self.pr_prefix, &number.to_string())?);
+            common_tags.push(parse_prefixed_tag(&self.pr_prefix, &number.to_string())?);
         }
         let mut targets: Vec<(Repository, Vec<Tag>)> = Vec::new();
-        for (repository, own) in &self.targets {
-            let at = targets.iter().position(|(known, _)| known == repository).unwrap_or_else(|| {
+        for (repository, own_tag) in &self.targets {
+            let position = targets.iter().position(|(known, _)| known == repository).unwrap_or_else(|| {
                 targets.push((repository.clone(), Vec::new()));
                 targets.len() - 1
             });
-            if let Some((_, tags)) = targets.get_mut(at) {
-                for tag in own.iter().chain(&common) {
+            if let Some((_, tags)) = targets.get_mut(position) {
+                for tag in own_tag.iter().chain(&common_tags) {
                     if !tags.contains(tag) {
                         tags.push(tag.clone());
                     }
@@ -229,7 +229,7 @@ impl Arguments {
     }
 
     /// Writes the files of the options, after the image.
-    fn write_files(&self, pushed: &Pushed) -> Result<(), Error> {
+    fn write_output_files(&self, pushed: &Pushed) -> Result<(), Error> {
         let write = |path: &Path, bytes: &[u8]| {
             path.parent()
                 .map_or(Ok(()), std::fs::create_dir_all)
@@ -252,24 +252,25 @@ impl Arguments {
         }
         if let Some(folder) = &self.descriptor {
             let descriptor = to_pretty_json(&report::descriptor(pushed));
-            let end = pushed.system.map_or_else(|| digest.to_hex(), |system| system.tag_suffix().to_owned());
+            let suffix =
+                pushed.system.map_or_else(|| digest.to_hex(), |system| system.tag_suffix().to_owned());
             for target in &pushed.targets {
                 let name = target.repository.path().rsplit('/').next().unwrap_or_default();
-                write(&folder.join(format!("{name}-{end}.json")), descriptor.as_bytes())?;
+                write(&folder.join(format!("{name}-{suffix}.json")), descriptor.as_bytes())?;
             }
         }
         Ok(())
     }
 }
 
-fn tag(prefix: &str, rest: &str) -> Result<Tag, Error> {
+fn parse_prefixed_tag(prefix: &str, rest: &str) -> Result<Tag, Error> {
     format!("{prefix}{rest}").parse().map_err(|error: ReferenceError| {
         Error::invalid_request(format!("`{prefix}{rest}` is not a valid tag")).caused_by(error)
     })
 }
 
 /// The error, if a repository does not have the image.
-fn failure(pushed: &Pushed) -> Option<Error> {
+fn to_push_error(pushed: &Pushed) -> Option<Error> {
     let failed: Vec<&Error> = pushed.targets.iter().filter_map(|target| target.sent.as_ref().err()).collect();
     let first = *failed.first()?;
     let message =

@@ -2,11 +2,11 @@
 
 use clap::Args;
 
-use super::command::{Command, Finished, RunSettings};
+use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::session::Session;
+use super::session::CommandSession;
 use super::timeouts;
-use super::typed::named;
+use super::value_parsers::parse_image_name;
 use crate::error::Error;
 use crate::oci::{Descriptor, Reference};
 use crate::ops::resolve;
@@ -18,24 +18,24 @@ use crate::report::resolve::ResolveReport;
 /// The digest is computed from the manifest that the registry returns. Use `quorate verify` to check the image.
 #[derive(Args)]
 #[command(after_help = "Example:\n  quorate resolve ghcr.io/acme/app:1.4.2")]
-pub(super) struct Arguments {
+pub(super) struct ResolveArgs {
     /// Image, by tag or digest
-    #[arg(value_parser = named::<Reference>)]
+    #[arg(value_parser = parse_image_name::<Reference>)]
     image: Reference,
 }
 
-impl Command for Arguments {
+impl CliCommand for ResolveArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("resolve", &["image"])];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
-        defaults.or_time_limit(timeouts::CHECK)
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
+        defaults.or_time_limit(timeouts::CHECK_SECONDS)
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let registry = session.registry(timeouts::CHECK)?;
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         registry.announce_access(&self.image.repository, Access::Pull)?;
         let found = resolve(&registry, &self.image).await?;
         let manifest = Descriptor::from_content(&found.media_type, &found.bytes);
-        Ok(Finished::success(ResolveReport { repository: self.image.repository.clone(), manifest }))
+        Ok(CommandOutput::success(ResolveReport { repository: self.image.repository.clone(), manifest }))
     }
 }

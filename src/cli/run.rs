@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use clap::FromArgMatches as _;
 
-use super::command::{Finished, RunSettings};
-use super::output::Outputs;
-use super::session::Session;
+use super::command::{CommandOutput, RunSettings};
+use super::output::ReportOutputs;
+use super::session::CommandSession;
 use super::{AnyCommand, Cli, node};
 use crate::ci::{self, Ci};
 use crate::error::{Error, ErrorKind};
@@ -39,25 +39,25 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
         printer.trace();
     }
     let settings = command.settings(RunSettings::new(options.timeout.map(Duration::from_secs)));
-    let session = Session { options, printer, interrupt: Arc::default() };
-    let mut outputs = Outputs::new(&session, ci);
+    let session = CommandSession { options, printer, interrupt: Arc::default() };
+    let mut outputs = ReportOutputs::new(&session, ci);
     let finished = outputs
-        .prepare(settings.report_file.as_deref())
+        .check_writable(settings.report_file.as_deref())
         .and_then(|()| crate::init())
         .and_then(|()| run_command(&command, &settings, &session))
         .unwrap_or_else(|error| {
-            Finished::new(Failure { media_type: settings.media_type, error: error.clone() }, Some(error))
+            CommandOutput::new(Failure { media_type: settings.media_type, error: error.clone() }, Some(error))
         });
-    let is_delivered = outputs.deliver(&finished);
+    let is_delivered = outputs.deliver_report(&finished);
     match &finished.error {
-        Some(error) => exit_code(error.kind()),
+        Some(error) => to_exit_code(error.kind()),
         None if is_delivered => ExitCode::SUCCESS,
         // A success without a readable result is a failure.
-        None => exit_code(ErrorKind::Undecided),
+        None => to_exit_code(ErrorKind::Undecided),
     }
 }
 
-fn exit_code(kind: ErrorKind) -> ExitCode {
+fn to_exit_code(kind: ErrorKind) -> ExitCode {
     ExitCode::from(match kind {
         ErrorKind::No => 1,
         ErrorKind::Request => 2,
@@ -71,19 +71,19 @@ fn parse_arguments(
     arguments: impl IntoIterator<Item = OsString>,
     version: &'static str,
 ) -> Result<Cli, ExitCode> {
-    let node::ProgramArguments { arguments, is_from_containerd } = node::translated(arguments);
-    let is_bare = arguments.len() < 2;
-    let mut command =
-        Cli::with_help(is_bare || arguments.iter().any(|argument| argument == "-h")).version(version);
-    if is_bare {
+    let node::ProgramArguments { arguments, is_from_containerd } = node::translate_containerd_args(arguments);
+    let has_no_arguments = arguments.len() < 2;
+    let mut command = Cli::with_help(has_no_arguments || arguments.iter().any(|argument| argument == "-h"))
+        .version(version);
+    if has_no_arguments {
         let _ = write!(std::io::stderr(), "{}", command.render_help());
-        return Err(exit_code(ErrorKind::Request));
+        return Err(to_exit_code(ErrorKind::Request));
     }
     let matches = command.try_get_matches_from(arguments);
     matches.and_then(|matches| Cli::from_arg_matches(&matches)).map_err(|error| {
         // Help and version are results.
         if error.exit_code() == 0 {
-            return error.print().map_or(exit_code(ErrorKind::Undecided), |()| ExitCode::SUCCESS);
+            return error.print().map_or(to_exit_code(ErrorKind::Undecided), |()| ExitCode::SUCCESS);
         }
         print_argument_error(&error);
         if is_from_containerd {
@@ -91,7 +91,7 @@ fn parse_arguments(
             let line = to_printable_line(&error.render().to_string());
             let _ = Printer::new(Color::Never, false, false).data(&line);
         }
-        exit_code(ErrorKind::Request)
+        to_exit_code(ErrorKind::Request)
     })
 }
 
@@ -99,9 +99,9 @@ fn parse_arguments(
 /// argument that is a private key is not printed.
 fn print_argument_error(error: &clap::Error) {
     if error.render().to_string().contains("-----BEGIN") {
-        let told = Error::invalid_request("an argument contains a private key")
+        let redacted = Error::invalid_request("an argument contains a private key")
             .hint("other users can read arguments: use a file or `env:NAME`");
-        return Printer::new(Color::Auto, false, Ci::detect(ci::Setting::Auto).is_some()).error(&told);
+        return Printer::new(Color::Auto, false, Ci::detect(ci::Setting::Auto).is_some()).error(&redacted);
     }
     if Ci::detect(ci::Setting::Auto).is_some() {
         let text = error.render().to_string();
@@ -113,14 +113,18 @@ fn print_argument_error(error: &clap::Error) {
 }
 
 /// Runs a command until it ends, is interrupted, or reaches its time limit.
-fn run_command(command: &AnyCommand, settings: &RunSettings, session: &Session) -> Result<Finished, Error> {
+fn run_command(
+    command: &AnyCommand,
+    settings: &RunSettings,
+    session: &CommandSession,
+) -> Result<CommandOutput, Error> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         // Each transfer of a copy hashes its blob on one of these threads.
         .worker_threads(std::thread::available_parallelism().map_or(2, |cores| cores.get().clamp(2, 4)))
         .build()
         .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;
-    let Session { printer, interrupt, .. } = session;
+    let CommandSession { printer, interrupt, .. } = session;
     interrupt
         .listen_until(*printer, settings.time_limit.map(|limit| limit + TIME_LIMIT_MARGIN))
         .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;

@@ -11,10 +11,10 @@ use hyper::{Method, StatusCode};
 use serde_json::Value;
 use url::Url;
 
-use super::command::Finished;
-use super::session::{OutputFormat, Session};
-use super::signing::secure;
-use super::typed::time;
+use super::command::CommandOutput;
+use super::session::{CommandSession, OutputFormat};
+use super::signing::require_secure_url;
+use super::value_parsers::parse_duration;
 use crate::admission::server::{HttpServer, RequestHandler, ServerResponse};
 use crate::error::{Error, ErrorKind};
 use crate::http::service::ServiceClient;
@@ -25,12 +25,12 @@ use crate::report::style::Style;
 use crate::sync::lock;
 
 #[derive(Args)]
-pub(super) struct ServiceArguments {
+pub(super) struct ServiceArgs {
     /// Keep running, and check again after this time, such as `5m`
-    #[arg(long, value_name = "TIME", value_parser = time, env = "QUORATE_EVERY")]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, env = "QUORATE_EVERY")]
     pub(super) every: Option<Duration>,
     /// Send new findings to this URL (POST, JSON)
-    #[arg(long, value_name = "URL", value_parser = super::signing::address, env = "QUORATE_NOTIFY_URL")]
+    #[arg(long, value_name = "URL", value_parser = super::signing::parse_service_url, env = "QUORATE_NOTIFY_URL")]
     notify_url: Option<Url>,
     /// Run this program for new findings, with the JSON on standard input
     #[arg(long, value_name = "PROGRAM", env = "QUORATE_NOTIFY_PROGRAM")]
@@ -45,59 +45,68 @@ pub(super) struct ServiceArguments {
 
 /// The content of the status pages. It is empty before the end of the first run.
 #[derive(Default)]
-struct LastRun {
+struct StatusPages {
     text: String,
     metrics: String,
 }
 
-impl ServiceArguments {
-    /// Runs a command once, or with `--every` until a signal. `once` also returns the metrics, and `ended` is the last
+impl ServiceArgs {
+    /// Runs a command once, or with `--every` until a signal. `run_once` also returns the metrics, and `final_document` is the last
     /// JSON document of a service.
-    pub(super) async fn run(
+    pub(super) async fn run_once_or_repeat(
         &self,
-        session: &Session,
-        mut once: impl AsyncFnMut() -> Result<(Finished, String), Error>,
-        ended: impl FnOnce() -> Value,
-    ) -> Result<Finished, Error> {
-        self.notify_url.iter().try_for_each(|url| secure(url, &session.plain_http_hosts()))?;
-        let Some(every) = self.every else { return Ok(once().await?.0) };
-        let last = Arc::new(Mutex::new(LastRun::default()));
+        session: &CommandSession,
+        mut run_once: impl AsyncFnMut() -> Result<(CommandOutput, String), Error>,
+        final_document: impl FnOnce() -> Value,
+    ) -> Result<CommandOutput, Error> {
+        self.notify_url.iter().try_for_each(|url| require_secure_url(url, &session.plain_http_hosts()))?;
+        let Some(every) = self.every else { return Ok(run_once().await?.0) };
+        let status_pages = Arc::new(Mutex::new(StatusPages::default()));
         if let Some(address) = self.status {
             let server = HttpServer::listen(address, None).await?;
             if let Ok(address) = server.local_address() {
                 session.printer.talk(&format!("status: listening on {address}"));
             }
             // The server runs until the process ends.
-            tokio::spawn(server.serve(status(last.clone()), std::future::pending(), Duration::ZERO));
+            tokio::spawn(server.serve(
+                status_page_handler(status_pages.clone()),
+                std::future::pending(),
+                Duration::ZERO,
+            ));
         }
         session.interrupt.hold();
         loop {
-            match once().await {
-                Ok((finished, metrics)) => {
-                    *lock(&last) = LastRun { text: finished.report.text(Style { color: false }), metrics };
-                    print(&finished, session)?;
-                    if let Some(error) = &finished.error {
+            match run_once().await {
+                Ok((output, metrics)) => {
+                    *lock(&status_pages) =
+                        StatusPages { text: output.report.text(Style { color: false }), metrics };
+                    print_run_result(&output, session)?;
+                    if let Some(error) = &output.error {
                         session.printer.error(error);
                     }
                 }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => {
-                    lock(&last).text = format!("error: {error}");
+                    lock(&status_pages).text = format!("error: {error}");
                     session.printer.error(&error);
                 }
             }
             tokio::select! {
-                () = session.interrupt.coming() => return Ok(Finished::success(ServiceEnded(ended()))),
+                () = session.interrupt.coming() => return Ok(CommandOutput::success(ServiceEnded(final_document()))),
                 () = tokio::time::sleep(every) => {}
             }
         }
     }
 
-    pub(super) fn notifies(&self) -> bool {
+    pub(super) fn has_notification_target(&self) -> bool {
         self.notify_url.is_some() || self.notify_program.is_some()
     }
 
-    pub(super) async fn notify(&self, service: &ServiceClient, document: &Value) -> Result<(), Error> {
+    pub(super) async fn send_notification(
+        &self,
+        service: &ServiceClient,
+        document: &Value,
+    ) -> Result<(), Error> {
         if let Some(url) = &self.notify_url {
             notify::post(service, url, document).await?;
         }
@@ -108,19 +117,21 @@ impl ServiceArguments {
     }
 
     pub(super) fn write_metrics(&self, metrics: &str) -> Result<(), Error> {
-        self.metrics.as_ref().map_or(Ok(()), |path| super::option_files::write(path, metrics.as_bytes()))
+        self.metrics
+            .as_ref()
+            .map_or(Ok(()), |path| super::option_files::write_option_file(path, metrics.as_bytes()))
     }
 }
 
-fn status(last: Arc<Mutex<LastRun>>) -> RequestHandler {
+fn status_page_handler(pages: Arc<Mutex<StatusPages>>) -> RequestHandler {
     Arc::new(move |request| {
         let reply = match (&request.method, request.path.as_str()) {
-            (&Method::GET, "/") => ServerResponse::text(StatusCode::OK, &lock(&last).text),
+            (&Method::GET, "/") => ServerResponse::text(StatusCode::OK, &lock(&pages).text),
             (&Method::GET, "/healthz") => ServerResponse::text(StatusCode::OK, "ok"),
             (&Method::GET, "/metrics") => ServerResponse {
                 status: StatusCode::OK,
                 media_type: METRICS,
-                body: lock(&last).metrics.clone().into_bytes(),
+                body: lock(&pages).metrics.clone().into_bytes(),
             },
             _ => ServerResponse::text(StatusCode::NOT_FOUND, "use `/`, `/healthz` or `/metrics`"),
         };
@@ -129,14 +140,14 @@ fn status(last: Arc<Mutex<LastRun>>) -> RequestHandler {
 }
 
 /// Prints the result of one of several runs: a line of JSON, or the findings.
-fn print(finished: &Finished, session: &Session) -> Result<(), Error> {
+fn print_run_result(output: &CommandOutput, session: &CommandSession) -> Result<(), Error> {
     let text = match session.options.output {
-        OutputFormat::Json => finished.report.json().to_string(),
-        OutputFormat::Text if finished.error.is_none() => {
-            session.printer.talk(finished.report.text(session.style()).lines().last().unwrap_or_default());
+        OutputFormat::Json => output.report.json().to_string(),
+        OutputFormat::Text if output.error.is_none() => {
+            session.printer.talk(output.report.text(session.style()).lines().last().unwrap_or_default());
             return Ok(());
         }
-        OutputFormat::Text => finished.report.text(session.style()),
+        OutputFormat::Text => output.report.text(session.style()),
     };
     session
         .printer

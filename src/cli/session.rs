@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum, value_parser};
 
-use super::typed::{List, PATHS, list_of, members};
+use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser};
 use crate::ci;
 use crate::credentials::{CredentialSource, Credentials};
 use crate::error::Error;
@@ -18,12 +18,12 @@ use crate::report::style::Style;
 use crate::terminal::{Color, Printer};
 
 /// The highest value of `--timeout`, in seconds.
-pub(super) const DAY: u64 = 24 * 60 * 60;
+pub(super) const MAX_TIMEOUT_SECONDS: u64 = 24 * 60 * 60;
 
 /// Options of every command.
 #[derive(Args)]
 #[command(next_help_heading = "Options of every command")]
-pub(super) struct GlobalOptions {
+pub(super) struct GlobalArgs {
     /// Format of the result on stdout
     #[arg(short, long, global = true, value_enum, default_value_t, env = "QUORATE_OUTPUT")]
     pub(super) output: OutputFormat,
@@ -38,22 +38,22 @@ pub(super) struct GlobalOptions {
     pub(super) color: Color,
     /// Use plain http for this registry host. This is the default for loopback hosts
     #[arg(long, global = true, value_name = "HOST", env = "QUORATE_PLAIN_HTTP")]
-    pub(super) plain_http: Vec<List<String>>,
+    pub(super) plain_http: Vec<SeparatedList<String>>,
     /// Use TLS for this registry host, even if it is a loopback host or in --plain-http
     #[arg(long, global = true, value_name = "HOST", env = "QUORATE_TLS")]
-    pub(super) tls: Vec<List<String>>,
+    pub(super) tls: Vec<SeparatedList<String>>,
     /// Trust the certificate authorities in this file (PEM), in addition to those of the system
     #[arg(long, global = true, value_name = "FILE", env = "QUORATE_CA_FILE")]
     pub(super) ca_file: Option<PathBuf>,
     /// Trust this host as a token service. By default, it must be on the site of the registry
     #[arg(long, global = true, value_name = "HOST", env = "QUORATE_TOKEN_REALM")]
-    pub(super) token_realm: Vec<List<String>>,
+    pub(super) token_realm: Vec<SeparatedList<String>>,
     /// Read the registry login from this environment variable
     ///
     /// The value is `user:password`, or `:TOKEN` for an identity token. With several registries, HOST is required.
     // A password that is given by mistake must not split at its spaces, because errors name each member.
-    #[arg(long, global = true, value_name = "[HOST=]VAR", value_parser = list_of(PATHS, str::parse::<String>), env = "QUORATE_CREDS_ENV")]
-    pub(super) creds_env: Vec<List<String>>,
+    #[arg(long, global = true, value_name = "[HOST=]VAR", value_parser = list_parser(PATH_SEPARATORS, str::parse::<String>), env = "QUORATE_CREDS_ENV")]
+    pub(super) creds_env: Vec<SeparatedList<String>>,
     /// Get the registry login from gcloud or 1Password
     ///
     /// Use `gcp` for gcloud, and `op://VAULT/ITEM` or `op://USER,op://PASSWORD` for 1Password. By default, quorate uses
@@ -64,7 +64,7 @@ pub(super) struct GlobalOptions {
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN", env = "QUORATE_CI")]
     pub(super) ci: ci::Setting,
     /// Time limit
-    #[arg(long, global = true, value_name = "SECONDS", env = "QUORATE_TIMEOUT", value_parser = value_parser!(u64).range(..=DAY))]
+    #[arg(long, global = true, value_name = "SECONDS", env = "QUORATE_TIMEOUT", value_parser = value_parser!(u64).range(..=MAX_TIMEOUT_SECONDS))]
     pub(super) timeout: Option<u64>,
 }
 
@@ -79,15 +79,15 @@ pub(super) enum OutputFormat {
 }
 
 /// Everything that a command gets in addition to its own arguments.
-pub(super) struct Session {
-    pub(super) options: GlobalOptions,
+pub(super) struct CommandSession {
+    pub(super) options: GlobalArgs,
     pub(super) printer: Printer,
     pub(super) interrupt: Arc<Interrupt>,
 }
 
-impl Session {
-    /// Prints a note now. Notes on the result belong to [`Finished`](super::command::Finished).
-    pub(super) fn note(&self, text: &str) {
+impl CommandSession {
+    /// Prints a note now. Notes on the result belong to [`CommandOutput`](super::command::CommandOutput).
+    pub(super) fn print_note(&self, text: &str) {
         self.printer.talk(&format!("note: {text}"));
     }
 
@@ -97,7 +97,7 @@ impl Session {
 
     /// The hosts of `--plain-http`.
     pub(super) fn plain_http_hosts(&self) -> Vec<String> {
-        members(&self.options.plain_http)
+        flatten_lists(&self.options.plain_http)
     }
 
     /// The style of text on stdout.
@@ -105,39 +105,43 @@ impl Session {
         Style { color: self.printer.colors() }
     }
 
-    /// The value of `--timeout`, or else `seconds`.
-    pub(super) fn timeout_or(&self, seconds: u64) -> Duration {
-        Duration::from_secs(self.options.timeout.unwrap_or(seconds))
+    /// The value of `--timeout`, or else `default_seconds`.
+    pub(super) fn timeout_or(&self, default_seconds: u64) -> Duration {
+        Duration::from_secs(self.options.timeout.unwrap_or(default_seconds))
     }
 
-    /// The HTTP client, for a step that needs no registry. `seconds` is the time limit without `--timeout`.
-    pub(super) fn http(&self, seconds: u64) -> Result<HttpClient, Error> {
-        self.http_with(seconds, self.options.ca_file.clone())
+    /// The HTTP client, for a step that needs no registry. `default_timeout` is the time limit without `--timeout`.
+    pub(super) fn http_client(&self, default_timeout: u64) -> Result<HttpClient, Error> {
+        self.http_client_with(default_timeout, self.options.ca_file.clone())
     }
 
-    fn http_with(&self, seconds: u64, ca_file: Option<PathBuf>) -> Result<HttpClient, Error> {
+    fn http_client_with(&self, default_timeout: u64, ca_file: Option<PathBuf>) -> Result<HttpClient, Error> {
         Ok(HttpClient::new(HttpOptions {
             plain_http: self.plain_http_hosts(),
-            tls: members(&self.options.tls),
+            tls: flatten_lists(&self.options.tls),
             ca_file,
-            time_limit: self.timeout_or(seconds),
+            time_limit: self.timeout_or(default_timeout),
             request_timeout: REQUEST_TIMEOUT,
         })?)
     }
 
-    /// The registry client. `seconds` is the time limit without `--timeout`.
-    pub(super) fn registry(&self, seconds: u64) -> Result<Registry, Error> {
-        self.registry_with(seconds, Credentials::from_environment(), self.options.ca_file.clone())
+    /// The registry client. `default_timeout` is the time limit without `--timeout`.
+    pub(super) fn registry_client(&self, default_timeout: u64) -> Result<Registry, Error> {
+        self.registry_client_with(
+            default_timeout,
+            Credentials::from_environment(),
+            self.options.ca_file.clone(),
+        )
     }
 
     /// The registry client with these logins, unless options name others, and with these certificates.
-    pub(super) fn registry_with(
+    pub(super) fn registry_client_with(
         &self,
-        seconds: u64,
+        default_timeout: u64,
         mut credentials: Credentials,
         ca_file: Option<PathBuf>,
     ) -> Result<Registry, Error> {
-        for variable in &members(&self.options.creds_env) {
+        for variable in &flatten_lists(&self.options.creds_env) {
             let source = CredentialSource::from_variable(variable).map_err(|why| {
                 Error::invalid_request(format!("`--creds-env`: {why}"))
                     .hint("export the variable with `user:password`, or `:TOKEN` for an identity token")
@@ -147,7 +151,7 @@ impl Session {
         for source in &self.options.creds {
             credentials = credentials.with_source(source.clone());
         }
-        let http = self.http_with(seconds, ca_file)?;
-        Ok(Registry::with_client(http, credentials, members(&self.options.token_realm)))
+        let http = self.http_client_with(default_timeout, ca_file)?;
+        Ok(Registry::with_client(http, credentials, flatten_lists(&self.options.token_realm)))
     }
 }

@@ -6,7 +6,7 @@ use clap::Args;
 use sigstore_crypto::KeyAlgorithm;
 use url::Url;
 
-use super::option_files::read;
+use super::option_files::read_option_file;
 use crate::clock;
 use crate::error::Error;
 use crate::http::plain_http::is_allowed_for_service;
@@ -21,12 +21,12 @@ use crate::sigstore::trust::Instance;
 use crate::terminal::Printer;
 
 /// The default environment variable for the passphrase of an encrypted key.
-pub(super) const PASSPHRASE: &str = "QUORATE_KEY_PASSPHRASE";
+pub(super) const DEFAULT_PASSPHRASE_VARIABLE: &str = "QUORATE_KEY_PASSPHRASE";
 
 /// Options for the signing services.
 #[derive(Args)]
 #[command(next_help_heading = "Signing services [default: of the trusted instance]")]
-pub(super) struct SigningArguments {
+pub(super) struct SigningArgs {
     /// Without a key: identity token, as a file or `env:NAME` [default: token of the CI job]
     ///
     /// The jobs of GitHub Actions, Forgejo, GitLab, Buildkite and CircleCI have such a token.
@@ -39,47 +39,47 @@ pub(super) struct SigningArguments {
     #[arg(long, value_name = "FILE", env = "QUORATE_SIGNING_CONFIG")]
     signing_config: Option<PathBuf>,
     /// Without a key: URL of Fulcio, the certificate authority
-    #[arg(long, value_name = "URL", value_parser = address, env = "QUORATE_FULCIO_URL")]
+    #[arg(long, value_name = "URL", value_parser = parse_service_url, env = "QUORATE_FULCIO_URL")]
     fulcio_url: Option<Url>,
     /// URL of the Rekor log
-    #[arg(long, value_name = "URL", value_parser = address, env = "QUORATE_REKOR_URL")]
+    #[arg(long, value_name = "URL", value_parser = parse_service_url, env = "QUORATE_REKOR_URL")]
     rekor_url: Option<Url>,
     /// API version of the Rekor log
     #[arg(long, value_name = "VERSION", value_enum, default_value = "2", env = "QUORATE_REKOR_VERSION")]
     rekor_version: Version,
     /// URL of the timestamp authority (RFC 3161). Optional with Rekor 1
-    #[arg(long, value_name = "URL", value_parser = address, env = "QUORATE_TSA_URL")]
+    #[arg(long, value_name = "URL", value_parser = parse_service_url, env = "QUORATE_TSA_URL")]
     tsa_url: Option<Url>,
 }
 
-impl SigningArguments {
+impl SigningArgs {
     /// Whether the options name the services.
-    pub(super) fn names_services(&self) -> bool {
+    pub(super) fn has_explicit_services(&self) -> bool {
         self.signing_config.is_some()
             || self.fulcio_url.is_some()
             || self.rekor_url.is_some()
             || self.tsa_url.is_some()
     }
 
-    /// The signer. The key comes from `--key` or from this `variable`.
-    pub(super) async fn hand(
+    /// The signer. The key comes from `--key` or from this `key_variable`.
+    pub(super) async fn load_signing_method(
         &self,
         key: Option<&KeySource>,
-        variable: &str,
-        passphrase: &str,
+        key_variable: &str,
+        passphrase_variable: &str,
         services: &Services,
     ) -> Result<Hand, Error> {
-        filled(key, "--key", variable)?;
-        filled(self.identity_token.as_ref(), "--identity-token", "QUORATE_IDENTITY_TOKEN")?;
+        require_nonempty_source(key, "--key", key_variable)?;
+        require_nonempty_source(self.identity_token.as_ref(), "--identity-token", "QUORATE_IDENTITY_TOKEN")?;
         match (key, &self.identity_token) {
             (Some(_), Some(_)) => {
                 Err(Error::invalid_request("`--key` and `--identity-token` cannot be combined"))
             }
             (Some(KeySource::Program(path)), None) => Ok(Hand::Program(Program::new(path).await?)),
             (Some(key), None) => {
-                let pair = KeyPair::load(key, passphrase)?;
-                let v2 = services.logs.iter().find(|log| log.version == Version::V2);
-                match v2.filter(|_| pair.public().algorithm() == KeyAlgorithm::Ed25519) {
+                let pair = KeyPair::load(key, passphrase_variable)?;
+                let rekor_v2 = services.logs.iter().find(|log| log.version == Version::V2);
+                match rekor_v2.filter(|_| pair.public().algorithm() == KeyAlgorithm::Ed25519) {
                     None => Ok(Hand::Key(pair)),
                     // Rekor v2 accepts only Ed25519ph, which no verifier of these bundles supports.
                     Some(log) => Err(Error::invalid_request(format!(
@@ -109,7 +109,11 @@ impl SigningArguments {
     }
 
     /// The warning about an identity token that a private Fulcio could misuse.
-    pub(super) fn told_too_much(&self, key: Option<&KeySource>, services: &Services) -> Option<String> {
+    pub(super) fn token_exposure_warning(
+        &self,
+        key: Option<&KeySource>,
+        services: &Services,
+    ) -> Option<String> {
         let fulcio = services.fulcio.as_ref().filter(|fulcio| !Instance::of_fulcio(fulcio))?;
         (key.is_none() && self.token_audience == AUDIENCE).then(|| {
             format!(
@@ -119,26 +123,27 @@ impl SigningArguments {
         })
     }
 
-    /// The services: from the options, from the `published` list next to the trusted root, or the built-in list of the
+    /// The services: from the options, from the `published_config` list next to the trusted root, or the built-in list of the
     /// trusted instance.
-    pub(super) fn services(
+    pub(super) fn select_services(
         &self,
-        trusted: Option<Instance>,
-        published: Option<&[u8]>,
+        trusted_instance: Option<Instance>,
+        published_config: Option<&[u8]>,
         plain_http: &[String],
         printer: Printer,
     ) -> Result<Services, Error> {
         let given = self;
-        let urls = given.fulcio_url.is_some() || given.rekor_url.is_some() || given.tsa_url.is_some();
+        let has_urls = given.fulcio_url.is_some() || given.rekor_url.is_some() || given.tsa_url.is_some();
         let now = clock::now();
-        let services = match (&given.signing_config, urls) {
+        let services = match (&given.signing_config, has_urls) {
             (Some(path), _) => {
-                let services = Services::from_json(&String::from_utf8_lossy(&read(path)?), now)?;
+                let services = Services::from_json(&String::from_utf8_lossy(&read_option_file(path)?), now)?;
                 // A runner may have variables with the URLs, while the project has a file with the same services.
-                let agrees = given.fulcio_url.iter().all(|url| services.fulcio.as_ref() == Some(url))
-                    && given.rekor_url.iter().all(|url| services.logs.iter().any(|log| log.url == *url))
-                    && given.tsa_url.iter().all(|url| services.tsas.contains(url));
-                if !agrees {
+                let urls_match_file =
+                    given.fulcio_url.iter().all(|url| services.fulcio.as_ref() == Some(url))
+                        && given.rekor_url.iter().all(|url| services.logs.iter().any(|log| log.url == *url))
+                        && given.tsa_url.iter().all(|url| services.tsas.contains(url));
+                if !urls_match_file {
                     return Err(Error::invalid_request(
                         "`--signing-config` and the URLs of other services cannot be combined",
                     )
@@ -156,7 +161,7 @@ impl SigningArguments {
                 tsas: given.tsa_url.iter().cloned().collect(),
             }
             .timed()?,
-            (None, false) => match (published, trusted) {
+            (None, false) => match (published_config, trusted_instance) {
                 (Some(config), _) => Services::from_json(&String::from_utf8_lossy(config), now)?,
                 (None, Some(instance)) => {
                     printer.talk(
@@ -174,21 +179,21 @@ impl SigningArguments {
                 }
             },
         };
-        let named = services.fulcio.iter().chain(services.logs.iter().map(|log| &log.url));
-        for url in named.chain(&services.tsas) {
-            secure(url, plain_http)?;
+        let service_urls = services.fulcio.iter().chain(services.logs.iter().map(|log| &log.url));
+        for url in service_urls.chain(&services.tsas) {
+            require_secure_url(url, plain_http)?;
         }
         Ok(services)
     }
 }
 
 /// Refuses an empty option, such as a missing secret. Signing in another way would be a surprise.
-fn filled(source: Option<&KeySource>, option: &str, variable: &str) -> Result<(), Error> {
+fn require_nonempty_source(source: Option<&KeySource>, option: &str, variable: &str) -> Result<(), Error> {
     if !source.is_some_and(KeySource::is_empty) {
         return Ok(());
     }
-    let of_variable = std::env::var_os(variable).is_some_and(|value| value.is_empty());
-    let what = if of_variable { format!("the variable `{variable}`") } else { format!("`{option}`") };
+    let is_from_variable = std::env::var_os(variable).is_some_and(|value| value.is_empty());
+    let what = if is_from_variable { format!("the variable `{variable}`") } else { format!("`{option}`") };
     Err(Error::invalid_request(format!("{what} is empty")).hint(
         "a CI job gets an empty value if a secret is not available to its branch, fork or environment; to sign without a \
          key, leave the option out",
@@ -196,15 +201,15 @@ fn filled(source: Option<&KeySource>, option: &str, variable: &str) -> Result<()
 }
 
 /// The hint for an incomplete URL.
-const WHOLE: &str = "use a whole URL, such as `https://rekor.example`";
+const COMPLETE_URL_HINT: &str = "use a whole URL, such as `https://rekor.example`";
 
 /// Reads the URL of a service.
-pub(super) fn address(text: &str) -> Result<Url, String> {
-    text.parse().map_err(|error| format!("{error}; {WHOLE}"))
+pub(super) fn parse_service_url(text: &str) -> Result<Url, String> {
+    text.parse().map_err(|error| format!("{error}; {COMPLETE_URL_HINT}"))
 }
 
 /// Accepts https, and plain http only for this machine and the hosts in `--plain-http`.
-pub(super) fn secure(url: &Url, plain_http: &[String]) -> Result<(), Error> {
+pub(super) fn require_secure_url(url: &Url, plain_http: &[String]) -> Result<(), Error> {
     if !url.username().is_empty() || url.password().is_some() {
         // The message must not contain the login.
         return Err(Error::invalid_request("the URL of a service contains a login")
@@ -216,6 +221,6 @@ pub(super) fn secure(url: &Url, plain_http: &[String]) -> Result<(), Error> {
         "http" if is_allowed_for_service(url, plain_http) => Ok(()),
         "http" => Err(Error::invalid_request(format!("`{url}` is not https"))
             .hint(format!("`--plain-http {host}` allows plain http for this host"))),
-        _ => Err(Error::invalid_request(format!("`{url}` is not https")).hint(WHOLE)),
+        _ => Err(Error::invalid_request(format!("`{url}` is not https")).hint(COMPLETE_URL_HINT)),
     }
 }

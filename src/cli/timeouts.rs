@@ -1,30 +1,30 @@
 //! The defaults of `--timeout`, in seconds. The help pages and the table in the manual are generated from them.
 
 /// A command, or a step of `promote`, that transfers no layers.
-pub(crate) const CHECK: u64 = 60;
+pub(crate) const CHECK_SECONDS: u64 = 60;
 /// A command, or a step of `promote` or `rebuild`, that may transfer layers.
-pub(crate) const TRANSFER: u64 = 600;
+pub(crate) const TRANSFER_SECONDS: u64 = 600;
 /// The check of all images of a cluster.
-pub(crate) const AUDIT: u64 = 600;
+pub(crate) const AUDIT_SECONDS: u64 = 600;
 /// Work on release logs. Witnesses can be slow.
-pub(crate) const ANCHOR: u64 = 120;
+pub(crate) const RELEASE_LOG_SECONDS: u64 = 120;
 /// Reading all new log entries.
-pub(crate) const MONITOR: u64 = 3_600;
+pub(crate) const MONITOR_SECONDS: u64 = 3_600;
 /// The check of an image on a node. By default, containerd stops an image verifier after 10 seconds and ignores its output.
-pub(crate) const NODE: u64 = 8;
+pub(crate) const NODE_SECONDS: u64 = 8;
 
 /// The default of a command, as its help page states it. `None` if the command has no time limit by default.
 pub(super) fn describe_default(command: &str) -> Option<String> {
     Some(match command {
-        "verify" | "inspect" | "resolve" | "policy" | "pack" => CHECK.to_string(),
-        "push" | "attest" | "compare" | "predicate" => TRANSFER.to_string(),
-        "assemble" => format!("{CHECK}, or {TRANSFER} if layers are transferred"),
-        "promote" => format!("{CHECK} for each step, {TRANSFER} for a copy"),
-        "rebuild" => format!("{TRANSFER} for each vote"),
-        "audit" => AUDIT.to_string(),
-        "anchor" => ANCHOR.to_string(),
-        "monitor" => MONITOR.to_string(),
-        "node" => NODE.to_string(),
+        "verify" | "inspect" | "resolve" | "policy" | "pack" => CHECK_SECONDS.to_string(),
+        "push" | "attest" | "compare" | "predicate" => TRANSFER_SECONDS.to_string(),
+        "assemble" => format!("{CHECK_SECONDS}, or {TRANSFER_SECONDS} if layers are transferred"),
+        "promote" => format!("{CHECK_SECONDS} for each step, {TRANSFER_SECONDS} for a copy"),
+        "rebuild" => format!("{TRANSFER_SECONDS} for each vote"),
+        "audit" => AUDIT_SECONDS.to_string(),
+        "anchor" => RELEASE_LOG_SECONDS.to_string(),
+        "monitor" => MONITOR_SECONDS.to_string(),
+        "node" => NODE_SECONDS.to_string(),
         _ => return None,
     })
 }

@@ -7,8 +7,8 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use url::Url;
 
-use super::session::Session;
-use super::signing::{SigningArguments, secure};
+use super::session::CommandSession;
+use super::signing::{SigningArgs, require_secure_url};
 use crate::attestation::{NamedTrusts, SigstoreTrust, TransparencyRequirement};
 use crate::error::Error;
 use crate::files;
@@ -20,10 +20,10 @@ use crate::sigstore::trust::{Instance, Roots, TrustSource};
 
 /// Options for the trusted logs and timestamp authorities.
 #[derive(Args, Clone)]
-pub(super) struct TrustArguments {
+pub(super) struct TrustArgs {
     /// Trust the logs and authorities of this Sigstore instance [default: public-good]
     #[arg(long, value_enum, value_name = "INSTANCE", env = "QUORATE_TRUST")]
-    trust: Option<Known>,
+    trust: Option<SigstoreInstanceArg>,
     /// Trust the logs and authorities in this Sigstore trusted root, instead of an instance
     #[arg(
         long,
@@ -37,7 +37,7 @@ pub(super) struct TrustArguments {
         long,
         value_name = "URL",
         env = "QUORATE_TUF_URL",
-        value_parser = super::signing::address,
+        value_parser = super::signing::parse_service_url,
         requires = "tuf_root",
         conflicts_with = "trust"
     )]
@@ -58,63 +58,63 @@ pub(super) struct TrustArguments {
 
 /// Instances of Sigstore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Known {
+enum SigstoreInstanceArg {
     /// The public-good instance
     PublicGood,
     /// The staging instance, for tests
     Staging,
 }
 
-impl TrustArguments {
+impl TrustArgs {
     /// The trusted instance, unless the options name another trusted root.
     pub(super) fn instance(&self) -> Option<Instance> {
         match (&self.trusted_root, &self.tuf_url, self.trust) {
-            (None, None, None | Some(Known::PublicGood)) => Some(Instance::PublicGood),
-            (None, None, Some(Known::Staging)) => Some(Instance::Staging),
+            (None, None, None | Some(SigstoreInstanceArg::PublicGood)) => Some(Instance::PublicGood),
+            (None, None, Some(SigstoreInstanceArg::Staging)) => Some(Instance::Staging),
             _ => None,
         }
     }
 
     /// These options with the trusted root in `path`, unless they name another one.
-    pub(super) fn or_file(self, path: PathBuf) -> Self {
+    pub(super) fn with_default_root_file(self, path: PathBuf) -> Self {
         let is_given = self.trust.is_some() || self.trusted_root.is_some() || self.tuf_url.is_some();
         if is_given { self } else { Self { trusted_root: Some(path), ..self } }
     }
 
-    /// These options with a cache in `folder`. The trusted root is downloaded again after `lasts`.
-    pub(super) fn kept(self, folder: PathBuf, lasts: Duration) -> Self {
-        Self { root_cache: Some((folder, lasts)), ..self }
+    /// These options with a cache in `folder`. The trusted root is downloaded again after `refresh_after`.
+    pub(super) fn with_root_cache(self, folder: PathBuf, refresh_after: Duration) -> Self {
+        Self { root_cache: Some((folder, refresh_after)), ..self }
     }
 
-    fn roots(&self, registry: &Registry) -> Roots {
+    fn root_loader(&self, registry: &Registry) -> Roots {
         let roots = Roots::with_client(registry.http(), self.offline);
         match &self.root_cache {
-            Some((folder, lasts)) => roots.kept(folder, *lasts),
+            Some((folder, refresh_after)) => roots.kept(folder, *refresh_after),
             None => roots,
         }
     }
 
     /// These options for signing a vote: a policy may accept only Rekor v2.
-    pub(super) fn for_votes_under(&self, policy: Option<&Policy>) -> Self {
+    pub(super) fn for_signing_under(&self, policy: Option<&Policy>) -> Self {
         let rule = policy.and_then(|policy| policy.trusts().get(NamedTrusts::DEFAULT));
         Self { only_v2: rule.is_some_and(|rule| rule.only_v2), ..self.clone() }
     }
 
     /// These options with `--offline`.
-    pub(super) fn unconnected(&self) -> Self {
+    pub(super) fn to_offline(&self) -> Self {
         Self { offline: true, ..self.clone() }
     }
 
     /// The digest of the file in `--trusted-root`.
-    pub(super) fn file(&self) -> Option<Digest> {
+    pub(super) fn hash_trusted_root_file(&self) -> Option<Digest> {
         files::read(self.trusted_root.as_deref()?).ok().map(|bytes| Digest::of(&bytes))
     }
 
-    fn source(&self, session: &Session) -> Result<TrustSource, Error> {
+    fn resolve_trust_source(&self, session: &CommandSession) -> Result<TrustSource, Error> {
         Ok(match (&self.trusted_root, &self.tuf_url, &self.tuf_root) {
             (Some(path), ..) => TrustSource::File(path.clone()),
             (_, Some(url), Some(root)) => {
-                secure(url, &session.plain_http_hosts())?;
+                require_secure_url(url, &session.plain_http_hosts())?;
                 let root = files::read(root).map_err(|error| {
                     Error::invalid_request(format!("cannot read the TUF root `{}`", root.display()))
                         .caused_by(error)
@@ -126,11 +126,15 @@ impl TrustArguments {
     }
 
     /// The source of each trust, in the order of the policy.
-    pub(super) fn list_sources(&self, policy: &Policy, session: &Session) -> Result<Vec<TrustSource>, Error> {
+    pub(super) fn list_trust_sources(
+        &self,
+        policy: &Policy,
+        session: &CommandSession,
+    ) -> Result<Vec<TrustSource>, Error> {
         let mut sources = Vec::new();
         for (name, rule) in policy.trusts() {
             sources.push(match &rule.source {
-                policy::TrustedRootSource::Given => self.source(session)?,
+                policy::TrustedRootSource::Given => self.resolve_trust_source(session)?,
                 policy::TrustedRootSource::PublicGood => TrustSource::Instance(Instance::PublicGood),
                 policy::TrustedRootSource::Staging => TrustSource::Instance(Instance::Staging),
                 policy::TrustedRootSource::Json(bytes) => TrustSource::Json(bytes.clone()),
@@ -141,7 +145,7 @@ impl TrustArguments {
                         ))
                         .caused_by(error)
                     })?;
-                    secure(&url, &session.plain_http_hosts())?;
+                    require_secure_url(&url, &session.plain_http_hosts())?;
                     TrustSource::Tuf { url, root: root.clone() }
                 }
             });
@@ -150,52 +154,58 @@ impl TrustArguments {
     }
 
     /// Every trust of the policy. The options apply if the policy does not name a trusted root.
-    pub(super) async fn load_for(
+    pub(super) async fn load_policy_trusts(
         &self,
         policy: &Policy,
         registry: &Registry,
-        session: &Session,
+        session: &CommandSession,
     ) -> Result<NamedTrusts, Error> {
-        Ok(self.load_with_roots(policy, registry, session).await?.0)
+        Ok(self.load_trusts_and_roots(policy, registry, session).await?.0)
     }
 
     /// Every trust of the policy, and the JSON of the trusted root of each trust.
-    pub(super) async fn load_with_roots(
+    pub(super) async fn load_trusts_and_roots(
         &self,
         policy: &Policy,
         registry: &Registry,
-        session: &Session,
+        session: &CommandSession,
     ) -> Result<(NamedTrusts, Vec<(String, Vec<u8>)>), Error> {
-        let note = |text: &str| session.note(text);
-        let (mut named, mut files) = (Vec::new(), Vec::new());
-        for ((name, rule), source) in policy.trusts().iter().zip(self.list_sources(policy, session)?) {
-            let (trust, json) = self.roots(registry).load_for_rule(&source, rule, note).await?;
-            files.push((name.clone(), json));
-            named.push((name.clone(), trust));
+        let note = |text: &str| session.print_note(text);
+        let (mut trusts, mut root_files) = (Vec::new(), Vec::new());
+        for ((name, rule), source) in policy.trusts().iter().zip(self.list_trust_sources(policy, session)?) {
+            let (trust, json) = self.root_loader(registry).load_for_rule(&source, rule, note).await?;
+            root_files.push((name.clone(), json));
+            trusts.push((name.clone(), trust));
         }
-        Ok((named.into_iter().collect(), files))
+        Ok((trusts.into_iter().collect(), root_files))
     }
 
     /// The trust of the options.
-    pub(super) async fn load(&self, registry: &Registry, session: &Session) -> Result<SigstoreTrust, Error> {
-        let note = |text: &str| session.note(text);
-        self.roots(registry).load(&self.source(session)?, TransparencyRequirement::default(), note).await
+    pub(super) async fn load_trust(
+        &self,
+        registry: &Registry,
+        session: &CommandSession,
+    ) -> Result<SigstoreTrust, Error> {
+        let note = |text: &str| session.print_note(text);
+        self.root_loader(registry)
+            .load(&self.resolve_trust_source(session)?, TransparencyRequirement::default(), note)
+            .await
     }
 
     /// The trust of the options, and the signing services. They come from the TUF repository unless `signing` names them.
-    pub(super) async fn load_to_sign(
+    pub(super) async fn load_trust_and_services(
         &self,
-        signing: &SigningArguments,
+        signing: &SigningArgs,
         registry: &Registry,
-        session: &Session,
+        session: &CommandSession,
     ) -> Result<(SigstoreTrust, Services), Error> {
-        let (trust, published) = if signing.names_services() {
-            (self.load(registry, session).await?, None)
+        let (trust, published) = if signing.has_explicit_services() {
+            (self.load_trust(registry, session).await?, None)
         } else {
-            let note = |text: &str| session.note(text);
-            let roots = self.roots(registry);
+            let note = |text: &str| session.print_note(text);
+            let roots = self.root_loader(registry);
             let roots = if self.only_v2 { roots.only_v2() } else { roots };
-            let (trust, published) = roots.load_to_sign(&self.source(session)?, note).await?;
+            let (trust, published) = roots.load_to_sign(&self.resolve_trust_source(session)?, note).await?;
             if self.only_v2 && published.is_none() {
                 return Err(Error::invalid_request(
                     "the policy accepts only Rekor v2, but the trusted instance publishes no such log",
@@ -204,7 +214,7 @@ impl TrustArguments {
             }
             (trust, published)
         };
-        let services = signing.services(
+        let services = signing.select_services(
             self.instance(),
             published.as_deref(),
             &session.plain_http_hosts(),

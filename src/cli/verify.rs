@@ -6,12 +6,14 @@ use std::time::Duration;
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 
-use super::command::{Command, Finished, RunSettings};
-use super::help::{HelpPage, POLICY_REQUIRED};
-use super::rules::Judgement;
-use super::session::Session;
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{HelpPage, POLICY_REQUIRED_HELP};
+use super::policy_args::ApprovalArgs;
+use super::session::CommandSession;
 use super::timeouts;
-use super::typed::{AnyPlatform, List, PATHS, list_of, members, named, parse_path};
+use super::value_parsers::{
+    PATH_SEPARATORS, PlatformArg, SeparatedList, flatten_lists, list_parser, parse_image_name, parse_path,
+};
 use crate::error::Error;
 use crate::files::{self, Bundles};
 use crate::oci::{Reference, Repository};
@@ -23,7 +25,7 @@ use crate::report::verdict::{self as report, refusal};
 use crate::report::verify::VerifyReport;
 
 /// Time limit for the search for the index that contains an image of one platform.
-const HINT_TIMEOUT: Duration = Duration::from_secs(10);
+const PARENT_SEARCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Check whether images are approved
 ///
@@ -36,21 +38,21 @@ Examples:
   quorate verify ghcr.io/acme/app@sha256:… --platform linux/amd64 --evidence pack
   quorate verify ghcr.io/acme/app@sha256:… --pack app.pack.json
   quorate verify ghcr.io/acme/app:1.4.2 --layout ./app --bundle ./bundles")]
-pub(super) struct Arguments {
+pub(super) struct VerifyArgs {
     /// Images, by tag or digest
-    #[arg(value_name = "IMAGE", required = true, value_parser = named::<Reference>)]
+    #[arg(value_name = "IMAGE", required = true, value_parser = parse_image_name::<Reference>)]
     images: Vec<Reference>,
     #[command(flatten)]
-    approval: Judgement,
+    approval: ApprovalArgs,
     /// Check only this platform of the index. A dissent about another platform still refuses the image
     #[arg(long, value_name = "PLATFORM", env = "QUORATE_PLATFORM")]
-    platform: Vec<List<AnyPlatform>>,
+    platform: Vec<SeparatedList<PlatformArg>>,
     /// Where to read votes
     #[arg(
         long, value_enum, default_value_t, value_name = "WHERE", conflicts_with_all = ["pack", "layout"],
         env = "QUORATE_EVIDENCE"
     )]
-    evidence: Evidence,
+    evidence: VoteSourceArg,
     /// Check an offline bundle of `quorate pack`, without a network
     #[arg(
         long, value_name = "FILE", conflicts_with_all = ["layout", "evidence_from"], env = "QUORATE_PACK"
@@ -60,8 +62,8 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "FOLDER", conflicts_with = "evidence_from", env = "QUORATE_LAYOUT")]
     layout: Option<PathBuf>,
     /// Also read this vote (a Sigstore bundle), or a folder of votes (`*.json`)
-    #[arg(long, value_name = "FILE|FOLDER", value_parser = list_of(PATHS, parse_path), env = "QUORATE_BUNDLE")]
-    bundle: Vec<List<PathBuf>>,
+    #[arg(long, value_name = "FILE|FOLDER", value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_BUNDLE")]
+    bundle: Vec<SeparatedList<PathBuf>>,
     /// If a builder got another image, show which field, layer or file differs
     #[arg(
         long, value_parser = BoolishValueParser::new(), conflicts_with_all = ["pack", "layout"],
@@ -75,7 +77,7 @@ pub(super) struct Arguments {
 
 /// Where to read votes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
-enum Evidence {
+enum VoteSourceArg {
     /// All votes that are attached to the image
     #[default]
     Registry,
@@ -83,55 +85,55 @@ enum Evidence {
     Pack,
 }
 
-impl Command for Arguments {
+impl CliCommand for VerifyArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("verify", &["images", "policy", "expect_commit", "report"])
-        .with_policy_help(POLICY_REQUIRED)];
+        .with_policy_help(POLICY_REQUIRED_HELP)];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         let media_type = if self.images.len() > 1 { report::LIST_MEDIA_TYPE } else { report::MEDIA_TYPE };
         RunSettings {
             media_type,
             report_file: self.report.clone(),
-            ..defaults.or_time_limit(timeouts::CHECK)
+            ..defaults.or_time_limit(timeouts::CHECK_SECONDS)
         }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let policy = self.approval.rules.policy()?;
-        let source = self.source()?;
-        let bundles = files::bundles(&members(&self.bundle))?;
-        let registry = session.registry(timeouts::CHECK)?;
-        let evidence_from = self.approval.rules.evidence_from(&registry)?;
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let policy = self.approval.rules.read_given_policy()?;
+        let source = self.select_source()?;
+        let bundles = files::bundles(&flatten_lists(&self.bundle))?;
+        let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
+        let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
         let trust = &self.approval.rules.trust;
         let trusts = if matches!(source, Source::Registry | Source::AttachedPack) {
             for image in &self.images {
                 registry.announce_access(&image.repository, Access::Pull)?;
             }
-            trust.load_for(&policy, &registry, session).await?
+            trust.load_policy_trusts(&policy, &registry, session).await?
         } else {
             // Files are checked without a network.
-            trust.unconnected().load_for(&policy, &registry, session).await?
+            trust.to_offline().load_policy_trusts(&policy, &registry, session).await?
         };
-        let request = |image| self.request(image, &policy, &source, &evidence_from, &bundles);
-        let requests = self.images.iter().map(request).collect();
+        let build_request = |image| self.build_request(image, &policy, &source, &evidence_from, &bundles);
+        let requests = self.images.iter().map(build_request).collect();
         let answers = several(&registry, &policy, &trusts, requests, Duration::MAX).await;
         let results: Vec<report::Asked> = self.images.iter().cloned().zip(answers).collect();
         let error = match results.as_slice() {
             [(_, Err(error))] => return Err(error.clone()),
             [(_, Ok(verified))] => match refusal(&verified.verdict) {
                 Some(error) if matches!(source, Source::Registry) && is_part(verified) => {
-                    Some(point_to_index(error, &registry, &verified.verdict).await)
+                    Some(add_parent_index_hint(error, &registry, &verified.verdict).await)
                 }
                 error => error,
             },
             all => most_severe_error(all),
         };
-        Ok(Finished::new(VerifyReport { results, is_partial: !self.platform.is_empty() }, error))
+        Ok(CommandOutput::new(VerifyReport { results, is_partial: !self.platform.is_empty() }, error))
     }
 }
 
-impl Arguments {
-    fn source(&self) -> Result<Source, Error> {
+impl VerifyArgs {
+    fn select_source(&self) -> Result<Source, Error> {
         Ok(match (&self.pack, &self.layout) {
             (Some(_), _) if self.images.len() > 1 => {
                 return Err(Error::invalid_request("`--pack` contains one image, but several are given")
@@ -139,7 +141,7 @@ impl Arguments {
             }
             (Some(pack), _) => Source::Pack(files::pack(pack)?),
             (None, Some(layout)) => Source::Layout(layout.clone()),
-            (None, None) if self.evidence == Evidence::Pack => {
+            (None, None) if self.evidence == VoteSourceArg::Pack => {
                 if !self.approval.rules.evidence_from.is_empty() {
                     return Err(Error::invalid_request(
                         "`--evidence pack` and `--evidence-from` cannot be combined",
@@ -152,7 +154,7 @@ impl Arguments {
         })
     }
 
-    fn request(
+    fn build_request(
         &self,
         image: &Reference,
         policy: &Policy,
@@ -165,8 +167,12 @@ impl Arguments {
             source: source.clone(),
             evidence_from: evidence_from.to_vec(),
             bundles: bundles.clone(),
-            platforms: members(&self.platform).into_iter().map(|platform| platform.0).collect(),
-            raised: self.approval.raised(policy, &image.repository, &VerdictPurpose::Verify)?,
+            platforms: flatten_lists(&self.platform).into_iter().map(|platform| platform.0).collect(),
+            raised: self.approval.resolve_raised_quorum(
+                policy,
+                &image.repository,
+                &VerdictPurpose::Verify,
+            )?,
             commit: self.approval.expect_commit.0.clone(),
             explain: self.explain_split,
         })
@@ -174,9 +180,9 @@ impl Arguments {
 }
 
 /// Adds a hint to the refusal of a single platform's image, if an index in the repository contains it.
-async fn point_to_index(refusal: Error, registry: &Registry, verdict: &Verdict) -> Error {
+async fn add_parent_index_hint(refusal: Error, registry: &Registry, verdict: &Verdict) -> Error {
     let (repository, digest) = (&verdict.repository, verdict.digest);
-    let registry = registry.with_deadline(HINT_TIMEOUT.min(registry.time_left()));
+    let registry = registry.with_deadline(PARENT_SEARCH_TIMEOUT.min(registry.time_left()));
     let parents = parent_indexes(&registry, repository, &[digest].into()).await;
     match parents.get(&digest).and_then(|indexes| indexes.first()) {
         Some(index) => refusal.hint(format!(
@@ -187,8 +193,8 @@ async fn point_to_index(refusal: Error, registry: &Registry, verdict: &Verdict) 
 }
 
 /// The most severe error, with its image; `None` if all images are approved.
-fn most_severe_error(all: &[report::Asked]) -> Option<Error> {
-    match report::most_severe(all)? {
+fn most_severe_error(results: &[report::Asked]) -> Option<Error> {
+    match report::most_severe(results)? {
         (image, Ok(verified)) => {
             let error = refusal(&verified.verdict)?;
             let hint = error.hint_text().unwrap_or_default().to_owned();

@@ -7,13 +7,13 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand, value_parser};
 use url::Url;
 
-use super::command::{Command, Finished, RunSettings};
-use super::help::{HelpPage, NETWORK, POLICY_REQUIRED};
-use super::option_files::shown;
-use super::rules::{Rules, check_evidence_from};
-use super::session::{DAY, Session};
-use super::signing::{address, secure};
-use super::typed::{List, NAMES, list_of, members, named};
+use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::help::{HelpPage, NETWORK_OPTIONS, POLICY_REQUIRED_HELP};
+use super::option_files::format_path;
+use super::policy_args::{PolicySourceArgs, check_evidence_from};
+use super::session::{CommandSession, MAX_TIMEOUT_SECONDS};
+use super::signing::{parse_service_url, require_secure_url};
+use super::value_parsers::{NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_image_name};
 use crate::admission::certificate;
 use crate::admission::install::{
     DEFAULT_WEBHOOK_PORT, WebhookInstallPlan, WebhookInstallRequest, plan_webhook_install,
@@ -31,16 +31,16 @@ use crate::report::webhook::{self as report, CertificateReport, ManifestsReport}
 
 /// Check images when Kubernetes creates objects
 #[derive(Args)]
-pub(super) struct Arguments {
+pub(super) struct WebhookArgs {
     #[command(subcommand)]
-    action: Action,
+    action: WebhookSubcommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    Serve(Serve),
-    Manifests(Manifests),
-    Certificate(Certificate),
+enum WebhookSubcommand {
+    Serve(WebhookServeArgs),
+    Manifests(WebhookManifestsArgs),
+    Certificate(WebhookCertificateArgs),
 }
 
 /// Run the admission webhook
@@ -52,9 +52,9 @@ enum Action {
 Example:
   quorate webhook serve --policy quorate.toml --cluster cluster.toml \\
       --certificate tls.crt --certificate-key tls.key")]
-struct Serve {
+struct WebhookServeArgs {
     #[command(flatten)]
-    rules: Rules,
+    rules: PolicySourceArgs,
     /// Cluster file (TOML): exemptions, and namespaces that refuse images
     #[arg(long, value_name = "FILE", env = "QUORATE_CLUSTER")]
     cluster: Option<PathBuf>,
@@ -96,9 +96,9 @@ struct Serve {
 Example:
   quorate webhook manifests --image ghcr.io/acme/quorate@sha256:… --policy quorate.toml \\
       --cluster cluster.toml --authority webhook/ca.crt | kubectl apply -f -")]
-struct Manifests {
+struct WebhookManifestsArgs {
     /// Image of quorate, by digest
-    #[arg(long, value_name = "IMAGE", value_parser = named::<Reference>, env = "QUORATE_WEBHOOK_IMAGE")]
+    #[arg(long, value_name = "IMAGE", value_parser = parse_image_name::<Reference>, env = "QUORATE_WEBHOOK_IMAGE")]
     image: Reference,
     /// Policy file. The files that it names are included
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
@@ -110,14 +110,14 @@ struct Manifests {
     #[arg(long, value_name = "FILE", env = "QUORATE_TRUSTED_ROOT")]
     trusted_root: Option<PathBuf>,
     /// TUF repository from which the webhook downloads the trusted root
-    #[arg(long, value_name = "URL", value_parser = address, env = "QUORATE_TUF_URL", requires = "tuf_root")]
+    #[arg(long, value_name = "URL", value_parser = parse_service_url, env = "QUORATE_TUF_URL", requires = "tuf_root")]
     tuf_url: Option<Url>,
     /// Initial root of the TUF repository (`root.json`)
     #[arg(long, value_name = "FILE", env = "QUORATE_TUF_ROOT", requires = "tuf_url")]
     tuf_root: Option<PathBuf>,
     /// Further repository from which the webhook reads votes. May be repeated
-    #[arg(long, value_name = "REPOSITORY", value_parser = list_of(NAMES, named::<Repository>), env = "QUORATE_EVIDENCE_FROM")]
-    evidence_from: Vec<List<Repository>>,
+    #[arg(long, value_name = "REPOSITORY", value_parser = list_parser(NAME_SEPARATORS, parse_image_name::<Repository>), env = "QUORATE_EVIDENCE_FROM")]
+    evidence_from: Vec<SeparatedList<Repository>>,
     /// Certificate authority of the webhook (PEM) [default: the cert-manager Certificate `quorate-webhook`]
     #[arg(long, value_name = "FILE", env = "QUORATE_AUTHORITY")]
     authority: Option<PathBuf>,
@@ -126,7 +126,7 @@ struct Manifests {
     namespace: String,
     /// Further namespace without checks, such as `kube-flannel`. May be repeated
     #[arg(long, value_name = "NAMESPACE", env = "QUORATE_LEAVE_OUT", default_value = "kube-system")]
-    leave_out: Vec<List<String>>,
+    leave_out: Vec<SeparatedList<String>>,
     /// Port of the webhook's Pods. In a private GKE cluster, the API server only reaches 443 and 10250
     #[arg(long, value_name = "PORT", default_value_t = DEFAULT_WEBHOOK_PORT, env = "QUORATE_WEBHOOK_PORT", value_parser = value_parser!(u16).range(1024..))]
     port: u16,
@@ -151,7 +151,7 @@ Example:
   quorate webhook certificate webhook
   kubectl create secret tls quorate-webhook --namespace quorate \\
       --cert webhook/tls.crt --key webhook/tls.key --dry-run=client -o yaml | kubectl apply -f -")]
-struct Certificate {
+struct WebhookCertificateArgs {
     /// Folder for `ca.crt`, `ca.key`, `tls.crt` and `tls.key`
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
@@ -160,84 +160,85 @@ struct Certificate {
     namespace: String,
 }
 
-impl Command for Arguments {
+impl CliCommand for WebhookArgs {
     const HELP: &[HelpPage] = &[
         HelpPage::new("webhook serve", &["policy", "cluster", "certificate", "certificate_key"])
-            .with_policy_help(POLICY_REQUIRED),
-        HelpPage::new("webhook manifests", &["image", "policy", "cluster", "authority"]).without(&[NETWORK]),
-        HelpPage::new("webhook certificate", &["folder"]).without(&[NETWORK]),
+            .with_policy_help(POLICY_REQUIRED_HELP),
+        HelpPage::new("webhook manifests", &["image", "policy", "cluster", "authority"])
+            .hide_options(&[NETWORK_OPTIONS]),
+        HelpPage::new("webhook certificate", &["folder"]).hide_options(&[NETWORK_OPTIONS]),
     ];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings { time_limit: None, shows_progress: false, ..defaults }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
-            Action::Serve(arguments) => arguments.run(session).await,
-            Action::Manifests(arguments) => arguments.run(session),
-            Action::Certificate(arguments) => arguments.run(session),
+            WebhookSubcommand::Serve(arguments) => arguments.run(session).await,
+            WebhookSubcommand::Manifests(arguments) => arguments.run(session),
+            WebhookSubcommand::Certificate(arguments) => arguments.run(session),
         }
     }
 }
 
-impl Certificate {
-    fn run(&self, session: &Session) -> Result<Finished, Error> {
+impl WebhookCertificateArgs {
+    fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let folder = certificate::CertificateFolder::new(&self.folder);
-        let name = format!("{WEBHOOK_NAME}.{}.svc", self.namespace);
-        let written = folder.issue_certificate(&name)?;
-        if let Some(end) = written.previous_authority_expiry {
+        let server_name = format!("{WEBHOOK_NAME}.{}.svc", self.namespace);
+        let issued = folder.issue_certificate(&server_name)?;
+        if let Some(end) = issued.previous_authority_expiry {
             let (verb, when) = if end < clock::now() { ("ended", "now") } else { ("ends", "before that") };
             session.warn(&format!(
                 "the certificate authority of the webhook {verb} {end}, so `{}` is a new one; print the manifests again \
                  with `--authority`, and apply them {when}",
-                shown(&folder.file_path("ca.crt"))
+                format_path(&folder.file_path("ca.crt"))
             ));
         }
-        Ok(Finished::success(CertificateReport {
-            folder: shown(&self.folder),
+        Ok(CommandOutput::success(CertificateReport {
+            folder: format_path(&self.folder),
             namespace: self.namespace.clone(),
-            until: written.until,
-            is_new_authority: written.new_authority,
+            until: issued.until,
+            is_new_authority: issued.new_authority,
         }))
     }
 }
 
-impl Manifests {
-    fn run(&self, session: &Session) -> Result<Finished, Error> {
+impl WebhookManifestsArgs {
+    fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         refuse_unused_options(session)?;
-        check_evidence_from(&members(&self.evidence_from))?;
+        check_evidence_from(&flatten_lists(&self.evidence_from))?;
         let WebhookInstallPlan { installation, warning } = plan_webhook_install(WebhookInstallRequest {
             image: &self.image,
             policy: &self.policy,
             cluster: self.cluster.as_deref(),
             trusted_root: self.trusted_root.as_deref(),
-            tuf: self.tuf(session)?,
-            evidence_from: &members(&self.evidence_from),
+            tuf: self.select_tuf_repository(session)?,
+            evidence_from: &flatten_lists(&self.evidence_from),
             authority_file: self.authority.as_deref(),
             namespace: &self.namespace,
-            excluded_namespaces: members(&self.leave_out),
+            excluded_namespaces: flatten_lists(&self.leave_out),
             port: self.port,
             has_monitor: self.monitor,
             has_audit: self.audit,
             refuses_only_pods: self.refuse_only_pods,
             ca_file: session.options.ca_file.as_deref(),
             plain_http_hosts: &session.plain_http_hosts(),
-            tls_hosts: &members(&session.options.tls),
-            token_realms: &members(&session.options.token_realm),
+            tls_hosts: &flatten_lists(&session.options.tls),
+            token_realms: &flatten_lists(&session.options.token_realm),
         })?;
         if let Some(warning) = warning {
             session.warn(&warning);
         }
-        Ok(Finished::success(ManifestsReport(installation.kubernetes_objects())))
+        Ok(CommandOutput::success(ManifestsReport(installation.kubernetes_objects())))
     }
 
     /// The URL of the TUF repository, and its first root. A variable may be for other commands, so it yields to
     /// `--trusted-root`.
-    fn tuf(&self, session: &Session) -> Result<Option<(&Url, &Path)>, Error> {
+    fn select_tuf_repository(&self, session: &CommandSession) -> Result<Option<(&Url, &Path)>, Error> {
         let (Some(url), Some(root)) = (&self.tuf_url, &self.tuf_root) else { return Ok(None) };
         if self.trusted_root.is_none() {
-            secure(url, &session.plain_http_hosts())?;
+            require_secure_url(url, &session.plain_http_hosts())?;
             return Ok(Some((url, root)));
         }
         if std::env::var_os("QUORATE_TUF_URL").is_some() {
@@ -249,14 +250,14 @@ impl Manifests {
 }
 
 /// Refuses options of every command that the installed webhook cannot have. Variables may be for other commands.
-fn refuse_unused_options(session: &Session) -> Result<(), Error> {
-    let login = "create the Secret `quorate-registry` with `kubectl create secret docker-registry`: the webhook reads \
+fn refuse_unused_options(session: &CommandSession) -> Result<(), Error> {
+    let login_hint = "create the Secret `quorate-registry` with `kubectl create secret docker-registry`: the webhook reads \
                  registries with the login in it";
-    let time = "leave it out: the API server sets how long the webhook may take";
+    let timeout_hint = "leave it out: the API server sets how long the webhook may take";
     for (option, is_given, variable, hint) in [
-        ("--creds", !session.options.creds.is_empty(), "QUORATE_CREDS", login),
-        ("--creds-env", !session.options.creds_env.is_empty(), "QUORATE_CREDS_ENV", login),
-        ("--timeout", session.options.timeout.is_some(), "QUORATE_TIMEOUT", time),
+        ("--creds", !session.options.creds.is_empty(), "QUORATE_CREDS", login_hint),
+        ("--creds-env", !session.options.creds_env.is_empty(), "QUORATE_CREDS_ENV", login_hint),
+        ("--timeout", session.options.timeout.is_some(), "QUORATE_TIMEOUT", timeout_hint),
     ] {
         if is_given && std::env::var_os(variable).is_none() {
             return Err(
@@ -267,13 +268,13 @@ fn refuse_unused_options(session: &Session) -> Result<(), Error> {
     Ok(())
 }
 
-impl Serve {
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        let registry = session.registry(DAY)?;
+impl WebhookServeArgs {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let registry = session.registry_client(MAX_TIMEOUT_SECONDS)?;
         let source = AdmissionRulesSource {
             read_settings: &|| self.read_settings(session),
             is_offline: self.rules.trust.offline,
-            evidence_from: self.rules.evidence_from(&registry)?,
+            evidence_from: self.rules.announce_vote_repositories(&registry)?,
         };
         let request = WebhookServeRequest {
             registry,
@@ -289,13 +290,18 @@ impl Serve {
             refuses_only_pods: self.refuse_only_pods,
         };
         serve_webhook(request, source, session.printer, &session.interrupt).await?;
-        Ok(Finished::success(ServiceEnded(report::ended())))
+        Ok(CommandOutput::success(ServiceEnded(report::ended())))
     }
 
-    fn read_settings(&self, session: &Session) -> Result<WebhookSettings, Error> {
-        let policy = self.rules.policy()?;
+    fn read_settings(&self, session: &CommandSession) -> Result<WebhookSettings, Error> {
+        let policy = self.rules.read_given_policy()?;
         let cluster = self.cluster.as_deref().map(|path| files::cluster(path, &policy)).transpose()?;
-        let trust_sources = self.rules.trust.list_sources(&policy, session)?;
-        Ok(WebhookSettings { policy, cluster, trust_sources, trusted_root_digest: self.rules.trust.file() })
+        let trust_sources = self.rules.trust.list_trust_sources(&policy, session)?;
+        Ok(WebhookSettings {
+            policy,
+            cluster,
+            trust_sources,
+            trusted_root_digest: self.rules.trust.hash_trusted_root_file(),
+        })
     }
 }

@@ -11,13 +11,13 @@ pub(super) const PAGE: &str = "docs/commands.md";
 pub(super) fn update_page(page: &str) -> String {
     let seconds = |seconds: u64| format!("{} s", format_number(seconds));
     let times = [
-        ("`verify`, `inspect`, `resolve`, `policy`, `pack`, `promote`", seconds(timeouts::CHECK)),
-        ("`push`, `attest`, and commands that copy images", seconds(timeouts::TRANSFER)),
-        ("`audit`", seconds(timeouts::AUDIT)),
-        ("`anchor`", seconds(timeouts::ANCHOR)),
-        ("`rebuild`", seconds(timeouts::TRANSFER) + " for each vote"),
-        ("`monitor`", seconds(timeouts::MONITOR) + "; with `--every`, none"),
-        ("`node`", seconds(timeouts::NODE)),
+        ("`verify`, `inspect`, `resolve`, `policy`, `pack`, `promote`", seconds(timeouts::CHECK_SECONDS)),
+        ("`push`, `attest`, and commands that copy images", seconds(timeouts::TRANSFER_SECONDS)),
+        ("`audit`", seconds(timeouts::AUDIT_SECONDS)),
+        ("`anchor`", seconds(timeouts::RELEASE_LOG_SECONDS)),
+        ("`rebuild`", seconds(timeouts::TRANSFER_SECONDS) + " for each vote"),
+        ("`monitor`", seconds(timeouts::MONITOR_SECONDS) + "; with `--every`, none"),
+        ("`node`", seconds(timeouts::NODE_SECONDS)),
         ("`webhook`", "none".to_owned()),
     ];
     let sizes = LIMITS.iter().map(|&(label, limit)| {

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::Arguments;
-use crate::cli::command::Finished;
-use crate::cli::session::Session;
+use super::RebuildArgs;
+use crate::cli::command::CommandOutput;
+use crate::cli::session::CommandSession;
 use crate::cli::timeouts;
 use crate::error::Error;
 use crate::oci::Digest;
@@ -15,9 +15,13 @@ use crate::rebuild::mirror::Mirror;
 use crate::rebuild::state::StateFolder;
 use crate::text::to_printable_line;
 
-impl Arguments {
+impl RebuildArgs {
     /// Builds the checkout in the current folder twice, below the folder `state`.
-    pub(super) async fn check_checkout(&self, state: &Path, session: &Session) -> Result<Finished, Error> {
+    pub(super) async fn check_checkout(
+        &self,
+        state: &Path,
+        session: &CommandSession,
+    ) -> Result<CommandOutput, Error> {
         let checkout = std::env::current_dir()
             .map_err(|error| Error::invalid_request("cannot read the current folder").caused_by(error))?;
         let (mirror, head) = Mirror::of_checkout(&checkout).await?;
@@ -26,7 +30,7 @@ impl Arguments {
                 "commit the script that `quorate init` writes, or add `--build COMMAND`, or `--package NAME` for a flake",
             ));
         }
-        let &[system] = &self.scope.systems(None)?[..] else {
+        let &[system] = &self.scope.select_systems(None)?[..] else {
             return Err(Error::invalid_request("`--check` builds for one system")
                 .hint("run it once for each `--system`"));
         };
@@ -40,15 +44,15 @@ impl Arguments {
         let name = Digest::of(checkout.as_os_str().as_encoded_bytes()).to_hex();
         let folder = StateFolder::open(&state.join("checks").join(format!("{name:.12}")))?;
         let options = self.machine.or_command(&format!("sh ./{BUILD_SCRIPT}"));
-        let machine = options.isolated(self.secrets(session, state)).await?;
+        let machine = options.to_sandboxed_machine(self.collect_secrets(session, state)).await?;
         let check = CheckoutCheck {
             machine: &machine,
             mirror: &mirror,
             head: &head,
             system,
             builds: folder.path(),
-            registry: &session.registry(timeouts::TRANSFER)?,
-            timeout: session.timeout_or(timeouts::TRANSFER),
+            registry: &session.registry_client(timeouts::TRANSFER_SECONDS)?,
+            timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
             tell: &tell,
         };
         // The first signal ends the build.
@@ -58,6 +62,6 @@ impl Arguments {
             Error::refusal("two builds of this commit differ")
                 .hint("apply the fixes, commit them, and run the check again")
         });
-        Ok(Finished::new(report, error))
+        Ok(CommandOutput::new(report, error))
     }
 }

@@ -1,7 +1,7 @@
 //! Checks that no login of a build can push.
 
-use crate::cli::session::Session;
-use crate::cli::typed::members;
+use crate::cli::session::CommandSession;
+use crate::cli::value_parsers::flatten_lists;
 use crate::credentials::pull_login::{PullLogin, contains_secret};
 use crate::error::Error;
 use crate::oci::Repository;
@@ -43,9 +43,9 @@ pub(super) async fn refuse_push_rights(
     login: &PullLogin,
     repositories: &[&Repository],
     registry: &Registry,
-    session: &Session,
+    session: &CommandSession,
 ) -> Result<(), Error> {
-    let realms = members(&session.options.token_realm);
+    let realms = flatten_lists(&session.options.token_realm);
     let as_build = Registry::with_client(registry.http().clone(), login.credentials(), realms);
     for repository in repositories {
         if as_build.find_secret(repository).await.is_some() && as_build.login_can_push(repository).await? {

@@ -7,8 +7,10 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_core::git_address::GitHost;
 
-use super::secrets::{Secrets, find_signing_secret};
-use crate::cli::typed::{List, PATHS, list_of, members, parse_path, time};
+use super::secrets::{SecretLocations, find_signing_secret};
+use crate::cli::value_parsers::{
+    PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration, parse_path,
+};
 use crate::credentials::pull_login::PullLogin;
 use crate::credentials::{Credentials, Login};
 use crate::error::Error;
@@ -19,11 +21,11 @@ use crate::rebuild::nix::{NIXOS_CACHE, NIXOS_CACHE_KEY, Nix};
 use crate::rebuild::sandbox::Sandbox;
 
 /// Folders with the open files of this process.
-const DESCRIPTOR_FOLDERS: [&str; 2] = ["/dev/fd", "/proc/self/fd"];
+const FILE_DESCRIPTOR_FOLDERS: [&str; 2] = ["/dev/fd", "/proc/self/fd"];
 
 #[derive(Args, Clone)]
 #[command(next_help_heading = "Build")]
-pub(super) struct MachineArguments {
+pub(super) struct BuildMachineArgs {
     /// Command that writes the image to `$RESULT`
     ///
     /// For a project without a flake. The command runs in the checkout, and also gets `SYSTEM` and `SOURCE_DATE_EPOCH`.
@@ -36,11 +38,11 @@ pub(super) struct MachineArguments {
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NETWORK")]
     network: bool,
     /// Let the command read this path, such as a toolchain. May be repeated
-    #[arg(long, value_name = "PATH", value_parser = list_of(PATHS, parse_path), env = "QUORATE_MOUNT")]
-    mount: Vec<List<PathBuf>>,
+    #[arg(long, value_name = "PATH", value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_MOUNT")]
+    mount: Vec<SeparatedList<PathBuf>>,
     /// Pass this environment variable to the command. May be repeated
     #[arg(long, value_name = "NAME", env = "QUORATE_PASS_ENV")]
-    pass_env: Vec<List<String>>,
+    pass_env: Vec<SeparatedList<String>>,
     /// Read-only registry login for the command's base images, as a `config.json` of docker
     ///
     /// The command finds it through `DOCKER_CONFIG` and `REGISTRY_AUTH_FILE`. A login that can push is refused.
@@ -48,22 +50,22 @@ pub(super) struct MachineArguments {
     pull_login: Option<PathBuf>,
     /// Also fetch submodules and LFS files from this host. May be repeated [default: only the host of the source]
     #[arg(long, value_name = "HOST", env = "QUORATE_REBUILD_GIT_HOST")]
-    git_host: Vec<List<GitHost>>,
+    git_host: Vec<SeparatedList<GitHost>>,
     /// Binary cache that Nix may use, or `none`. Leave out the project's cache. May be repeated
     #[arg(long, value_name = "URL", default_value = NIXOS_CACHE, env = "QUORATE_REBUILD_CACHE")]
-    cache: Vec<List<String>>,
+    cache: Vec<SeparatedList<String>>,
     /// Public key of another cache than cache.nixos.org, or of a remote builder. May be repeated
     #[arg(long, value_name = "KEY", env = "QUORATE_REBUILD_CACHE_KEY")]
-    cache_key: Vec<List<String>>,
+    cache_key: Vec<SeparatedList<String>>,
     /// Stop a build after this time
-    #[arg(long, value_name = "TIME", value_parser = time, default_value = "6h", env = "QUORATE_BUILD_TIMEOUT")]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "6h", env = "QUORATE_BUILD_TIMEOUT")]
     build_timeout: Duration,
     /// Start no build with less free disk space, and stop a build at a tenth of it
     #[arg(long, value_name = "GB", default_value_t = 10, env = "QUORATE_MIN_FREE")]
     min_free: u64,
 }
 
-impl MachineArguments {
+impl BuildMachineArgs {
     pub(super) fn has_fixed_recipe(&self) -> bool {
         self.build.is_some() || self.package.is_some()
     }
@@ -75,22 +77,23 @@ impl MachineArguments {
     }
 
     /// The binary caches of a flake's build.
-    pub(super) fn caches(&self) -> Option<Vec<String>> {
+    pub(super) fn binary_caches(&self) -> Option<Vec<String>> {
         self.build
             .is_none()
-            .then(|| members(&self.cache).into_iter().filter(|cache| cache != "none").collect())
+            .then(|| flatten_lists(&self.cache).into_iter().filter(|cache| cache != "none").collect())
     }
 
     /// A machine that keeps its builds away from the secrets.
-    pub(super) async fn isolated(&self, secrets: Secrets) -> Result<Machine, Error> {
-        if let Some(name) = members(&self.pass_env).iter().find(|name| secrets.has_variable(name)) {
+    pub(super) async fn to_sandboxed_machine(&self, secrets: SecretLocations) -> Result<Machine, Error> {
+        if let Some(name) = flatten_lists(&self.pass_env).iter().find(|name| secrets.is_secret_variable(name))
+        {
             return Err(Error::invalid_request(format!(
                 "`--pass-env {name}` would give the build a key, a login or an identity"
             ))
             .hint("leave the variable out"));
         }
         let is_descriptor =
-            |path: &&PathBuf| DESCRIPTOR_FOLDERS.iter().any(|folder| path.starts_with(folder));
+            |path: &&PathBuf| FILE_DESCRIPTOR_FOLDERS.iter().any(|folder| path.starts_with(folder));
         if let Some(path) = secrets.files.iter().find(is_descriptor) {
             return Err(Error::invalid_request(format!(
                 "cannot use the open file `{}`: it must be read again for each vote",
@@ -98,17 +101,17 @@ impl MachineArguments {
             ))
             .hint("name the file itself, or use `env:NAME`"));
         }
-        let absolute = |path: &PathBuf| {
+        let to_absolute = |path: &PathBuf| {
             let found = path.metadata().and_then(|_| std::path::absolute(path));
             found.map_err(|error| {
                 Error::invalid_request(format!("cannot mount `{}`", path.display())).caused_by(error)
             })
         };
         let ids = if self.build.is_some() { Some(IdMapping::detect().await) } else { None };
-        self.machine(Some(Sandbox {
+        self.to_machine(Some(Sandbox {
             network: self.network,
-            mounts: members(&self.mount).iter().map(absolute).collect::<Result<_, _>>()?,
-            variables: members(&self.pass_env),
+            mounts: flatten_lists(&self.mount).iter().map(to_absolute).collect::<Result<_, _>>()?,
+            variables: flatten_lists(&self.pass_env),
             secrets: [secrets.files, Credentials::from_environment().config_files()].concat(),
             ids,
         }))
@@ -116,7 +119,7 @@ impl MachineArguments {
     }
 
     /// A machine without a sandbox. It must have no identity, key or login that `quorate` can find.
-    pub(super) async fn without_secrets(&self, projects: &[Project]) -> Result<Machine, Error> {
+    pub(super) async fn to_machine_without_secrets(&self, projects: &[Project]) -> Result<Machine, Error> {
         let mut secret = find_signing_secret();
         for project in projects {
             let found = Credentials::from_environment().find_login(&project.repository, true).await;
@@ -129,13 +132,14 @@ impl MachineArguments {
                         "build in a container or job without secrets; for a private registry, see `--work`",
                     ))
             }
-            None => self.machine(None).await,
+            None => self.to_machine(None).await,
         }
     }
 
-    async fn machine(&self, sandbox: Option<Sandbox>) -> Result<Machine, Error> {
+    async fn to_machine(&self, sandbox: Option<Sandbox>) -> Result<Machine, Error> {
         let flake = || {
-            let (caches, mut cache_keys) = (self.caches().unwrap_or_default(), members(&self.cache_key));
+            let (caches, mut cache_keys) =
+                (self.binary_caches().unwrap_or_default(), flatten_lists(&self.cache_key));
             if caches.iter().any(|cache| cache.trim_end_matches('/') == NIXOS_CACHE.trim_end_matches('/')) {
                 cache_keys.push(NIXOS_CACHE_KEY.to_owned());
             }
@@ -146,7 +150,7 @@ impl MachineArguments {
             Some(path) => Some(PullLogin::read(path).await?),
             None => None,
         };
-        let (git_hosts, timeout) = (members(&self.git_host), self.build_timeout);
+        let (git_hosts, timeout) = (flatten_lists(&self.git_host), self.build_timeout);
         Ok(Machine { recipe, sandbox, git_hosts, pull_login, timeout, min_free_gb: self.min_free })
     }
 }

@@ -13,15 +13,15 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use futures_util::FutureExt as _;
 
-use super::command::{Command, Finished, RunSettings};
+use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::option_files::{read, shown};
-use super::rules::Rules;
-use super::service::ServiceArguments;
-use super::session::Session;
-use super::signing::{PASSPHRASE, SigningArguments};
+use super::option_files::{format_path, read_option_file};
+use super::policy_args::PolicySourceArgs;
+use super::service::ServiceArgs;
+use super::session::CommandSession;
+use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
-use super::typed::{members, named};
+use super::value_parsers::{flatten_lists, parse_image_name};
 use crate::attestation::{BuildRemarks, PublicKey, SigstoreTrust};
 use crate::error::Error;
 use crate::http::service::ServiceClient;
@@ -43,9 +43,9 @@ use crate::report::rebuild::Rebuilt;
 use crate::sigstore::signer::KeySource;
 use crate::sigstore::signing_config::Services;
 use crate::{clock, files, report};
-use machine::MachineArguments;
-use scope::ScopeArguments;
-use secrets::Secrets;
+use machine::BuildMachineArgs;
+use scope::RebuildScopeArgs;
+use secrets::SecretLocations;
 
 /// Be a second builder: build each release again, and vote
 ///
@@ -63,9 +63,9 @@ Examples:
   quorate rebuild --policy quorate.toml --builder home --sign-only builds
 
 Exit codes: 1 if a build differs or a vote contradicts git, 3 if a build or a service failed.")]
-pub(super) struct Arguments {
+pub(super) struct RebuildArgs {
     #[command(flatten)]
-    scope: ScopeArguments,
+    scope: RebuildScopeArgs,
     /// Name of this builder [default: the owner of the key]
     #[arg(long, value_name = "ID", env = "QUORATE_BUILDER")]
     builder: Option<String>,
@@ -75,7 +75,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "KEY", env = "QUORATE_KEY", hide_env_values = true)]
     key: Option<KeySource>,
     /// Environment variable with the passphrase of an encrypted key
-    #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = PASSPHRASE)]
+    #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]
     key_passphrase_env: String,
     /// Folder for git mirrors and builds [default: ~/.local/state/quorate/rebuild]
     #[arg(long, value_name = "DIR", env = "QUORATE_REBUILD_STATE")]
@@ -113,7 +113,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "SLOT", env = "QUORATE_SLOT")]
     slot: Option<Slot>,
     /// Store the votes in this repository. `verify` and `promote` then need `--evidence-from`
-    #[arg(long, value_name = "REPOSITORY", value_parser = named::<Repository>, env = "QUORATE_ATTACH_TO")]
+    #[arg(long, value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>, env = "QUORATE_ATTACH_TO")]
     attach_to: Option<Repository>,
     /// Order of the release, if the project does not use the committer time
     #[arg(long, value_name = "N", env = "QUORATE_SEQUENCE")]
@@ -122,21 +122,21 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "URI", env = "QUORATE_INVOCATION")]
     invocation: Option<String>,
     #[command(flatten)]
-    service: ServiceArguments,
+    service: ServiceArgs,
     #[command(flatten)]
-    rules: Rules,
+    rules: PolicySourceArgs,
     #[command(flatten)]
-    machine: MachineArguments,
+    machine: BuildMachineArgs,
     #[command(flatten)]
-    signing: SigningArguments,
+    signing: SigningArgs,
 }
 
-impl Command for Arguments {
+impl CliCommand for RebuildArgs {
     const HELP: &[HelpPage] =
         &[HelpPage::new("rebuild", &["images", "policy", "key", "build", "every", "check", "dry_run"])
             .with_policy_help("Policy file (required without `--source`)")];
 
-    fn settings(&self, defaults: RunSettings) -> RunSettings {
+    fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
             media_type: if self.check {
                 report::rebuild_check::MEDIA_TYPE
@@ -149,8 +149,8 @@ impl Command for Arguments {
         }
     }
 
-    async fn run(&self, session: &Session) -> Result<Finished, Error> {
-        if self.work.is_some() && self.handover().is_none() {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        if self.work.is_some() && self.handover_folder().is_none() {
             return Err(Error::invalid_request("`--work` needs `--build-only` or `--sign-only`"));
         }
         if self.build_only.is_some()
@@ -178,20 +178,20 @@ impl Command for Arguments {
         let mut folder = StateFolder::open(&path)?;
         // A service only retries in its first run.
         let mut retry = self.retry;
-        let once = async || {
-            let run = Box::pin(self.once(&mut folder, std::mem::take(&mut retry), session));
+        let run_once = async || {
+            let run = Box::pin(self.run_once(&mut folder, std::mem::take(&mut retry), session));
             // A service ends its build at the first signal.
             let run = session.interrupt.within(Duration::ZERO, run).await;
             run.unwrap_or_else(|| Err(Error::interrupted("interrupted")))
         };
-        let ended = || Rebuilt::new(Vec::new(), 0, clock::now()).json();
-        self.service.run(session, once, ended).await
+        let final_document = || Rebuilt::new(Vec::new(), 0, clock::now()).json();
+        self.service.run_once_or_repeat(session, run_once, final_document).await
     }
 }
 
-impl Arguments {
+impl RebuildArgs {
     /// The folder in which one half hands its builds to the other.
-    fn handover(&self) -> Option<&PathBuf> {
+    fn handover_folder(&self) -> Option<&PathBuf> {
         self.build_only.as_ref().or(self.sign_only.as_ref())
     }
 
@@ -201,47 +201,55 @@ impl Arguments {
     }
 
     /// The result of one run, and its metrics. Each run reads the policy again.
-    async fn once(
+    async fn run_once(
         &self,
         folder: &mut StateFolder,
         retry: bool,
-        session: &Session,
-    ) -> Result<(Finished, String), Error> {
-        let policy = self.needs_policy().then(|| self.rules.policy()).transpose()?;
+        session: &CommandSession,
+    ) -> Result<(CommandOutput, String), Error> {
+        let policy = self.needs_policy().then(|| self.rules.read_given_policy()).transpose()?;
         let policy = policy.as_ref();
-        let registry = &session.registry(timeouts::TRANSFER)?;
-        let signs = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
-        let key = if signs { self.signer(policy, registry, session).await?.0.key().cloned() } else { None };
-        let builder = policy.map(|policy| self.builder(policy, key.as_ref())).transpose()?;
-        let scope = self.scope.scope(policy.zip(builder), self.machine.has_fixed_recipe())?;
+        let registry = &session.registry_client(timeouts::TRANSFER_SECONDS)?;
+        let is_signing = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
+        let key = if is_signing {
+            self.load_signer(policy, registry, session).await?.0.key().cloned()
+        } else {
+            None
+        };
+        let builder = policy.map(|policy| self.find_own_builder(policy, key.as_ref())).transpose()?;
+        let scope = self.scope.resolve_scope(policy.zip(builder), self.machine.has_fixed_recipe())?;
         let machine = match (&self.build_only, &self.sign_only) {
             (_, Some(_)) => None,
-            (Some(_), None) => Some(self.machine.without_secrets(&scope.projects).await?),
-            (None, None) => Some(self.machine.isolated(self.secrets(session, folder.path())).await?),
+            (Some(_), None) => Some(self.machine.to_machine_without_secrets(&scope.projects).await?),
+            (None, None) => {
+                Some(self.machine.to_sandboxed_machine(self.collect_secrets(session, folder.path())).await?)
+            }
         };
         if let Some(machine) = &machine {
             self.check_logins(machine, &scope.projects, registry, session).await?;
         }
         let trusts = match policy {
-            Some(policy) => Some(self.rules.trust.load_for(policy, registry, session).await?),
+            Some(policy) => Some(self.rules.trust.load_policy_trusts(policy, registry, session).await?),
             None => None,
         };
-        let places = [self.rules.evidence_from(registry)?, self.attach_to.iter().cloned().collect()].concat();
+        let vote_repositories =
+            [self.rules.announce_vote_repositories(registry)?, self.attach_to.iter().cloned().collect()]
+                .concat();
         for project in &scope.projects {
             registry.announce_access(&project.repository, Access::Pull)?;
         }
-        let sign: Sign<'_> = &|request| self.attest(request, policy, session).boxed_local();
-        let builds = self.handover().cloned().unwrap_or_else(|| folder.path().join("builds"));
+        let sign: Sign<'_> = &|request| self.sign_vote(request, policy, session).boxed_local();
+        let builds = self.handover_folder().cloned().unwrap_or_else(|| folder.path().join("builds"));
         let rebuild = Rebuild {
             registry,
-            timeout: session.timeout_or(timeouts::TRANSFER),
+            timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
             context: policy
                 .zip(trusts.as_ref())
-                .map(|(policy, trusts)| Context::new(registry, policy, trusts, &places)),
+                .map(|(policy, trusts)| Context::new(registry, policy, trusts, &vote_repositories)),
             scope,
-            voter: self.voter(builder, key)?,
+            voter: self.to_voter(builder, key)?,
             machine,
-            sign: signs.then_some(sign),
+            sign: is_signing.then_some(sign),
             builds: std::fs::create_dir_all(&builds)
                 .and_then(|()| builds.canonicalize())
                 .map_err(unwritable(&builds))?,
@@ -260,13 +268,14 @@ impl Arguments {
         if let Some((path, builds)) = self.work.as_ref().zip(self.sign_only.as_ref()) {
             WorkList::V1 { jobs }.write(path, builds)?;
         }
-        let (notified, metrics) = (self.notify(&report, folder, session).await, report.metrics());
+        let (notified, metrics) =
+            (self.notify_of_new_findings(&report, folder, session).await, report.metrics());
         let mut errors = [report.error(), notified.err(), self.service.write_metrics(&metrics).err()]
             .into_iter()
             .flatten();
         let error = errors.next();
         errors.for_each(|error| session.printer.error(&error));
-        Ok((Finished::new(report, error), metrics))
+        Ok((CommandOutput::new(report, error), metrics))
     }
 
     /// Checks that a build gets no login that can push.
@@ -275,7 +284,7 @@ impl Arguments {
         machine: &Machine,
         projects: &[Project],
         registry: &Registry,
-        session: &Session,
+        session: &CommandSession,
     ) -> Result<(), Error> {
         let images = projects.iter().map(|project| &project.repository);
         let vote_stores: Vec<&Repository> =
@@ -292,31 +301,41 @@ impl Arguments {
     }
 
     /// Sends one notification for each new finding. After an error, the next run sends it again.
-    async fn notify(
+    async fn notify_of_new_findings(
         &self,
         report: &Rebuilt,
         folder: &mut StateFolder,
-        session: &Session,
+        session: &CommandSession,
     ) -> Result<(), Error> {
         let findings = report.findings();
-        if self.dry_run || !self.service.notifies() || findings.is_subset(&folder.state.notified) {
+        if self.dry_run
+            || !self.service.has_notification_target()
+            || findings.is_subset(&folder.state.notified)
+        {
             return Ok(());
         }
         self.service
-            .notify(&ServiceClient::with_client(&session.http(timeouts::TRANSFER)?), &report.json())
+            .send_notification(
+                &ServiceClient::with_client(&session.http_client(timeouts::TRANSFER_SECONDS)?),
+                &report.json(),
+            )
             .await?;
         folder.state.notified.extend(findings);
         folder.save()
     }
 
     /// This builder in the policy.
-    fn builder<'p>(&self, policy: &'p Policy, key: Option<&PublicKey>) -> Result<&'p Builder, Error> {
+    fn find_own_builder<'p>(
+        &self,
+        policy: &'p Policy,
+        key: Option<&PublicKey>,
+    ) -> Result<&'p Builder, Error> {
         let (found, what) = match (&self.builder, key) {
             (Some(name), _) => {
                 (policy.builders().iter().find(|builder| builder.has_name_or_id(name)), format!("`{name}`"))
             }
             (None, Some(key)) => (policy.find_builder(&key.clone().into()), "with this key".to_owned()),
-            (None, None) => return Err(unnamed()),
+            (None, None) => return Err(unknown_builder_error()),
         };
         found.ok_or_else(|| {
             Error::invalid_request(format!("the policy has no builder {what}")).hint(
@@ -325,11 +344,14 @@ impl Arguments {
         })
     }
 
-    fn voter(&self, builder: Option<&Builder>, key: Option<PublicKey>) -> Result<Voter, Error> {
-        let name = builder.map(|builder| &builder.name).or(self.builder.as_ref()).ok_or_else(unnamed)?;
+    fn to_voter(&self, builder: Option<&Builder>, key: Option<PublicKey>) -> Result<Voter, Error> {
+        let name = builder
+            .map(|builder| &builder.name)
+            .or(self.builder.as_ref())
+            .ok_or_else(unknown_builder_error)?;
         let slot = self.slot.as_ref().or(builder.and_then(|builder| builder.slots.first()));
         // The signing half does not know which caches the other half used.
-        let substituters = self.machine.caches().filter(|_| self.sign_only.is_none());
+        let substituters = self.machine.binary_caches().filter(|_| self.sign_only.is_none());
         Ok(Voter {
             name: name.clone(),
             key,
@@ -345,11 +367,13 @@ impl Arguments {
         })
     }
 
-    fn secrets(&self, session: &Session, state: &Path) -> Secrets {
-        let mut secrets =
-            Secrets { files: vec![state.to_owned()], variables: vec![self.key_passphrase_env.clone()] };
+    fn collect_secrets(&self, session: &CommandSession, state_folder: &Path) -> SecretLocations {
+        let mut secrets = SecretLocations {
+            files: vec![state_folder.to_owned()],
+            variables: vec![self.key_passphrase_env.clone()],
+        };
         secrets.variables.extend(
-            members(&session.options.creds_env)
+            flatten_lists(&session.options.creds_env)
                 .iter()
                 .filter_map(|named| named.rsplit('=').next().map(str::to_owned)),
         );
@@ -363,30 +387,32 @@ impl Arguments {
         secrets
     }
 
-    async fn signer(
+    async fn load_signer(
         &self,
         policy: Option<&Policy>,
         registry: &Registry,
-        session: &Session,
+        session: &CommandSession,
     ) -> Result<(Hand, SigstoreTrust, Services), Error> {
-        let trust = self.rules.trust.for_votes_under(policy);
-        let (trust, services) = trust.load_to_sign(&self.signing, registry, session).await?;
-        let hand =
-            self.signing.hand(self.key.as_ref(), "QUORATE_KEY", &self.key_passphrase_env, &services).await?;
+        let trust = self.rules.trust.for_signing_under(policy);
+        let (trust, services) = trust.load_trust_and_services(&self.signing, registry, session).await?;
+        let hand = self
+            .signing
+            .load_signing_method(self.key.as_ref(), "QUORATE_KEY", &self.key_passphrase_env, &services)
+            .await?;
         Ok((hand, trust, services))
     }
 
     /// Signs one vote. Logins and certificates are read again, because they may expire during a build.
-    async fn attest(
+    async fn sign_vote(
         &self,
         request: attest::Request,
         policy: Option<&Policy>,
-        session: &Session,
+        session: &CommandSession,
     ) -> Result<Vec<report::attest::Report>, Error> {
-        let registry = session.registry(timeouts::TRANSFER)?;
+        let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
         registry.announce_access(&request.image.repository, Access::Pull)?;
         registry.announce_access(&request.store, Access::Push)?;
-        let (hand, trust, services) = self.signer(policy, &registry, session).await?;
+        let (hand, trust, services) = self.load_signer(policy, &registry, session).await?;
         let signing = Signing {
             hand,
             services: &services,
@@ -397,13 +423,13 @@ impl Arguments {
     }
 }
 
-fn unnamed() -> Error {
+fn unknown_builder_error() -> Error {
     Error::invalid_request("the name of this builder is not known").hint("add `--builder NAME`")
 }
 
 fn read_jobs(path: &Path) -> Result<Vec<Job>, Error> {
-    let WorkList::V1 { jobs } = serde_json::from_slice(&read(path)?).map_err(|error| {
-        Error::invalid_request(format!("`{}` is not a list of builds", shown(path)))
+    let WorkList::V1 { jobs } = serde_json::from_slice(&read_option_file(path)?).map_err(|error| {
+        Error::invalid_request(format!("`{}` is not a list of builds", format_path(path)))
             .caused_by(error)
             .hint("write it with `--sign-only DIR --work FILE`")
     })?;

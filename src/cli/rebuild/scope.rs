@@ -7,7 +7,9 @@ use clap::Args;
 use jiff::{SignedDuration, Span, SpanRelativeTo};
 
 use crate::attestation::source::to_source_uri;
-use crate::cli::typed::{List, NAMES, list_of, members, plain};
+use crate::cli::value_parsers::{
+    NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, normalize_image_name,
+};
 use crate::error::Error;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{NixSystem, Reference, Repository};
@@ -16,9 +18,9 @@ use crate::policy::{Builder, Glob, Policy};
 use crate::reason::Reason;
 
 #[derive(Args)]
-pub(super) struct ScopeArguments {
+pub(super) struct RebuildScopeArgs {
     /// Repositories or candidates [default: all images of the policy]
-    #[arg(value_name = "IMAGE", value_parser = image)]
+    #[arg(value_name = "IMAGE", value_parser = parse_repository_or_candidate)]
     images: Vec<(Repository, Option<Reference>)>,
     /// Git repository to fetch [default: `sources` of the policy]
     #[arg(long, value_name = "URL", env = "QUORATE_REBUILD_SOURCE", hide_env_values = true)]
@@ -30,21 +32,21 @@ pub(super) struct ScopeArguments {
     #[arg(long, value_name = "NAME", env = "QUORATE_TARGET")]
     target: Option<String>,
     /// Build for this system. May be repeated [default: of this machine]
-    #[arg(long, value_name = "SYSTEM", value_parser = list_of(NAMES, NixSystem::from_any_name), env = "QUORATE_SYSTEM")]
-    system: Vec<List<NixSystem>>,
+    #[arg(long, value_name = "SYSTEM", value_parser = list_parser(NAME_SEPARATORS, NixSystem::from_any_name), env = "QUORATE_SYSTEM")]
+    system: Vec<SeparatedList<NixSystem>>,
     /// Build only these branches and tags, such as `refs/tags/v*`. May be repeated [default: `refs` of the policy]
     ///
     /// A pattern that begins with `refs/` only matches full names. Other patterns, such as `v*`, match branches and tags.
     #[arg(long = "ref", value_name = "PATTERN", env = "QUORATE_REBUILD_REF")]
-    refs: Vec<List<String>>,
+    refs: Vec<SeparatedList<String>>,
     /// Leave out older tags. `any` sets no limit
-    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = age, env = "QUORATE_SINCE")]
+    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = parse_max_age, env = "QUORATE_SINCE")]
     since: SignedDuration,
     /// Check at most so many tags, and so many branches
     #[arg(long, value_name = "N", default_value_t = 200, env = "QUORATE_NEWEST")]
     newest: usize,
     /// Divide the commits between machines with one key: `1/2` on one, `2/2` on the other
-    #[arg(long, value_name = "K/N", default_value = "1/1", value_parser = share, env = "QUORATE_SHARE")]
+    #[arg(long, value_name = "K/N", default_value = "1/1", value_parser = parse_machine_share, env = "QUORATE_SHARE")]
     share: (u8, NonZeroU8),
     /// Text before the commit in the tag of a candidate
     #[arg(long, value_name = "TEXT", default_value = "git-", env = "QUORATE_COMMIT_PREFIX")]
@@ -54,32 +56,32 @@ pub(super) struct ScopeArguments {
     commit_length: Option<u8>,
 }
 
-fn image(text: &str) -> Result<(Repository, Option<Reference>), ReferenceError> {
-    let text = plain(text);
+fn parse_repository_or_candidate(text: &str) -> Result<(Repository, Option<Reference>), ReferenceError> {
+    let text = normalize_image_name(text);
     match text.parse::<Reference>() {
         Err(ReferenceError::NoTarget(_)) => Ok((text.parse()?, None)),
         candidate => candidate.map(|candidate| (candidate.repository.clone(), Some(candidate))),
     }
 }
 
-fn age(text: &str) -> Result<SignedDuration, &'static str> {
-    if text == crate::cli::rules::ANY {
+fn parse_max_age(text: &str) -> Result<SignedDuration, &'static str> {
+    if text == crate::cli::policy_args::NO_REQUIREMENT {
         return Ok(SignedDuration::MAX);
     }
     let age = text.parse::<Span>().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
     age.ok().filter(SignedDuration::is_positive).ok_or("use a time such as `12h`, `30d` or `8w`, or `any`")
 }
 
-fn share(text: &str) -> Result<(u8, NonZeroU8), &'static str> {
+fn parse_machine_share(text: &str) -> Result<(u8, NonZeroU8), &'static str> {
     let numbers =
         text.split_once('/').and_then(|(part, parts)| Some((part.parse().ok()?, parts.parse().ok()?)));
     let is_valid = |(part, parts): &(u8, NonZeroU8)| (1..=parts.get()).contains(part);
     numbers.filter(is_valid).ok_or("use the number of this machine and of all machines, such as `1/2`")
 }
 
-impl ScopeArguments {
+impl RebuildScopeArgs {
     /// The work of a builder. `has_fixed_recipe`: the options name one command or package, whatever the target is.
-    pub(super) fn scope(
+    pub(super) fn resolve_scope(
         &self,
         policy: Option<(&Policy, &Builder)>,
         has_fixed_recipe: bool,
@@ -87,7 +89,7 @@ impl ScopeArguments {
         let (policy, builder) = policy.unzip();
         let mut projects = Vec::new();
         let mut images = BTreeSet::new();
-        for (repository, candidate) in self.images(policy)? {
+        for (repository, candidate) in self.list_images(policy)? {
             let rules = policy.map(|policy| policy.rules_for_repository(&repository));
             if rules.as_ref().is_some_and(Vec::is_empty) {
                 return Err(Error::invalid_request(format!("the policy has no rule for `{repository}`"))
@@ -103,10 +105,10 @@ impl ScopeArguments {
                 ))
                 .hint("leave out `--target`, or use one of `targets`"));
             }
-            let number = if self.target.is_some() { 1 } else { targets.len().max(1) };
-            images.extend((0..number).map(|target| (repository.clone(), target)));
+            let target_count = if self.target.is_some() { 1 } else { targets.len().max(1) };
+            images.extend((0..target_count).map(|target| (repository.clone(), target)));
             for (url, source_uri) in
-                self.sources(&repository, &rules.iter().flat_map(|rule| &rule.sources).collect())?
+                self.list_git_sources(&repository, &rules.iter().flat_map(|rule| &rule.sources).collect())?
             {
                 projects.push(Project {
                     repository: repository.clone(),
@@ -125,9 +127,9 @@ impl ScopeArguments {
         }
         Ok(Scope {
             projects,
-            systems: self.systems(builder)?,
+            systems: self.select_systems(builder)?,
             target: self.target.clone(),
-            refs: members(&self.refs).iter().map(|pattern| Glob::new(pattern)).collect(),
+            refs: flatten_lists(&self.refs).iter().map(|pattern| Glob::new(pattern)).collect(),
             since: self.since,
             newest: self.newest,
             share: self.share,
@@ -136,7 +138,7 @@ impl ScopeArguments {
         })
     }
 
-    fn images(&self, policy: Option<&Policy>) -> Result<Vec<(Repository, Option<Reference>)>, Error> {
+    fn list_images(&self, policy: Option<&Policy>) -> Result<Vec<(Repository, Option<Reference>)>, Error> {
         if !self.images.is_empty() {
             return Ok(self.images.clone());
         }
@@ -151,12 +153,12 @@ impl ScopeArguments {
     }
 
     /// The address of each git repository, and its name in votes.
-    fn sources(
+    fn list_git_sources(
         &self,
         image: &Repository,
         allowed: &BTreeSet<&String>,
     ) -> Result<Vec<(String, Option<String>)>, Error> {
-        let address = |uri: &str| uri.strip_prefix("git+").unwrap_or(uri).to_owned();
+        let to_git_url = |uri: &str| uri.strip_prefix("git+").unwrap_or(uri).to_owned();
         let Some(url) = self.source.as_ref().or(self.source_uri.as_ref()) else {
             if allowed.is_empty() {
                 return Err(Error::invalid_request(format!("the policy has no `sources` for `{image}`"))
@@ -164,21 +166,21 @@ impl ScopeArguments {
                         "add `sources = [\"git+https://HOST/OWNER/NAME\"]` to `[[image]]`, or `--source URL`",
                     ));
             }
-            return Ok(allowed.iter().map(|uri| (address(uri), Some((*uri).clone()))).collect());
+            return Ok(allowed.iter().map(|uri| (to_git_url(uri), Some((*uri).clone()))).collect());
         };
         let uri = to_source_uri(self.source_uri.as_ref().unwrap_or(url)).or_else(|| self.source_uri.clone());
         if !allowed.is_empty() && uri.as_ref().is_none_or(|uri| !allowed.contains(uri)) {
             return Err(Error::invalid_request(format!("`--source` is not in the `sources` of `{image}`"))
                 .hint("if it is a mirror, add `--source-uri URI` with the name from the policy"));
         }
-        Ok(vec![(address(url), uri)])
+        Ok(vec![(to_git_url(url), uri)])
     }
 
-    pub(super) fn systems(&self, builder: Option<&Builder>) -> Result<Vec<NixSystem>, Error> {
-        let mut systems: BTreeSet<NixSystem> = members(&self.system).into_iter().collect();
+    pub(super) fn select_systems(&self, builder: Option<&Builder>) -> Result<Vec<NixSystem>, Error> {
+        let mut systems: BTreeSet<NixSystem> = flatten_lists(&self.system).into_iter().collect();
         if systems.is_empty() {
-            let own = NixSystem::from_any_name(std::env::consts::ARCH);
-            systems.insert(own.map_err(|_| {
+            let own_system = NixSystem::from_any_name(std::env::consts::ARCH);
+            systems.insert(own_system.map_err(|_| {
                 Error::invalid_request("the system of this machine is not known").hint("add `--system`")
             })?);
         }

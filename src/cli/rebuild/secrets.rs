@@ -16,29 +16,29 @@ const IDENTITY_VARIABLES: [&str; 4] = [
 /// Variables from which `quorate` reads logins without an option.
 const LOGIN_VARIABLES: [&str; 2] = ["DOCKER_AUTH_CONFIG", "GITHUB_TOKEN"];
 /// The end of the first and of the last line of a private key in PEM.
-const PRIVATE_KEY: &str = "PRIVATE KEY-----";
+const PEM_PRIVATE_KEY_MARKER: &str = "PRIVATE KEY-----";
 /// A larger file is not searched for a private key.
 const MAX_KEY_FILE_BYTES: u64 = 64 << 10;
 
 /// The files and variables that options name as keys or logins.
-pub(super) struct Secrets {
+pub(super) struct SecretLocations {
     pub(super) files: Vec<PathBuf>,
     pub(super) variables: Vec<String>,
 }
 
-impl Secrets {
+impl SecretLocations {
     /// Whether a variable contains a key, a login or an identity token.
-    pub(super) fn has_variable(&self, name: &str) -> bool {
+    pub(super) fn is_secret_variable(&self, name: &str) -> bool {
         self.variables.iter().any(|secret| secret == name)
             || LOGIN_VARIABLES.contains(&name)
-            || can_sign(name)
+            || is_signing_variable(name)
     }
 }
 
 /// Describes an identity token or a private key that a program without a sandbox could read.
 pub(super) fn find_signing_secret() -> Option<String> {
     let mut names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    let variable = names.find(|name| can_sign(name)).map(|name| format!("the variable {name}"));
+    let variable = names.find(|name| is_signing_variable(name)).map(|name| format!("the variable {name}"));
     variable.or_else(|| find_key_file().map(|path| format!("the key `{}`", path.display())))
 }
 
@@ -49,8 +49,12 @@ fn find_key_file() -> Option<PathBuf> {
         [Some(".".into()), std::env::home_dir(), Some("/run/secrets".into()), Some("/dev/fd".into())];
     let entries = folders.into_iter().flatten().filter_map(|folder| fs::read_dir(folder).ok()).flatten();
     // A GitLab variable of the type "file" contains the path of the secret.
-    let named = std::env::vars_os().map(|(_, value)| PathBuf::from(value)).filter(|path| path.is_absolute());
-    entries.filter_map(|entry| Some(entry.ok()?.path())).chain(named).find(|path| is_key_file(path))
+    let paths_in_variables =
+        std::env::vars_os().map(|(_, value)| PathBuf::from(value)).filter(|path| path.is_absolute());
+    entries
+        .filter_map(|entry| Some(entry.ok()?.path()))
+        .chain(paths_in_variables)
+        .find(|path| is_key_file(path))
 }
 
 fn is_key_file(path: &Path) -> bool {
@@ -63,7 +67,7 @@ fn is_key_file(path: &Path) -> bool {
 }
 
 /// Whether a variable contains an identity token or a private key.
-fn can_sign(name: &str) -> bool {
+fn is_signing_variable(name: &str) -> bool {
     let value = std::env::var(name).unwrap_or_default();
     !value.is_empty()
         && (IDENTITY_VARIABLES.contains(&name)
@@ -73,5 +77,6 @@ fn can_sign(name: &str) -> bool {
 /// Whether `text`, the content of `source`, is a private key in a form that `--key` reads. Keys that are encrypted or of
 /// another type also count.
 fn is_private_key(source: &KeySource, text: &str) -> bool {
-    pem::restore_pem(text, "KEY").matches(PRIVATE_KEY).count() >= 2 || KeyPair::load(source, "").is_ok()
+    pem::restore_pem(text, "KEY").matches(PEM_PRIVATE_KEY_MARKER).count() >= 2
+        || KeyPair::load(source, "").is_ok()
 }

@@ -14,15 +14,15 @@ use crate::oci::platform::PlatformError;
 use crate::sigstore::signer::KeySource;
 
 /// The separators of a list of names, such as hosts, tags and platforms.
-pub(super) const NAMES: &str = ", \t\r\n";
+pub(super) const NAME_SEPARATORS: &str = ", \t\r\n";
 /// The separators of a list of paths, which can contain spaces.
-pub(super) const PATHS: &str = ",\r\n";
+pub(super) const PATH_SEPARATORS: &str = ",\r\n";
 
-/// The value of an option that takes a list. By default, its separators are [`NAMES`].
+/// The value of an option that takes a list. By default, its separators are [`NAME_SEPARATORS`].
 #[derive(Debug, Clone)]
-pub(super) struct List<T>(Vec<T>);
+pub(super) struct SeparatedList<T>(Vec<T>);
 
-impl<T> List<T> {
+impl<T> SeparatedList<T> {
     /// Spaces around a member, and empty members, are left out.
     fn parse<E>(
         text: &str,
@@ -37,26 +37,26 @@ impl<T> List<T> {
     }
 }
 
-impl<T: FromStr> FromStr for List<T> {
+impl<T: FromStr> FromStr for SeparatedList<T> {
     type Err = T::Err;
 
     fn from_str(text: &str) -> Result<Self, T::Err> {
-        Self::parse(text, NAMES, str::parse)
+        Self::parse(text, NAME_SEPARATORS, str::parse)
     }
 }
 
 /// The parser of a list with other separators, or with another parser for its members.
-pub(super) fn list_of<T, E>(
+pub(super) fn list_parser<T, E>(
     separators: &'static str,
     parse_member: fn(&str) -> Result<T, E>,
-) -> impl Fn(&str) -> Result<List<T>, E> + Clone + Send + Sync {
-    move |text| List::parse(text, separators, parse_member)
+) -> impl Fn(&str) -> Result<SeparatedList<T>, E> + Clone + Send + Sync {
+    move |text| SeparatedList::parse(text, separators, parse_member)
 }
 
 /// Reads a list of keys. Only commas separate them: a private key that is given by mistake must stay whole, so that it is
 /// recognised.
-pub(super) fn parse_keys(text: &str) -> Result<List<KeySource>, Infallible> {
-    List::parse(text, ",", |text| Ok(KeySource::from(OsString::from(text))))
+pub(super) fn parse_key_sources(text: &str) -> Result<SeparatedList<KeySource>, Infallible> {
+    SeparatedList::parse(text, ",", |text| Ok(KeySource::from(OsString::from(text))))
 }
 
 /// Reads a member of a list of paths.
@@ -65,42 +65,42 @@ pub(super) fn parse_path(text: &str) -> Result<PathBuf, &'static str> {
 }
 
 /// The members of all lists of an option.
-pub(super) fn members<T: Clone>(lists: &[List<T>]) -> Vec<T> {
+pub(super) fn flatten_lists<T: Clone>(lists: &[SeparatedList<T>]) -> Vec<T> {
     lists.iter().flat_map(|list| list.0.iter().cloned()).collect()
 }
 
 /// The prefixes that skopeo, the kubelet and Helm put before the name of an image.
-const SCHEMES: [&str; 3] = ["docker://", "docker-pullable://", "oci://"];
+const IMAGE_NAME_PREFIXES: [&str; 3] = ["docker://", "docker-pullable://", "oci://"];
 
 /// Reads an image or a repository, also with a prefix: `docker://ghcr.io/acme/app:1.4.2`.
-pub(super) fn named<T: FromStr>(text: &str) -> Result<T, T::Err> {
-    plain(text).parse()
+pub(super) fn parse_image_name<T: FromStr>(text: &str) -> Result<T, T::Err> {
+    normalize_image_name(text).parse()
 }
 
 /// The name of an image without a prefix, and with a repository in lower case: `ghcr.io/Acme/app` is the name of an owner on
 /// GitHub, but registries only accept lower case.
-pub(super) fn plain(text: &str) -> String {
+pub(super) fn normalize_image_name(text: &str) -> String {
     let text = text.trim();
     // `oci://tmp/app` is a layout.
     let is_host = |name: &&str| {
         let host = name.split('/').next().unwrap_or_default();
         host.contains(['.', ':']) || host == "localhost"
     };
-    let name = SCHEMES.iter().find_map(|scheme| text.strip_prefix(scheme));
+    let name = IMAGE_NAME_PREFIXES.iter().find_map(|scheme| text.strip_prefix(scheme));
     let text = name.filter(|name| !text.starts_with(LAYOUT_SCHEME) || is_host(name)).unwrap_or(text);
     if text.starts_with(LAYOUT_SCHEME) || ArchiveFormat::from_scheme_prefix(text).is_some() {
         return text.to_owned();
     }
-    let tag = || text.rfind(':').filter(|at| text.rfind('/').is_none_or(|slash| slash < *at));
-    let (repository, target) = text.split_at(text.find('@').or_else(tag).unwrap_or(text.len()));
+    let find_tag_start = || text.rfind(':').filter(|at| text.rfind('/').is_none_or(|slash| slash < *at));
+    let (repository, target) = text.split_at(text.find('@').or_else(find_tag_start).unwrap_or(text.len()));
     format!("{}{target}", repository.to_ascii_lowercase())
 }
 
 /// A platform by any of its names: `linux/arm64`, `arm64`, `aarch64`, `aarch64-linux`.
 #[derive(Debug, Clone)]
-pub(super) struct AnyPlatform(pub(super) Platform);
+pub(super) struct PlatformArg(pub(super) Platform);
 
-impl FromStr for AnyPlatform {
+impl FromStr for PlatformArg {
     type Err = PlatformError;
 
     fn from_str(text: &str) -> Result<Self, PlatformError> {
@@ -109,17 +109,17 @@ impl FromStr for AnyPlatform {
 }
 
 /// The longest time that an option accepts.
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_OPTION_DURATION: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Reads a time such as `30m`.
-pub(super) fn time(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_duration(text: &str) -> Result<Duration, String> {
     let time = text.parse::<SignedDuration>().ok().and_then(|time| Duration::try_from(time).ok());
-    time.filter(|time| !time.is_zero() && *time <= DAY)
+    time.filter(|time| !time.is_zero() && *time <= MAX_OPTION_DURATION)
         .ok_or_else(|| "use a time of at most one day, such as `90s`, `30m` or `1h 30m`".to_owned())
 }
 
 /// The address of a web page. It must not contain a login, because it is published.
-pub(super) fn web_address(text: &str) -> Result<url::Url, &'static str> {
+pub(super) fn parse_page_url(text: &str) -> Result<url::Url, &'static str> {
     let url = text.parse::<url::Url>().ok().filter(|url| matches!(url.scheme(), "https" | "http"));
     url.filter(|url| url.username().is_empty() && url.password().is_none())
         .ok_or("write a whole address without a login, such as `https://example.org/release.html`")
@@ -134,19 +134,19 @@ mod tests {
     fn lists_are_taken_as_they_are_written() {
         for text in ["latest,1.0.0", "latest, 1.0.0", "latest\n1.0.0\n", " latest 1.0.0,", "latest,\r\n1.0.0"]
         {
-            let tags: Vec<Tag> = members(&[text.parse().unwrap()]);
+            let tags: Vec<Tag> = flatten_lists(&[text.parse().unwrap()]);
             assert_eq!(tags.iter().map(Tag::as_str).collect::<Vec<_>>(), ["latest", "1.0.0"], "{text:?}");
         }
         for bad in ["", " ", ",", "latest;1.0.0", "latest,-1"] {
-            assert!(bad.parse::<List<Tag>>().is_err(), "{bad:?}");
+            assert!(bad.parse::<SeparatedList<Tag>>().is_err(), "{bad:?}");
         }
     }
 
     #[test]
     fn a_path_keeps_its_inner_spaces() {
-        let parse = list_of(PATHS, parse_path);
+        let parse = list_parser(PATH_SEPARATORS, parse_path);
         assert_eq!(
-            members(&[parse("my votes, b.json,\nc\n").unwrap()]),
+            flatten_lists(&[parse("my votes, b.json,\nc\n").unwrap()]),
             ["my votes", "b.json", "c"].map(PathBuf::from)
         );
         assert!(parse(" ").is_err());
@@ -155,15 +155,15 @@ mod tests {
     #[test]
     fn an_image_may_have_the_prefix_of_others() {
         let image: Reference = "ghcr.io/acme/app:1.4.2".parse().unwrap();
-        for before in SCHEMES.into_iter().chain([" "]) {
-            let text = format!("{before}ghcr.io/acme/app:1.4.2\n");
-            assert_eq!(named::<Reference>(&text).as_ref(), Ok(&image), "{text:?}");
+        for prefix in IMAGE_NAME_PREFIXES.into_iter().chain([" "]) {
+            let text = format!("{prefix}ghcr.io/acme/app:1.4.2\n");
+            assert_eq!(parse_image_name::<Reference>(&text).as_ref(), Ok(&image), "{text:?}");
         }
-        assert!(named::<Reference>("docker://acme/app:1.4.2").is_err());
-        assert_eq!(plain("GHCR.io:8443/Acme/App:V1"), "ghcr.io:8443/acme/app:V1");
-        assert_eq!(plain("ghcr.io/Acme/App"), "ghcr.io/acme/app");
+        assert!(parse_image_name::<Reference>("docker://acme/app:1.4.2").is_err());
+        assert_eq!(normalize_image_name("GHCR.io:8443/Acme/App:V1"), "ghcr.io:8443/acme/app:V1");
+        assert_eq!(normalize_image_name("ghcr.io/Acme/App"), "ghcr.io/acme/app");
         for layout in ["oci:./Images:App", "oci:///tmp/Images:App", "oci://tmp/Images:App"] {
-            assert_eq!(plain(layout), layout);
+            assert_eq!(normalize_image_name(layout), layout);
         }
     }
 }

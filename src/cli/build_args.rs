@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use jiff::Timestamp;
 
-use super::option_files::shown;
+use super::option_files::format_path;
 use crate::attestation::{BuildContent, BuildPredicate, BuildRemarks, CommitHash};
 use crate::ci::origin::{self, Given, Origin};
 use crate::error::Error;
@@ -22,7 +22,7 @@ use crate::terminal::Printer;
 /// Options that describe a build.
 #[derive(Args, Clone)]
 #[command(next_help_heading = "Build")]
-pub(super) struct BuildArguments {
+pub(super) struct BuildArgs {
     /// Name of the builder in the policy
     #[arg(long, value_name = "ID", env = "QUORATE_BUILDER")]
     pub(super) builder: Option<String>,
@@ -41,23 +41,23 @@ pub(super) struct BuildArguments {
     pub(super) sequence: Option<u64>,
     /// narHash of the build result, in any format of Nix
     #[arg(long, value_name = "[SYSTEM=]HASH", env = "QUORATE_NAR_HASH")]
-    pub(super) nar_hash: Vec<Of<NarHash>>,
+    pub(super) nar_hash: Vec<PerSystem<NarHash>>,
     /// Result of the build: a store path, a link to it, or an image archive
     #[arg(long, value_name = "[SYSTEM=]PATH", env = "QUORATE_RESULT")]
-    pub(super) result: Vec<Of<Built>>,
+    pub(super) result: Vec<PerSystem<Built>>,
     /// Image of the build, if `--result` is not an image
     ///
     /// For example the output of a `streamLayeredImage` program, or `oci:PATH:NAME` in an OCI layout.
     #[arg(long, value_name = "[SYSTEM=]PATH", env = "QUORATE_BUILT_IMAGE")]
-    pub(super) built_image: Vec<Of<Built>>,
+    pub(super) built_image: Vec<PerSystem<Built>>,
     /// Metadata of a build that pushed its own image
     ///
     /// The `--metadata-file` of buildx, or the `--iidfile` of buildah, podman and docker.
     #[arg(long, value_name = "[SYSTEM=]FILE", env = "QUORATE_BUILD_METADATA")]
-    pub(super) build_metadata: Vec<Of<PathBuf>>,
+    pub(super) build_metadata: Vec<PerSystem<PathBuf>>,
     /// Digest of the image configuration, from your own build [default: of the built image]
     #[arg(long, value_name = "[SYSTEM=]DIGEST", env = "QUORATE_CONFIG_DIGEST")]
-    pub(super) config_digest: Vec<Of<Digest>>,
+    pub(super) config_digest: Vec<PerSystem<Digest>>,
     /// Source repository, such as `git+https://github.com/acme/app` [default: of the CI job, or the remote `origin`]
     #[arg(long, value_name = "URI", env = "QUORATE_SOURCE_URI")]
     pub(super) source_uri: Option<String>,
@@ -75,7 +75,7 @@ pub(super) struct BuildArguments {
     flake_lock: Option<PathBuf>,
     /// List of the build closure, in any format. The vote contains its digest
     #[arg(long, value_name = "[SYSTEM=]FILE", env = "QUORATE_CLOSURE_MANIFEST")]
-    closure_manifest: Vec<Of<PathBuf>>,
+    closure_manifest: Vec<PerSystem<PathBuf>>,
     /// Binary caches of the build, as `nix config show substituters` prints them
     // Not from the environment: an empty variable would state that there were none.
     #[arg(long, value_name = "URLS")]
@@ -91,24 +91,24 @@ pub(super) struct BuildArguments {
     pub(super) release_repositories: Vec<Repository>,
     /// Configuration digests of images that were read to find their system.
     #[arg(skip)]
-    known_config_digests: Vec<Of<Digest>>,
+    known_config_digests: Vec<PerSystem<Digest>>,
 }
 
 /// A value for one system, `SYSTEM=VALUE`, or for the system of `--system`.
 #[derive(Debug, Clone)]
-pub(super) struct Of<T> {
+pub(super) struct PerSystem<T> {
     system: Option<NixSystem>,
     value: T,
 }
 
-impl<T: FromStr> FromStr for Of<T> {
+impl<T: FromStr> FromStr for PerSystem<T> {
     type Err = T::Err;
 
     fn from_str(text: &str) -> Result<Self, T::Err> {
-        let named = text
+        let with_system = text
             .split_once('=')
             .and_then(|(system, value)| Some((NixSystem::from_any_name(system).ok()?, value)));
-        Ok(match named {
+        Ok(match with_system {
             Some((system, value)) => Self { system: Some(system), value: value.parse()? },
             None => Self { system: None, value: text.parse()? },
         })
@@ -116,7 +116,7 @@ impl<T: FromStr> FromStr for Of<T> {
 }
 
 /// The options for the build of one system.
-struct SystemBuild<'a> {
+struct SystemBuildOptions<'a> {
     system: NixSystem,
     nar_hash: Option<NarHash>,
     result: Option<&'a Built>,
@@ -125,13 +125,17 @@ struct SystemBuild<'a> {
     release_repositories: &'a [Repository],
     config_digest: Option<Digest>,
     /// The configuration digest of the image, if it was read before.
-    read: Option<Digest>,
+    known_config_digest: Option<Digest>,
 }
 
-impl BuildArguments {
+impl BuildArgs {
     /// The only build, with computed values for missing options.
-    pub(super) async fn build(&self, registry: &Registry, printer: Printer) -> Result<BuildPredicate, Error> {
-        let mut builds = self.builds(self.builder.as_deref(), registry, printer).await?;
+    pub(super) async fn resolve_single_build(
+        &self,
+        registry: &Registry,
+        printer: Printer,
+    ) -> Result<BuildPredicate, Error> {
+        let mut builds = self.resolve_builds(self.builder.as_deref(), registry, printer).await?;
         match (builds.pop(), builds.is_empty()) {
             (Some(build), true) => Ok(build),
             _ => Err(Error::invalid_request("only the build of one system is allowed here")),
@@ -139,48 +143,54 @@ impl BuildArguments {
     }
 
     /// The builds of `builder`, one for each system, with computed values for missing options.
-    pub(super) async fn builds(
+    pub(super) async fn resolve_builds(
         &self,
         builder: Option<&str>,
         registry: &Registry,
         printer: Printer,
     ) -> Result<Vec<BuildPredicate>, Error> {
-        self.placed(registry, printer).await?.builds_of(builder, registry, printer).await
+        self.with_detected_systems(registry, printer)
+            .await?
+            .resolve_each_system(builder, registry, printer)
+            .await
     }
 
     /// These options, with the systems of the images.
-    async fn placed(&self, registry: &Registry, printer: Printer) -> Result<Self, Error> {
-        let mut placed = self.clone();
+    async fn with_detected_systems(&self, registry: &Registry, printer: Printer) -> Result<Self, Error> {
+        let mut detected = self.clone();
         if self.system.is_some() {
-            return Ok(placed);
+            return Ok(detected);
         }
-        for of in placed.built_image.iter_mut().chain(&mut placed.result).filter(|of| of.system.is_none()) {
-            let config = of.value.config(registry, None).await?;
-            of.system = config.as_ref().and_then(ImageConfig::system);
-            placed
+        for image in
+            detected.built_image.iter_mut().chain(&mut detected.result).filter(|image| image.system.is_none())
+        {
+            let config = image.value.config(registry, None).await?;
+            image.system = config.as_ref().and_then(ImageConfig::system);
+            detected
                 .known_config_digests
-                .extend(config.map(|config| Of { system: of.system, value: config.digest }));
-            if let Some(system) = of.system {
-                printer.talk(&format!("note: using system {system} of the image in `{}`", of.value));
+                .extend(config.map(|config| PerSystem { system: image.system, value: config.digest }));
+            if let Some(system) = image.system {
+                printer.talk(&format!("note: using system {system} of the image in `{}`", image.value));
             }
         }
         // Values without a system belong to the only system.
-        if let [system] = placed.systems()[..] {
-            placed.system = Some(system);
+        if let [system] = detected.list_systems()[..] {
+            detected.system = Some(system);
         }
-        Ok(placed)
+        Ok(detected)
     }
 
-    async fn builds_of(
+    async fn resolve_each_system(
         &self,
         builder: Option<&str>,
         registry: &Registry,
         printer: Printer,
     ) -> Result<Vec<BuildPredicate>, Error> {
-        let systems = self.systems();
+        let systems = self.list_systems();
         let (Some(builder), false) = (builder, systems.is_empty()) else {
             let options = [("`--builder`", builder.is_none()), ("`--system`", systems.is_empty())];
-            let missing: Vec<_> = options.iter().filter(|(_, is)| *is).map(|(option, _)| *option).collect();
+            let missing: Vec<_> =
+                options.iter().filter(|(_, is_missing)| *is_missing).map(|(option, _)| *option).collect();
             return Err(Error::invalid_request(format!("{} must be given", missing.join(" and "))).hint(
                 "`--builder` is the name in the policy; `--result x86_64-linux=PATH` also sets the system",
             ));
@@ -202,9 +212,9 @@ impl BuildArguments {
         }
         let mut builds = Vec::new();
         for system in systems {
-            let options = self.of_system(system)?;
-            let config_digest = options.config_digest(registry).await?;
-            let content = BuildContent { config_digest, nar_hash: options.nar_hash(config_digest)? };
+            let options = self.options_for_system(system)?;
+            let config_digest = options.resolve_config_digest(registry).await?;
+            let content = BuildContent { config_digest, nar_hash: options.resolve_nar_hash(config_digest)? };
             let build = BuildPredicate {
                 commit: commit.clone(),
                 system,
@@ -214,11 +224,11 @@ impl BuildArguments {
                 source_uri: source_uri.clone(),
                 git_ref: git_ref.clone(),
                 target: self.target.clone(),
-                remarks: self.remarks(system)?,
+                remarks: self.collect_remarks(system)?,
             };
             // An invalid statement must not be signed.
-            let readable = build.to_predicate();
-            readable.map_err(|why| {
+            let predicate = build.to_predicate();
+            predicate.map_err(|why| {
                 Error::invalid_request(format!("these values do not make a valid vote: {why}"))
             })?;
             builds.push(build);
@@ -227,18 +237,18 @@ impl BuildArguments {
     }
 
     /// Every system in the options, each once.
-    fn systems(&self) -> Vec<NixSystem> {
+    fn list_systems(&self) -> Vec<NixSystem> {
         let mut systems: Vec<NixSystem> = Vec::new();
-        let named = self
+        let mentioned = self
             .system
             .into_iter()
-            .chain(self.result.iter().filter_map(|of| of.system))
-            .chain(self.built_image.iter().filter_map(|of| of.system))
-            .chain(self.build_metadata.iter().filter_map(|of| of.system))
-            .chain(self.config_digest.iter().filter_map(|of| of.system))
-            .chain(self.nar_hash.iter().filter_map(|of| of.system))
-            .chain(self.closure_manifest.iter().filter_map(|of| of.system));
-        for system in named {
+            .chain(self.result.iter().filter_map(|option| option.system))
+            .chain(self.built_image.iter().filter_map(|option| option.system))
+            .chain(self.build_metadata.iter().filter_map(|option| option.system))
+            .chain(self.config_digest.iter().filter_map(|option| option.system))
+            .chain(self.nar_hash.iter().filter_map(|option| option.system))
+            .chain(self.closure_manifest.iter().filter_map(|option| option.system));
+        for system in mentioned {
             if !systems.contains(&system) {
                 systems.push(system);
             }
@@ -247,64 +257,71 @@ impl BuildArguments {
     }
 
     /// The optional fields of the vote for one system.
-    fn remarks(&self, system: NixSystem) -> Result<BuildRemarks, Error> {
-        let digest = |path: &PathBuf| match files::read(path) {
+    fn collect_remarks(&self, system: NixSystem) -> Result<BuildRemarks, Error> {
+        let hash_file = |path: &PathBuf| match files::read(path) {
             Ok(bytes) => Ok(Digest::of(&bytes).to_string()),
             Err(error) => {
-                Err(Error::invalid_request(format!("cannot read `{}`", shown(path))).caused_by(error))
+                Err(Error::invalid_request(format!("cannot read `{}`", format_path(path))).caused_by(error))
             }
         };
-        let closure = self.of("--closure-manifest", &self.closure_manifest, system)?;
-        let caches = |list: &String| list.split_whitespace().map(str::to_owned).collect();
+        let closure = self.find_value_for_system("--closure-manifest", &self.closure_manifest, system)?;
+        let split_caches = |list: &String| list.split_whitespace().map(str::to_owned).collect();
         Ok(BuildRemarks {
             built_at: self.built_at,
-            flake_lock_hash: self.flake_lock.as_ref().map(digest).transpose()?,
-            closure_manifest: closure.map(digest).transpose()?,
-            substituters: self.substituters.as_ref().map(caches),
+            flake_lock_hash: self.flake_lock.as_ref().map(hash_file).transpose()?,
+            closure_manifest: closure.map(hash_file).transpose()?,
+            substituters: self.substituters.as_ref().map(split_caches),
             invocation: self.invocation.clone(),
             vote: None,
         })
     }
 
-    fn of_system(&self, system: NixSystem) -> Result<SystemBuild<'_>, Error> {
-        Ok(SystemBuild {
+    fn options_for_system(&self, system: NixSystem) -> Result<SystemBuildOptions<'_>, Error> {
+        Ok(SystemBuildOptions {
             system,
-            nar_hash: self.of("--nar-hash", &self.nar_hash, system)?.copied(),
-            result: self.of("--result", &self.result, system)?,
-            built_image: self.of("--built-image", &self.built_image, system)?,
-            metadata: self.of("--build-metadata", &self.build_metadata, system)?,
+            nar_hash: self.find_value_for_system("--nar-hash", &self.nar_hash, system)?.copied(),
+            result: self.find_value_for_system("--result", &self.result, system)?,
+            built_image: self.find_value_for_system("--built-image", &self.built_image, system)?,
+            metadata: self.find_value_for_system("--build-metadata", &self.build_metadata, system)?,
             release_repositories: &self.release_repositories,
-            config_digest: self.of("--config-digest", &self.config_digest, system)?.copied(),
-            read: self.known_config_digests.iter().find(|of| of.system == Some(system)).map(|of| of.value),
+            config_digest: self
+                .find_value_for_system("--config-digest", &self.config_digest, system)?
+                .copied(),
+            known_config_digest: self
+                .known_config_digests
+                .iter()
+                .find(|known| known.system == Some(system))
+                .map(|known| known.value),
         })
     }
 
     /// The value of an option for a system.
-    fn of<'a, T>(
+    fn find_value_for_system<'a, T>(
         &self,
         option: &str,
-        values: &'a [Of<T>],
+        values: &'a [PerSystem<T>],
         system: NixSystem,
     ) -> Result<Option<&'a T>, Error> {
-        if self.system.is_none() && values.iter().any(|of| of.system.is_none()) {
+        if self.system.is_none() && values.iter().any(|given| given.system.is_none()) {
             return Err(Error::invalid_request(format!("`{option}` has no system"))
                 .hint(format!("write `{option} SYSTEM=…`, or add `--system`")));
         }
-        let mut about = values.iter().filter(|of| of.system.or(self.system) == Some(system));
-        match (about.next(), about.next()) {
-            (found, None) => Ok(found.map(|of| &of.value)),
+        let mut matching = values.iter().filter(|given| given.system.or(self.system) == Some(system));
+        match (matching.next(), matching.next()) {
+            (found, None) => Ok(found.map(|given| &given.value)),
             _ => Err(Error::invalid_request(format!("`{option}` is given twice for {system}"))),
         }
     }
 }
 
-impl SystemBuild<'_> {
+impl SystemBuildOptions<'_> {
     /// The given or the computed narHash. They must be equal. A build that left only metadata has the narHash of its
     /// image ID, unless one is given: the metadata of buildx differs in each run.
-    fn nar_hash(&self, config_digest: Digest) -> Result<NarHash, Error> {
+    fn resolve_nar_hash(&self, config_digest: Digest) -> Result<NarHash, Error> {
         let computed = self.result.map(Built::path).map(|path| {
-            let failed =
-                |error| Error::invalid_request(format!("cannot hash `{}`", shown(path))).caused_by(error);
+            let failed = |error| {
+                Error::invalid_request(format!("cannot hash `{}`", format_path(path))).caused_by(error)
+            };
             tree::store_path(path).and_then(|path| tree::nar_hash(&path)).map_err(failed)
         });
         match (self.nar_hash, computed.transpose()?) {
@@ -320,20 +337,20 @@ impl SystemBuild<'_> {
     }
 
     /// The given or the computed configuration digest. They must be equal.
-    async fn config_digest(&self, registry: &Registry) -> Result<Digest, Error> {
+    async fn resolve_config_digest(&self, registry: &Registry) -> Result<Digest, Error> {
         let (given, system) = (self.config_digest, self.system);
         let (option, built) = match (self.built_image, self.result) {
             (Some(built), _) => ("--built-image", built.clone()),
             (None, Some(built)) => ("--result", built.clone()),
             (None, None) => {
-                let read = match self.metadata {
+                let from_metadata = match self.metadata {
                     Some(path) => Some(
                         pushed_config::config_digest(registry, path, system, self.release_repositories)
                             .await?,
                     ),
                     None => None,
                 };
-                return match (given, read) {
+                return match (given, from_metadata) {
                     (Some(given), Some(read)) if given != read => Err(Error::invalid_request(format!(
                         "`--config-digest` is {given}, but `--build-metadata` has {read}"
                     ))),
@@ -345,8 +362,8 @@ impl SystemBuild<'_> {
                 };
             }
         };
-        let computed = match self.read {
-            Some(read) => Some(read),
+        let computed = match self.known_config_digest {
+            Some(known) => Some(known),
             None => built.config_digest(registry, system).await?,
         };
         match (given, computed) {

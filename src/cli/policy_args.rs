@@ -6,10 +6,10 @@ use std::str::FromStr;
 
 use clap::Args;
 
-use super::option_files::shown;
-use super::session::Session;
-use super::trust::TrustArguments;
-use super::typed::{List, NAMES, list_of, members, named};
+use super::option_files::format_path;
+use super::session::CommandSession;
+use super::trust::TrustArgs;
+use super::value_parsers::{NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_image_name};
 use crate::attestation::CommitHash;
 use crate::error::Error;
 use crate::files;
@@ -21,89 +21,89 @@ use crate::registry::{Access, Registry};
 
 /// Options of commands that read a policy and votes.
 #[derive(Args)]
-pub(super) struct Rules {
+pub(super) struct PolicySourceArgs {
     /// Policy file [default: quorate.toml]
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     pub(super) policy: Option<PathBuf>,
     /// Accept only the policy with this SHA-256 digest
-    #[arg(long, value_name = "DIGEST", default_value = ANY, env = "QUORATE_POLICY_DIGEST")]
-    pub(super) policy_digest: Wanted<Digest>,
+    #[arg(long, value_name = "DIGEST", default_value = NO_REQUIREMENT, env = "QUORATE_POLICY_DIGEST")]
+    pub(super) policy_digest: ValueOrAny<Digest>,
     #[command(flatten)]
-    pub(super) trust: TrustArguments,
+    pub(super) trust: TrustArgs,
     /// Also read votes from this repository, where `attest --attach-to` stored them. May be repeated
-    #[arg(long, value_name = "REPOSITORY", value_parser = list_of(NAMES, named::<Repository>), env = "QUORATE_EVIDENCE_FROM")]
-    pub(super) evidence_from: Vec<List<Repository>>,
+    #[arg(long, value_name = "REPOSITORY", value_parser = list_parser(NAME_SEPARATORS, parse_image_name::<Repository>), env = "QUORATE_EVIDENCE_FROM")]
+    pub(super) evidence_from: Vec<SeparatedList<Repository>>,
 }
 
 /// Options of commands that approve images.
 #[derive(Args)]
-pub(super) struct Judgement {
+pub(super) struct ApprovalArgs {
     #[command(flatten)]
-    pub(super) rules: Rules,
+    pub(super) rules: PolicySourceArgs,
     /// Require this number of operators, if it is higher than in the policy
-    #[arg(long, value_name = "N", default_value = ANY, env = "QUORATE_QUORUM")]
-    quorum: Wanted<NonZeroU32>,
+    #[arg(long, value_name = "N", default_value = NO_REQUIREMENT, env = "QUORATE_QUORUM")]
+    quorum: ValueOrAny<NonZeroU32>,
     /// Require the quorum of this environment, if it is higher than in the policy
     #[arg(long, value_name = "NAME", env = "QUORATE_ENVIRONMENT")]
     environment: Option<String>,
     /// Accept only an image of this commit
-    #[arg(long, value_name = "COMMIT", default_value = ANY, env = "QUORATE_EXPECT_COMMIT")]
-    pub(super) expect_commit: Wanted<CommitHash>,
+    #[arg(long, value_name = "COMMIT", default_value = NO_REQUIREMENT, env = "QUORATE_EXPECT_COMMIT")]
+    pub(super) expect_commit: ValueOrAny<CommitHash>,
 }
 
 /// The value of an option that requires nothing.
-pub(super) const ANY: &str = "any";
+pub(super) const NO_REQUIREMENT: &str = "any";
 
 /// A requirement in addition to the policy. Only `any` means none: an empty value from a CI job is an error.
 #[derive(Debug, Clone)]
-pub(super) struct Wanted<T>(pub(super) Option<T>);
+pub(super) struct ValueOrAny<T>(pub(super) Option<T>);
 
-impl<T: FromStr> FromStr for Wanted<T> {
+impl<T: FromStr> FromStr for ValueOrAny<T> {
     type Err = T::Err;
 
     fn from_str(text: &str) -> Result<Self, T::Err> {
-        if text == ANY { Ok(Self(None)) } else { text.parse().map(|wanted| Self(Some(wanted))) }
+        if text == NO_REQUIREMENT { Ok(Self(None)) } else { text.parse().map(|value| Self(Some(value))) }
     }
 }
 
 /// The given policy, or the policy in the current folder, with a note.
-pub(super) fn at_hand(given: Option<&Path>, session: &Session) -> Option<PathBuf> {
+pub(super) fn find_policy_path(given: Option<&Path>, session: &CommandSession) -> Option<PathBuf> {
     given.map(Path::to_owned).or_else(|| {
-        let here = files::policy_here()?;
-        session.note(&format!("using the policy `{}`", shown(&here)));
-        Some(here)
+        let local = files::policy_here()?;
+        session.print_note(&format!("using the policy `{}`", format_path(&local)));
+        Some(local)
     })
 }
 
-impl Rules {
+impl PolicySourceArgs {
     /// The given policy. `verify` and `audit` never use the policy in the current folder, because the author of a
     /// checkout must not decide which images run.
-    pub(super) fn policy(&self) -> Result<Policy, Error> {
+    pub(super) fn read_given_policy(&self) -> Result<Policy, Error> {
         let Some(path) = &self.policy else {
             return Err(Error::invalid_request("`--policy FILE` must be given").hint(
                 "set the option or QUORATE_POLICY; this command does not use a policy from the current folder",
             ));
         };
-        self.pinned(path)
+        self.read_pinned_policy(path)
     }
 
     /// The given policy, or the policy in the current folder.
-    pub(super) fn policy_at_hand(&self, session: &Session) -> Result<Policy, Error> {
-        match at_hand(self.policy.as_deref(), session) {
-            Some(path) => self.pinned(&path),
+    pub(super) fn read_given_or_local_policy(&self, session: &CommandSession) -> Result<Policy, Error> {
+        match find_policy_path(self.policy.as_deref(), session) {
+            Some(path) => self.read_pinned_policy(&path),
             None => Err(Error::invalid_request("there is no policy")
                 .hint("add `--policy FILE`, or run the command in the folder of `quorate.toml`")),
         }
     }
 
-    pub(super) fn pinned(&self, path: &Path) -> Result<Policy, Error> {
+    pub(super) fn read_pinned_policy(&self, path: &Path) -> Result<Policy, Error> {
         let policy = files::policy(path)?;
-        if let Wanted(Some(pinned)) = self.policy_digest
+        if let ValueOrAny(Some(pinned)) = self.policy_digest
             && pinned != policy.digest()
         {
-            let shown = path.display();
+            let path_text = path.display();
             return Err(Error::invalid_request(format!(
-                "the policy `{shown}` has the digest {}, not the pinned {pinned}",
+                "the policy `{path_text}` has the digest {}, not the pinned {pinned}",
                 policy.digest()
             ))
             .hint("the policy or one of its key files has changed; check the change before you use the new digest"));
@@ -112,13 +112,13 @@ impl Rules {
     }
 
     /// The further repositories with votes.
-    pub(super) fn evidence_from(&self, registry: &Registry) -> Result<Vec<Repository>, Error> {
-        let places = members(&self.evidence_from);
-        check_evidence_from(&places)?;
-        for place in &places {
-            registry.announce_access(place, Access::Pull)?;
+    pub(super) fn announce_vote_repositories(&self, registry: &Registry) -> Result<Vec<Repository>, Error> {
+        let repositories = flatten_lists(&self.evidence_from);
+        check_evidence_from(&repositories)?;
+        for repository in &repositories {
+            registry.announce_access(repository, Access::Pull)?;
         }
-        Ok(places)
+        Ok(repositories)
     }
 }
 
@@ -132,9 +132,9 @@ pub(super) fn check_evidence_from(repositories: &[Repository]) -> Result<(), Err
     Ok(())
 }
 
-impl Judgement {
+impl ApprovalArgs {
     /// The quorum that `--environment` and `--quorum` require.
-    pub(super) fn raised(
+    pub(super) fn resolve_raised_quorum(
         &self,
         policy: &Policy,
         repository: &Repository,
