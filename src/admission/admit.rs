@@ -21,8 +21,8 @@ use crate::cluster::review::DecidedImage;
 use crate::cluster::{AdmissionDecision, ImagePull, ImageUse, Workload, find_image_coverage};
 use crate::error::{Error, ErrorKind};
 use crate::oci::{Reference, TagOrDigest};
-use crate::ops::answer::{failed, judged, unjudged};
-use crate::ops::log_check::check_logs;
+use crate::ops::answer::{answer_from_error, answer_from_verdict, answer_without_verdict};
+use crate::ops::log_check::check_release_logs;
 #[cfg(feature = "anchor-evm")]
 use crate::policy::ContractRule;
 use crate::policy::Verdict;
@@ -44,7 +44,7 @@ pub(crate) struct ImageDecision {
 impl ImageDecision {
     /// The answer for an image that could not be judged.
     pub(crate) fn from_error(error: &Error) -> Self {
-        let (decision, reason) = failed(error);
+        let (decision, reason) = answer_from_error(error);
         Self { decision, reason, uses_kept_votes: false }
     }
 }
@@ -164,7 +164,7 @@ impl AdmissionGuard {
             TagOrDigest::Digest(digest) => Some(digest),
             TagOrDigest::Tag(_) => None,
         };
-        if let Some((decision, reason)) = unjudged(find_coverage(digest)) {
+        if let Some((decision, reason)) = answer_without_verdict(find_coverage(digest)) {
             return ImageDecision { decision, reason, uses_kept_votes: false };
         }
         let votes = match self.votes.get_or_fetch_votes(generation, image, namespace, deadline).await {
@@ -172,14 +172,14 @@ impl AdmissionGuard {
             Err(error) => return ImageDecision::from_error(&error),
         };
         let (decision, reason) = match self.judge_with_logs(generation, request, &votes).await {
-            Err(error) => failed(&error),
+            Err(error) => answer_from_error(&error),
             Ok(verdict) => {
-                let mut judged = judged(&verdict);
+                let mut judged = answer_from_verdict(&verdict);
                 if judged.0.is_allowed() && votes.image.completeness == ReadCompleteness::WithoutOrigin {
                     VerdictNoteCode::OriginUnread.text().clone_into(&mut judged.1);
                 }
                 // An exemption may be for the digest that the tag names.
-                let exempt = || unjudged(find_coverage(Some(verdict.digest)));
+                let exempt = || answer_without_verdict(find_coverage(Some(verdict.digest)));
                 if judged.0.is_allowed() { judged } else { exempt().unwrap_or(judged) }
             }
         };
@@ -218,7 +218,7 @@ impl AdmissionGuard {
             deadline,
             kept_proofs,
         };
-        let check = check_logs(&logs, policy, tag.filter(|_| !was_tag_allowed), verdict);
+        let check = check_release_logs(&logs, policy, tag.filter(|_| !was_tag_allowed), verdict);
         let too_late = "the checks of `[[anchor]]` in the policy took too long; the next request may succeed";
         let Ok(checked) = tokio::time::timeout_at(deadline, check).await else {
             return Err(Error::undecided(too_late));

@@ -3,7 +3,9 @@
 use crate::anchor::log::verify_release_proof;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::pack::{ImagePart, ImageParts};
-use crate::ops::log_check::{collect_log_proofs, collect_repository_names, proofs_in, read};
+use crate::ops::log_check::{
+    collect_log_proofs, collect_repository_names, fetch_release_log, parse_log_proofs,
+};
 use crate::policy::{Policy, ReleaseLogRule, Verdict};
 use crate::registry::Registry;
 use crate::tlog::InclusionProof;
@@ -36,12 +38,12 @@ pub(super) async fn add_log_proofs(
     }
     // If a read fails, the proofs are read again when they are needed.
     let attached = registry.fetch_proofs(repository, parts.digest()).await.ok().flatten();
-    let attached = attached.map(proofs_in).unwrap_or_default();
+    let attached = attached.map(parse_log_proofs).unwrap_or_default();
     for anchor in anchors {
         let mut text = attached.iter().find(|proof| proves(proof, anchor)).map(ToString::to_string);
         if text.is_none()
             && verdict.approval().is_some()
-            && let Ok(log) = read(registry, anchor).await
+            && let Ok(log) = fetch_release_log(registry, anchor).await
         {
             let proof =
                 log.find_index(verdict.digest, &names).and_then(|index| log.inclusion_proof(index as u64));

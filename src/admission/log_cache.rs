@@ -15,7 +15,7 @@ use crate::error::{Error, ErrorKind};
 use crate::oci::{Reference, Tag};
 #[cfg(feature = "anchor-evm")]
 use crate::ops::log_check::ContractAnswer;
-use crate::ops::log_check::{ReleaseLogProblem, ReleaseLogSource, read};
+use crate::ops::log_check::{ReleaseLogProblem, ReleaseLogSource, fetch_release_log};
 #[cfg(feature = "anchor-evm")]
 use crate::policy::{ContractRule, Policy};
 use crate::policy::{ReleaseLogRule, Verdict};
@@ -100,7 +100,7 @@ fn start_log_read(
 ) -> SharedRead<ReleaseLog, ReleaseLogProblem> {
     let anchor = anchor.clone();
     let task = async move {
-        let found = read(&registry, &anchor).await.map(Arc::new);
+        let found = fetch_release_log(&registry, &anchor).await.map(Arc::new);
         let mut cached = lock(&cached);
         let is_outage = matches!(&found, Err(ReleaseLogProblem::Unavailable(error)) if error.is_outage());
         cached.last_outage = is_outage.then(Instant::now);
@@ -193,7 +193,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
         }
         let time_limit = self.deadline.saturating_duration_since(tokio::time::Instant::now());
         let registry = self.votes.registry().with_deadline(time_limit);
-        let has = crate::ops::contract_votes::has(&registry, policy, contract, verdict).await?;
+        let has = crate::ops::contract_votes::query_contract(&registry, policy, contract, verdict).await?;
         if matches!(has, ContractAnswer::Counted) {
             // A contract never removes a release.
             lock(self.counted_by_contract).insert(cache_key);

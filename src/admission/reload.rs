@@ -12,7 +12,7 @@ use super::server::ServerIdentity;
 use super::{AdmissionWebhook, read_option_file};
 use crate::error::Error;
 use crate::files;
-use crate::ops::failed;
+use crate::ops::answer_from_error;
 use crate::report::webhook as report;
 use crate::terminal::Printer;
 
@@ -129,7 +129,7 @@ struct RepeatedErrorFilter {
 impl RepeatedErrorFilter {
     /// Records the result of a reload. Returns the error when it has occurred exactly `nth` times in a row.
     fn pass_on_nth_occurrence(&mut self, nth: usize, error: Option<Error>) -> Option<Error> {
-        let message = error.as_ref().map(|error| failed(error).1);
+        let message = error.as_ref().map(|error| answer_from_error(error).1);
         self.occurrences = if message == self.message { self.occurrences.saturating_add(1) } else { 1 };
         self.message = message;
         error.filter(|_| self.occurrences == nth)

@@ -25,10 +25,10 @@ use crate::cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
 use crate::error::Error;
 use crate::oci::pack::ImageParts;
 use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
-use crate::ops::context::{Context, Judged};
-use crate::ops::expected::expected;
-use crate::ops::gather::{resolve, verify_image_parts};
+use crate::ops::context::{JudgedImage, JudgingContext};
+use crate::ops::image_parts::{fetch_required_manifest, verify_image_parts};
 use crate::ops::log_check::collect_log_proofs;
+use crate::ops::requirements::build_requirements;
 use crate::policy::{Candidate, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::Registry;
 use crate::sync::lock;
@@ -137,7 +137,8 @@ impl CachedImage {
 
     /// The verdict on the image for a request that named it as `image`, by the current time.
     pub(super) fn judge_as(&self, rules: &AdmissionRules, image: &Reference) -> Result<Verdict, Error> {
-        let mut expected = expected(&rules.policy, &image.repository, None, None, VerdictPurpose::Verify)?;
+        let mut expected =
+            build_requirements(&rules.policy, &image.repository, None, None, VerdictPurpose::Verify)?;
         if let TagOrDigest::Tag(tag) = &image.target {
             expected.tag = Some(tag.clone());
         }
@@ -483,8 +484,8 @@ impl VoteCache {
         let registry = self.registry().with_deadline(READ_TIMEOUT).with_memory_share(MAX_CONCURRENT_READS);
         let AdmissionRules { policy, trusts, evidence_from, .. } = &*generation.rules;
         let repository = &image.repository;
-        let context = Context::new(&registry, policy, trusts, evidence_from);
-        let raw = resolve(&registry, image).await?;
+        let context = JudgingContext::new(&registry, policy, trusts, evidence_from);
+        let raw = fetch_required_manifest(&registry, image).await?;
         let by_digest = repository.at_digest(raw.digest);
         if matches!(image.target, TagOrDigest::Tag(_)) {
             // Only the digest of the tag had to be read.
@@ -496,7 +497,7 @@ impl VoteCache {
                 return Ok(cached);
             }
         }
-        let (mut parts, skipped) = context.fetch(repository.into(), raw).await?;
+        let (mut parts, skipped) = context.fetch_image_parts(repository.into(), raw).await?;
         let (mut kept, mut previous_complete_read) = (BTreeMap::new(), None);
         let mut revision = self.folder.votes_revision(&by_digest);
         if let Some(KeptVotes { about: header, parts: earlier }) = self.folder.read_votes(&by_digest)? {
@@ -504,14 +505,14 @@ impl VoteCache {
             (kept, previous_complete_read) = (earlier.bundles, Some(header.answered));
         }
         let stored_bundles: BTreeSet<Digest> = kept.keys().copied().collect();
-        let expected = expected(policy, repository, None, None, VerdictPurpose::Verify)?;
+        let expected = build_requirements(policy, repository, None, None, VerdictPurpose::Verify)?;
         let judged = context.judge_parts(repository.into(), &mut parts, &skipped, kept, &expected).await?;
-        let completeness = match judged.unread {
+        let completeness = match judged.unread_origin {
             None => ReadCompleteness::Complete,
-            Some(_) if judged.is_without_origin() => ReadCompleteness::WithoutOrigin,
+            Some(_) if judged.is_approved_without_origin() => ReadCompleteness::WithoutOrigin,
             Some(_) => ReadCompleteness::Partial,
         };
-        let Judged { gathered, verdict, .. } = judged;
+        let JudgedImage { gathered, verdict, .. } = judged;
         kept_proofs::add_log_proofs(&registry, policy, &verdict, &mut parts).await;
         let now = clock::now();
         let last_complete_read =

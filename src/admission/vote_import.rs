@@ -12,8 +12,8 @@ use crate::cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
 use crate::error::Error;
 use crate::oci::Digest;
 use crate::oci::pack::ImageParts;
-use crate::ops::expected::expected;
-use crate::ops::gather::{GatheredImage, VerifiedBundle, verify_image_parts};
+use crate::ops::image_parts::{GatheredImage, VerifiedBundle, verify_image_parts};
+use crate::ops::requirements::build_requirements;
 use crate::policy::{VerdictPurpose, decide};
 
 /// A time that is further in the future is ignored. It would keep old votes usable for too long.
@@ -106,7 +106,7 @@ fn verify_kept_votes(rules: &AdmissionRules, kept: &KeptVotes) -> VerifiedVotes 
     let GatheredImage { candidate, evidence, verified_bundles: proven } =
         verify_image_parts(repository, &kept.parts, Vec::new(), policy, trusts);
     let has_dissent =
-        expected(policy, repository, None, None, VerdictPurpose::Verify).is_ok_and(|expected| {
+        build_requirements(policy, repository, None, None, VerdictPurpose::Verify).is_ok_and(|expected| {
             has_dissent_or_conflict(&decide(policy, &candidate, &evidence, clock::now(), &expected), &proven)
         });
     VerifiedVotes { proven, has_dissent }

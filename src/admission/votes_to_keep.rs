@@ -8,7 +8,7 @@ use crate::attestation::predicate::DISSENT_V1;
 use crate::cluster::kept::MAX_HEADER_BYTES;
 use crate::oci::Digest;
 use crate::oci::pack::{ImageParts, MAX_PARTS};
-use crate::ops::gather::{AnyAttestation, VerifiedBundle};
+use crate::ops::image_parts::{AnyAttestation, VerifiedBundle};
 use crate::policy::{Verdict, VoteStatus};
 
 /// Space for the digest, size and media type of each part in a file.

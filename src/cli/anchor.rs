@@ -19,7 +19,10 @@ use crate::error::Error;
 use crate::ethereum;
 use crate::files;
 use crate::oci::Reference;
-use crate::ops::anchor::{Anchoring, proofs, renew, status, submit};
+use crate::ops::anchor::{
+    ReleaseLogKeys, fetch_inclusion_proofs, fetch_release_log_status, renew_release_logs,
+    submit_to_release_logs,
+};
 use crate::policy::{Policy, ReleaseLogRule};
 use crate::registry::{Access, Registry};
 use crate::report::anchor as report;
@@ -178,8 +181,14 @@ impl CliCommand for AnchorArgs {
                     // Each image has its own time limit.
                     let registry = registry.with_deadline(session.timeout_or(timeouts::RELEASE_LOG_SECONDS));
                     let image_and_vote_sources = (image, &evidence_from[..]);
-                    let (verdict, submitted) =
-                        submit(&registry, &policy, &trusts, image_and_vote_sources, &anchoring).await?;
+                    let (verdict, submitted) = submit_to_release_logs(
+                        &registry,
+                        &policy,
+                        &trusts,
+                        image_and_vote_sources,
+                        &anchoring,
+                    )
+                    .await?;
                     if let Some(error) = refusal(&verdict) {
                         return Err(error);
                     }
@@ -197,19 +206,21 @@ impl CliCommand for AnchorArgs {
                 let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
                 let anchors: Vec<&ReleaseLogRule> = policy.release_logs().iter().collect();
                 let anchoring = check_log_keys(keys, &anchors, session)?;
-                let renewed = renew(&registry, &policy, &anchoring).await?;
+                let renewed = renew_release_logs(&registry, &policy, &anchoring).await?;
                 let notes = renewed.notes.clone();
                 Ok(CommandOutput::success(renewed).with_notes(notes))
             }
             AnchorSubcommand::Status { rules } => {
                 let policy = rules.read_given_or_local_policy(session)?;
                 let registry = open_log_registry(session, &policy, Access::Pull)?;
-                Ok(CommandOutput::success(status(&registry, &policy).await?))
+                Ok(CommandOutput::success(fetch_release_log_status(&registry, &policy).await?))
             }
             AnchorSubcommand::Proof { image, rules } => {
                 let policy = rules.read_given_or_local_policy(session)?;
                 let registry = open_log_registry(session, &policy, Access::Pull)?;
-                Ok(CommandOutput::success(report::ProofReport(proofs(&registry, &policy, image).await?)))
+                Ok(CommandOutput::success(report::ProofReport(
+                    fetch_inclusion_proofs(&registry, &policy, image).await?,
+                )))
             }
             #[cfg(feature = "anchor-evm")]
             AnchorSubcommand::Transaction { image, rules } => {
@@ -240,7 +251,8 @@ async fn build_vote_transactions(
     let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
     let image_and_vote_sources = (image, &evidence_from[..]);
     let (verdict, calls) =
-        crate::ops::contract_votes::calls(&registry, &policy, &trusts, image_and_vote_sources).await?;
+        crate::ops::contract_votes::build_contract_calls(&registry, &policy, &trusts, image_and_vote_sources)
+            .await?;
     let calls: Vec<CallJson> = calls
         .iter()
         .map(|call| CallJson {
@@ -254,7 +266,8 @@ async fn build_vote_transactions(
 
 #[cfg(feature = "anchor-evm")]
 fn build_contract_creation(quorum: usize, policy: &Policy) -> Result<CommandOutput, Error> {
-    let (creation, builders_without_key) = crate::ops::contract_votes::creation(policy, quorum)?;
+    let (creation, builders_without_key) =
+        crate::ops::contract_votes::plan_contract_creation(policy, quorum)?;
     let call =
         CallJson { to: ethereum::shown(&creation.maker), chain: None, data: ethereum::shown(&creation.data) };
     let address = ethereum::shown(&creation.address);
@@ -311,12 +324,12 @@ pub(super) fn check_log_keys(
     keys: Vec<KeyPair>,
     anchors: &[&ReleaseLogRule],
     session: &CommandSession,
-) -> Result<Anchoring, Error> {
-    let log_signer = Anchoring { keys };
+) -> Result<ReleaseLogKeys, Error> {
+    let log_signer = ReleaseLogKeys { keys };
     if anchors.is_empty() {
         return Err(Error::invalid_request("the policy has no release log for this image").hint(ADD_LOG_HINT));
     }
-    if !log_signer.signs(anchors) {
+    if !log_signer.has_key_for_any(anchors) {
         let logs: Vec<String> = anchors.iter().map(|anchor| format!("`{}`", anchor.key())).collect();
         return Err(Error::invalid_request(format!(
             "the key does not belong to the log {}",

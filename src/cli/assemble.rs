@@ -26,7 +26,7 @@ use crate::oci::{
     Annotations, ImageLocation, ImageStore, NixSystem, Platform, Reference, Repository, Tag, TagOrDigest,
     media_type, reference::ReferenceError,
 };
-use crate::ops::assemble::{CREATED, IndexType, Request, run};
+use crate::ops::assemble::{AssembleRequest, CREATED_ANNOTATION, IndexType, assemble_index};
 use crate::policy::ImageRule;
 use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;
@@ -280,7 +280,7 @@ impl CliCommand for AssembleArgs {
         }
         let has_ambiguous_platforms =
             self.has_no_sources() && self.platforms.is_empty() && !have_same_required_platforms(&rules);
-        let result = run(&registry, request).await.map_err(|error| match error.kind() {
+        let result = assemble_index(&registry, request).await.map_err(|error| match error.kind() {
             ErrorKind::Request if has_ambiguous_platforms => error.hint(AMBIGUOUS_PLATFORMS_HINT),
             _ => error,
         })?;
@@ -309,7 +309,7 @@ impl CliCommand for AssembleArgs {
 
 impl AssembleArgs {
     /// The request, with notes.
-    fn build_request(&self, rules: &[&ImageRule]) -> Result<(Request, Vec<String>), Error> {
+    fn build_request(&self, rules: &[&ImageRule]) -> Result<(AssembleRequest, Vec<String>), Error> {
         let repository = || self.target.repository();
         let invalid_annotation =
             |error| Error::invalid_request("an annotation cannot be set").caused_by(error);
@@ -321,7 +321,7 @@ impl AssembleArgs {
             })?;
         }
         if let Some(time) = self.commit_time {
-            annotations.add_to_index(CREATED, time.to_string()).map_err(invalid_annotation)?;
+            annotations.add_to_index(CREATED_ANNOTATION, time.to_string()).map_err(invalid_annotation)?;
         }
         let mut sources: Vec<ImageSource> = self.sources.iter().cloned().map(ImageSource::from).collect();
         sources.extend(self.list_arch_sources()?);
@@ -364,7 +364,7 @@ impl AssembleArgs {
         }
         let mut seen = BTreeSet::new();
         tags.retain(|tag| seen.insert(tag.tag().clone()));
-        let request = Request {
+        let request = AssembleRequest {
             store: self.target.store.clone(),
             tags,
             sources,

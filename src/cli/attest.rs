@@ -20,8 +20,11 @@ use crate::error::Error;
 use crate::files;
 use crate::http::service::ServiceClient;
 use crate::oci::{Reference, Repository, Slot};
-use crate::ops::attest::{Request, Signed, attach_signed, run, signs_for_contracts, slot_of};
-use crate::ops::sign::Signing;
+use crate::ops::attest::{
+    AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_builds, needs_contract_signature,
+    slot_for_builder,
+};
+use crate::ops::sign::SigningSetup;
 use crate::policy::vote::predict_vote_rejection;
 use crate::policy::{AgreementLevel, Policy};
 use crate::registry::{Access, Registry};
@@ -115,7 +118,7 @@ impl CliCommand for AttestArgs {
             let (key, passphrase_variable) = (self.key.as_ref(), &self.key_passphrase_env);
             let hand =
                 self.signing.load_signing_method(key, "QUORATE_KEY", passphrase_variable, &services).await?;
-            let builder = self.find_builder_name(policy.as_ref(), hand.key(), session);
+            let builder = self.find_builder_name(policy.as_ref(), hand.public_key(), session);
             let repository = &self.image.repository;
             let rules = policy.iter().flat_map(|policy| policy.rules_for_repository(repository));
             let mut build = self.build.clone();
@@ -126,7 +129,8 @@ impl CliCommand for AttestArgs {
             for (policy, build) in
                 policy.iter().flat_map(|policy| builds.iter().map(move |build| (policy, build)))
             {
-                if let Some((reason, detail)) = predict_vote_rejection(policy, repository, build, hand.key())
+                if let Some((reason, detail)) =
+                    predict_vote_rejection(policy, repository, build, hand.public_key())
                 {
                     let vote = format!("the policy will not count this vote on {}", build.system);
                     session.warn(&format!("{vote} ({reason}): {detail}"));
@@ -146,16 +150,16 @@ impl CliCommand for AttestArgs {
                 .slot
                 .clone()
                 .or_else(|| policy_builder.and_then(|builder| builder.slots.first().cloned()));
-            let request = Request {
+            let request = AttestRequest {
                 image: self.image.clone(),
                 builds,
                 store: vote_repository.clone(),
-                slot: slot.map_or_else(|| slot_of(builder), Ok)?,
+                slot: slot.map_or_else(|| slot_for_builder(builder), Ok)?,
                 agree: policy
                     .as_ref()
                     .map_or_else(AgreementLevel::default, |policy| policy.agreement(repository)),
                 record_dissent: self.record_dissent,
-                votes: signs_for_contracts(policy.as_ref(), repository, hand.key()),
+                votes: needs_contract_signature(policy.as_ref(), repository, hand.public_key()),
                 again: self.again,
                 attach: !self.no_attach,
                 bundle_out: self.bundle_out.clone(),
@@ -163,8 +167,8 @@ impl CliCommand for AttestArgs {
             };
             self.announce_access(&registry, vote_repository)?;
             let service = ServiceClient::with_client(registry.http());
-            let signing = Signing { hand, services: &services, service: &service, trust: &trust };
-            let reports = run(&registry, &signing, &request, |text| session.warn(text)).await?;
+            let signing = SigningSetup { hand, services: &services, service: &service, trust: &trust };
+            let reports = attest_builds(&registry, &signing, &request, |text| session.warn(text)).await?;
             if !reports.iter().any(|report| matches!(report, Report::Differs(_) | Report::Unfinished(_))) {
                 self.signing
                     .token_exposure_warning(key, &services)
@@ -254,7 +258,7 @@ impl AttestArgs {
                 .collect(),
             (None, key) => key.iter().zip(trusts.get(NamedTrusts::DEFAULT)).collect(),
         };
-        let request = Signed {
+        let request = AttachBundleRequest {
             image: self.image.clone(),
             bundle,
             again: self.again,
@@ -263,7 +267,7 @@ impl AttestArgs {
             policy: policy.as_ref(),
             slot: self.slot.clone(),
         };
-        Box::pin(attach_signed(registry, &request, |text| session.warn(text))).await
+        Box::pin(attach_signed_bundle(registry, &request, |text| session.warn(text))).await
     }
 
     /// Requests access to the repositories.

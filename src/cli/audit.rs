@@ -26,9 +26,9 @@ use crate::files::manifests;
 use crate::files::manifests::Manifest;
 use crate::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
 use crate::oci::{Reference, Repository};
-use crate::ops::audit::{Rules, run};
+use crate::ops::audit::{AuditRules, audit_workloads};
 use crate::ops::cluster_pods::{ClusterPods, NamespaceFilter};
-use crate::ops::verify::{Request, Source};
+use crate::ops::verify::{VerifyRequest, VerifySource};
 use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
 use crate::report::audit::{self as report, Audit, AuditReport, ExemptReport};
@@ -265,9 +265,9 @@ impl AuditArgs {
         }
         let trusts = self.approval.rules.trust.load_policy_trusts(policy, &registry, session).await?;
         let build_request = |image: &Reference| {
-            Ok(Request {
+            Ok(VerifyRequest {
                 image: image.clone(),
-                source: Source::Registry,
+                source: VerifySource::Registry,
                 evidence_from: evidence_from.clone(),
                 bundles: files::Bundles::default(),
                 platforms: BTreeSet::new(),
@@ -280,8 +280,8 @@ impl AuditArgs {
                 explain: false,
             })
         };
-        let rules = Rules { policy, cluster, trusts: &trusts };
-        Ok(Box::pin(run(&registry, rules, workloads, build_request)).await)
+        let rules = AuditRules { policy, cluster, trusts: &trusts };
+        Ok(Box::pin(audit_workloads(&registry, rules, workloads, build_request)).await)
     }
 }
 

@@ -12,7 +12,7 @@ use super::value_parsers::parse_image_name;
 use crate::error::Error;
 use crate::image::built::Built;
 use crate::oci::ImageLocation;
-use crate::ops::compare::{Source, compare};
+use crate::ops::compare::{CompareSource, compare_images};
 use crate::registry::{Access, Registry};
 use crate::report::compare as report;
 
@@ -28,19 +28,19 @@ Examples:
 pub(super) struct CompareArgs {
     /// Image in a registry, `oci:PATH` in a layout, or the result of a build
     #[arg(value_name = "IMAGE", value_parser = parse_compare_source)]
-    one: Source,
+    one: CompareSource,
     /// Other image
     #[arg(value_name = "OTHER", value_parser = parse_compare_source)]
-    other: Source,
+    other: CompareSource,
 }
 
 /// An image, or a build result if such a path exists.
-fn parse_compare_source(text: &str) -> Result<Source, String> {
+fn parse_compare_source(text: &str) -> Result<CompareSource, String> {
     let is_path = text.starts_with(['.', '/']) || Path::new(text).exists();
     match parse_image_name::<ImageLocation>(text) {
-        Ok(place) if !is_path => Ok(Source::Place(place)),
+        Ok(place) if !is_path => Ok(CompareSource::Place(place)),
         Err(why) if !is_path && !text.contains("-archive:") => Err(why),
-        _ => text.parse().map(|built: Built| Source::Built(built)),
+        _ => text.parse().map(|built: Built| CompareSource::Built(built)),
     }
 }
 
@@ -52,7 +52,7 @@ impl CliCommand for CompareArgs {
         for source in [&self.one, &self.other] {
             announce_pull_access(&registry, source)?;
         }
-        let compared = compare(&registry, &self.one, &self.other).await?;
+        let compared = compare_images(&registry, &self.one, &self.other).await?;
         let error = (!compared.iter().all(report::is_same)).then(|| {
             Error::refusal("the images differ")
                 .hint("apply the fixes, and compare again; `quorate explain CODE` describes a cause")
@@ -61,8 +61,8 @@ impl CliCommand for CompareArgs {
     }
 }
 
-fn announce_pull_access(registry: &Registry, source: &Source) -> Result<(), Error> {
-    if let Source::Place(ImageLocation::Registry(reference)) = source {
+fn announce_pull_access(registry: &Registry, source: &CompareSource) -> Result<(), Error> {
+    if let CompareSource::Place(ImageLocation::Registry(reference)) = source {
         registry.announce_access(&reference.repository, Access::Pull)?;
     }
     Ok(())

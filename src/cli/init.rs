@@ -18,7 +18,10 @@ use crate::error::Error;
 use crate::files::new_files::write;
 use crate::http::service::ServiceClient;
 use crate::oci::{NixSystem, Platform, Reference, Repository};
-use crate::ops::init::{self, BuilderKey, Checkout, ForgeApi, PrivateSigstore, checkout, free, home, plan};
+use crate::ops::init::{
+    self, CiBuilderKey, ForgeApi, PrivateSigstore, ProjectCheckout, detect_project_home, find_checkout,
+    plan_project_files, require_files_absent,
+};
 use crate::project::{
     BUILDKIT_VERSION, BuildMethod, DerivedSetting, ExistingCiJobs, FlakeImage, FlakePackage, Forge,
     ForgeRepository, GeneratedFile, LatestTagState, LinkedSources, OptionalProjectSettings, POLICY_PATH,
@@ -92,7 +95,7 @@ pub(super) struct InitArgs {
 
 /// The facts that `init` found in the checkout and in the environment.
 struct DetectedProject {
-    checkout: Checkout,
+    checkout: ProjectCheckout,
     home: ForgeRepository,
     old_jobs: ExistingCiJobs,
     flake_images: Vec<FlakeImage>,
@@ -140,22 +143,23 @@ impl CliCommand for InitArgs {
                  out `--build`: `init` then writes a build script",
             );
         }
-        let mut files = plan(&project)?.to_vec();
+        let mut files = plan_project_files(&project)?.to_vec();
         if let BuildMethod::Dockerfile(build) = &settings.build.value {
             files.push(build.render_script());
         }
         let preview = report::shown(&files);
-        files.extend(init::without_existing(top, self.collect_copies(&project, &detected, origin).await));
+        files.extend(init::drop_existing_files(top, self.collect_copies(&project, &detected, origin).await));
 
         let mut forge_changes = ForgeChanges::default();
         if self.dry_run {
             session.printer.talk(&format!("{preview}\n\nnothing was written\n"));
         } else {
             let api = self.log_in_to_forge(&project, session).await?;
-            new_key.iter().try_for_each(BuilderKey::save)?;
+            new_key.iter().try_for_each(CiBuilderKey::save)?;
             write(top, &files)?;
             if let Some(api) = api {
-                forge_changes = api.configure(&project, new_key.as_ref().map(|key| &key.private)).await;
+                forge_changes =
+                    api.configure_repository(&project, new_key.as_ref().map(|key| &key.private)).await;
                 forge_changes.failures.iter().for_each(|failure| session.warn(failure));
             }
         }
@@ -177,12 +181,12 @@ impl CliCommand for InitArgs {
 
 impl InitArgs {
     async fn detect_project(&self, session: &CommandSession) -> Result<DetectedProject, Error> {
-        let checkout = checkout().await?;
+        let checkout = find_checkout().await?;
         let home = match &self.source_uri {
             Some(given) => given.clone(),
-            None => home().await?,
+            None => detect_project_home().await?,
         };
-        let sigstore = PrivateSigstore::find(read_nonempty_env_var)?.unwrap_or_default();
+        let sigstore = PrivateSigstore::from_variables(read_nonempty_env_var)?.unwrap_or_default();
         let private_variables =
             ["QUORATE_TUF_URL", "QUORATE_SIGNING_CONFIG", "QUORATE_REKOR_URL", "QUORATE_FULCIO_URL"];
         if let Some(name) = private_variables
@@ -216,7 +220,7 @@ impl InitArgs {
             None => (prompt.ask_for_forge(&self.list_missing(None, detected)).await?, MAX_QUESTIONS - 1),
         };
         // Existing files are an error before the first question.
-        match free(top, &[POLICY_PATH, forge.release_workflow_path()]) {
+        match require_files_absent(top, &[POLICY_PATH, forge.release_workflow_path()]) {
             Err(taken) if self.dry_run => {
                 session.print_note(&format!("{taken}; without `--dry-run` this is an error"));
             }
@@ -246,7 +250,7 @@ impl InitArgs {
         add_if(
             self.public_key.is_none()
                 && detected.needs_key(forge)
-                && BuilderKey::locate(&detected.home).is_none(),
+                && CiBuilderKey::default_path(&detected.home).is_none(),
             "--public-key",
             "the public key of the CI jobs, a file; `quorate key generate ../builder.key` creates ../builder.key.pub",
         );
@@ -306,7 +310,7 @@ impl InitArgs {
         let (latest, published) = if self.offline {
             (LatestTagState::Unknown, Vec::new())
         } else {
-            init::read_latest(&session.registry_client(REGISTRY_TIMEOUT_SECONDS)?, &image.value).await
+            init::fetch_latest_tag(&session.registry_client(REGISTRY_TIMEOUT_SECONDS)?, &image.value).await
         };
         let jobs = detected.old_jobs.select_release_jobs(Some(&image.value));
         let systems = if self.platform.is_empty() {
@@ -333,12 +337,12 @@ impl InitArgs {
         forge: Forge,
         detected: &DetectedProject,
         answers: &PromptAnswers,
-    ) -> Result<(Option<PublicKey>, Option<BuilderKey>), Error> {
+    ) -> Result<(Option<PublicKey>, Option<CiBuilderKey>), Error> {
         if let Some(file) = self.public_key.as_ref().or(answers.public_key.as_ref()) {
             return Ok((Some(read_public_key(file)?), None));
         }
-        let file = BuilderKey::locate(&detected.home).filter(|_| detected.needs_key(forge));
-        let key = file.map(BuilderKey::load_or_generate).transpose()?;
+        let file = CiBuilderKey::default_path(&detected.home).filter(|_| detected.needs_key(forge));
+        let key = file.map(CiBuilderKey::load_or_generate).transpose()?;
         Ok((key.as_ref().map(|key| key.public.clone()), key))
     }
 
@@ -359,8 +363,8 @@ impl InitArgs {
         let extras = OptionalProjectSettings {
             build: settings.build.value.command().map(str::to_owned),
             adopt: if let LatestTagState::PointsTo(digest) = settings.latest { Some(digest) } else { None },
-            trusted_root: sigstore.has(TRUSTED_ROOT_PATH),
-            signing_config: sigstore.has(SIGNING_CONFIG_PATH),
+            trusted_root: sigstore.has_file(TRUSTED_ROOT_PATH),
+            signing_config: sigstore.has_file(SIGNING_CONFIG_PATH),
             ..extras
         };
         let (pieces, source) = match origin {

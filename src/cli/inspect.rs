@@ -13,7 +13,7 @@ use super::value_parsers::parse_image_name;
 use crate::error::Error;
 use crate::files;
 use crate::oci::Reference;
-use crate::ops::inspect::{Request, run};
+use crate::ops::inspect::{InspectRequest, inspect_image};
 use crate::registry::Access;
 use crate::report::inspect as report;
 
@@ -51,7 +51,8 @@ impl CliCommand for InspectArgs {
             None => None,
         };
         registry.announce_access(&self.image.repository, Access::Pull)?;
-        let inspected = run(&registry, &Request { image: self.image.clone(), policy, trusts }).await?;
+        let inspected =
+            inspect_image(&registry, &InspectRequest { image: self.image.clone(), policy, trusts }).await?;
         let note = "the votes are not verified; add `--policy FILE` to verify them";
         Ok(CommandOutput::success(inspected).with_notes((!is_verified).then(|| note.to_owned())))
     }

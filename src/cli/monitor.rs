@@ -27,7 +27,7 @@ use crate::files;
 use crate::http::service::ServiceClient;
 use crate::monitor::{MonitorState, SignatureRecord, gossip};
 use crate::oci::Repository;
-use crate::ops::monitor::{Request, run};
+use crate::ops::monitor::{MonitorRequest, monitor_logs};
 use crate::report::monitor::{self as report, Round};
 use crate::text::decode_byte_order_mark;
 
@@ -127,7 +127,7 @@ impl MonitorArgs {
         for (_, url) in &flatten_lists(&self.log_url) {
             require_secure_url(url, &session.plain_http_hosts())?;
         }
-        let request = Request {
+        let request = MonitorRequest {
             state: read_monitor_state(&self.state)?,
             from: self.from,
             addresses: flatten_lists(&self.log_url).into_iter().collect(),
@@ -139,7 +139,7 @@ impl MonitorArgs {
             first: self.first,
             progress: Some(self.state.clone()),
         };
-        let (mut state, round) = run(&registry, &policy, &trusts, &evidence_from, &request).await;
+        let (mut state, round) = monitor_logs(&registry, &policy, &trusts, &evidence_from, &request).await;
         let notified =
             self.notify_new_findings(&ServiceClient::with_client(registry.http()), &mut state, &round).await;
         let metrics = report::metrics(&round);

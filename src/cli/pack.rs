@@ -16,7 +16,7 @@ use super::timeouts;
 use super::value_parsers::{parse_image_name, parse_page_url};
 use crate::error::Error;
 use crate::oci::{Digest, Reference};
-use crate::ops::pack::{Request, pack_image};
+use crate::ops::pack::{PackRequest, pack_image};
 use crate::page::data::{Base64, EmptyPage, PageData};
 use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
@@ -72,7 +72,7 @@ impl CliCommand for PackArgs {
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         let repository = &self.image.repository;
         registry.announce_access(repository, if self.attach { Access::Push } else { Access::Pull })?;
-        let request = Request {
+        let request = PackRequest {
             image: self.image.clone(),
             evidence_from: self.approval.rules.announce_vote_repositories(&registry)?,
             raised: self.approval.resolve_raised_quorum(&policy, repository, &VerdictPurpose::Verify)?,

@@ -131,7 +131,7 @@ impl CliCommand for PolicyArgs {
             PolicySubcommand::Withdraw { image, reason } => {
                 let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
                 registry.announce_access(&image.repository, Access::Pull)?;
-                let (digest, configs) = withdraw::run(&registry, image).await?;
+                let (digest, configs) = withdraw::fetch_config_digests(&registry, image).await?;
                 let version = match &image.target {
                     TagOrDigest::Tag(tag) => ReleaseVersion::from_tag(tag).map(|_| tag.clone()),
                     TagOrDigest::Digest(_) => None,

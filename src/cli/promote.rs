@@ -28,9 +28,9 @@ use crate::http::service::ServiceClient;
 use crate::interrupt::Interrupt;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{Digest, Reference, Repository, Tag};
-use crate::ops::promote::{PromoteRequest, promote};
-use crate::ops::record::{Recording, gate};
-use crate::ops::sign::Signing;
+use crate::ops::promote::{PromoteRequest, promote_release};
+use crate::ops::record::{PromotionRecordSigner, check_signer_is_not_builder};
+use crate::ops::sign::SigningSetup;
 use crate::policy::moves::ExpectedTagTarget;
 use crate::policy::{Policy, VerdictPurpose};
 use crate::reason::Reason;
@@ -190,7 +190,7 @@ impl CliCommand for PromoteArgs {
             Some(check_log_keys(keys, &policy.release_logs_for(destination), session)?)
         };
         let request = PromoteRequest {
-            anchoring: anchoring.as_ref(),
+            log_keys: anchoring.as_ref(),
             image: self.image.clone(),
             evidence_from,
             to: self.to.clone(),
@@ -199,14 +199,14 @@ impl CliCommand for PromoteArgs {
             raised_quorum,
             commit: self.approval.expect_commit.0.clone(),
             // The checkout only tells which votes to wait for.
-            checkout: if self.wait.is_some() { git::find_head_commit().await } else { None },
+            checked_out_commit: if self.wait.is_some() { git::find_head_commit().await } else { None },
             expect_old,
             allow_rollback: self.allow_rollback,
             adopt: flatten_lists(&self.adopt),
             wait: self.wait,
             step_timeout: session.timeout_or(timeouts::CHECK_SECONDS),
             copy_timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
-            recording: recording.as_ref(),
+            record_signer: recording.as_ref(),
             journal: self.journal.clone(),
             untag,
             dry_run: self.dry_run,
@@ -214,7 +214,7 @@ impl CliCommand for PromoteArgs {
         };
         let progress = |text: &str| session.printer.talk(text);
         let mut report = tokio::select! {
-            report = promote(&registry, &policy, &trusts, &request, &progress) => report?,
+            report = promote_release(&registry, &policy, &trusts, &request, &progress) => report?,
             never = acknowledge_interrupt(&session.interrupt, session.printer) => match never {},
         };
         if let Some(text) = warning.filter(|_| report.record.is_some()) {
@@ -267,17 +267,17 @@ impl PromoteArgs {
         services: &'a Services,
         service: &'a ServiceClient,
         trust: &'a SigstoreTrust,
-    ) -> Result<Recording<'a>, Error> {
+    ) -> Result<PromotionRecordSigner<'a>, Error> {
         let (key, passphrase_variable) = (self.key.as_ref(), &self.key_passphrase_env);
         let hand = self
             .signing
             .load_signing_method(key, "QUORATE_PROMOTE_KEY", passphrase_variable, services)
             .await?;
-        if let Some(key) = hand.key() {
-            gate(policy, &key.clone().into())?;
+        if let Some(key) = hand.public_key() {
+            check_signer_is_not_builder(policy, &key.clone().into())?;
         }
-        let signing = Signing { hand, services, service, trust };
-        Ok(Recording { signing, verifier: self.verifier_id.clone() })
+        let signing = SigningSetup { hand, services, service, trust };
+        Ok(PromotionRecordSigner { signing, verifier: self.verifier_id.clone() })
     }
 
     fn list_tags_to_remove(&self, policy: &Policy) -> Result<Vec<CandidateTag>, Error> {

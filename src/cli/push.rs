@@ -18,7 +18,7 @@ use crate::image::built::Built;
 use crate::image::outgoing::How;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{NixSystem, Reference, Repository, Tag, TagOrDigest};
-use crate::ops::push::{Request, Suffix, run};
+use crate::ops::push::{PlatformTagSuffix, PushRequest, push_image};
 use crate::registry::Access;
 use crate::report::push::{self as report, PushReport, Pushed, Report};
 use crate::report::to_pretty_json;
@@ -151,12 +151,12 @@ impl CliCommand for PushArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let request = Request {
+        let request = PushRequest {
             source: self.source.clone(),
             targets: self.collect_targets()?,
             suffix: self.suffix.map(|form| match form {
-                TagSuffixArg::Arch => Suffix::Architecture,
-                TagSuffixArg::System => Suffix::System,
+                TagSuffixArg::Arch => PlatformTagSuffix::Architecture,
+                TagSuffixArg::System => PlatformTagSuffix::System,
             }),
             system: self.system,
             how: How {
@@ -177,7 +177,7 @@ impl CliCommand for PushArgs {
                 registry.announce_access(repository, Access::Push)?;
             }
         }
-        let result = run(&registry, &request).await?;
+        let result = push_image(&registry, &request).await?;
         let mut notes = Vec::new();
         let error = match &result {
             Report::Refused(refusal) => Some(

@@ -9,7 +9,7 @@ use super::timeouts;
 use super::value_parsers::parse_image_name;
 use crate::error::Error;
 use crate::oci::{Descriptor, Reference};
-use crate::ops::resolve;
+use crate::ops::fetch_required_manifest;
 use crate::registry::Access;
 use crate::report::resolve::ResolveReport;
 
@@ -34,7 +34,7 @@ impl CliCommand for ResolveArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         registry.announce_access(&self.image.repository, Access::Pull)?;
-        let found = resolve(&registry, &self.image).await?;
+        let found = fetch_required_manifest(&registry, &self.image).await?;
         let manifest = Descriptor::from_content(&found.media_type, &found.bytes);
         Ok(CommandOutput::success(ResolveReport { repository: self.image.repository.clone(), manifest }))
     }

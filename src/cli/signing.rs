@@ -10,7 +10,7 @@ use super::option_files::read_option_file;
 use crate::clock;
 use crate::error::Error;
 use crate::http::plain_http::is_allowed_for_service;
-use crate::ops::sign::Hand;
+use crate::ops::sign::SigningMethod;
 use crate::sigstore::fulcio::Keyless;
 use crate::sigstore::log::{Log, Version};
 use crate::sigstore::oidc::{AUDIENCE, Tokens};
@@ -68,19 +68,19 @@ impl SigningArgs {
         key_variable: &str,
         passphrase_variable: &str,
         services: &Services,
-    ) -> Result<Hand, Error> {
+    ) -> Result<SigningMethod, Error> {
         require_nonempty_source(key, "--key", key_variable)?;
         require_nonempty_source(self.identity_token.as_ref(), "--identity-token", "QUORATE_IDENTITY_TOKEN")?;
         match (key, &self.identity_token) {
             (Some(_), Some(_)) => {
                 Err(Error::invalid_request("`--key` and `--identity-token` cannot be combined"))
             }
-            (Some(KeySource::Program(path)), None) => Ok(Hand::Program(Program::new(path).await?)),
+            (Some(KeySource::Program(path)), None) => Ok(SigningMethod::Program(Program::new(path).await?)),
             (Some(key), None) => {
                 let pair = KeyPair::load(key, passphrase_variable)?;
                 let rekor_v2 = services.logs.iter().find(|log| log.version == Version::V2);
                 match rekor_v2.filter(|_| pair.public().algorithm() == KeyAlgorithm::Ed25519) {
-                    None => Ok(Hand::Key(pair)),
+                    None => Ok(SigningMethod::Key(pair)),
                     // Rekor v2 accepts only Ed25519ph, which no verifier of these bundles supports.
                     Some(log) => Err(Error::invalid_request(format!(
                         "the key `{key}` is an Ed25519 key, but the log {} (Rekor v2) needs a P-256 key",
@@ -103,7 +103,7 @@ impl SigningArgs {
                         .hint("add `--key FILE`, or `--fulcio-url URL` to sign without a key")
                 })?;
                 let tokens = token.clone().map_or(Tokens::Job, Tokens::Given);
-                Ok(Hand::Keyless(Keyless::new(fulcio, tokens).with_audience(&self.token_audience)))
+                Ok(SigningMethod::Keyless(Keyless::new(fulcio, tokens).with_audience(&self.token_audience)))
             }
         }
     }

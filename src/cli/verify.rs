@@ -17,8 +17,8 @@ use super::value_parsers::{
 use crate::error::Error;
 use crate::files::{self, Bundles};
 use crate::oci::{Reference, Repository};
-use crate::ops::parent_index::{is_part, parent_indexes};
-use crate::ops::verify::{Request, Source, several};
+use crate::ops::parent_index::{find_parent_indexes, is_refused_as_platform_image};
+use crate::ops::verify::{VerifyRequest, VerifySource, verify_images};
 use crate::policy::{Policy, Verdict, VerdictPurpose};
 use crate::registry::{Access, Registry};
 use crate::report::verdict::{self as report, refusal};
@@ -105,7 +105,7 @@ impl CliCommand for VerifyArgs {
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
         let trust = &self.approval.rules.trust;
-        let trusts = if matches!(source, Source::Registry | Source::AttachedPack) {
+        let trusts = if matches!(source, VerifySource::Registry | VerifySource::AttachedPack) {
             for image in &self.images {
                 registry.announce_access(&image.repository, Access::Pull)?;
             }
@@ -116,12 +116,14 @@ impl CliCommand for VerifyArgs {
         };
         let build_request = |image| self.build_request(image, &policy, &source, &evidence_from, &bundles);
         let requests = self.images.iter().map(build_request).collect();
-        let answers = several(&registry, &policy, &trusts, requests, Duration::MAX).await;
+        let answers = verify_images(&registry, &policy, &trusts, requests, Duration::MAX).await;
         let results: Vec<report::Asked> = self.images.iter().cloned().zip(answers).collect();
         let error = match results.as_slice() {
             [(_, Err(error))] => return Err(error.clone()),
             [(_, Ok(verified))] => match refusal(&verified.verdict) {
-                Some(error) if matches!(source, Source::Registry) && is_part(verified) => {
+                Some(error)
+                    if matches!(source, VerifySource::Registry) && is_refused_as_platform_image(verified) =>
+                {
                     Some(add_parent_index_hint(error, &registry, &verified.verdict).await)
                 }
                 error => error,
@@ -133,14 +135,14 @@ impl CliCommand for VerifyArgs {
 }
 
 impl VerifyArgs {
-    fn select_source(&self) -> Result<Source, Error> {
+    fn select_source(&self) -> Result<VerifySource, Error> {
         Ok(match (&self.pack, &self.layout) {
             (Some(_), _) if self.images.len() > 1 => {
                 return Err(Error::invalid_request("`--pack` contains one image, but several are given")
                     .hint("verify each image with its own offline bundle"));
             }
-            (Some(pack), _) => Source::Pack(files::pack(pack)?),
-            (None, Some(layout)) => Source::Layout(layout.clone()),
+            (Some(pack), _) => VerifySource::Pack(files::pack(pack)?),
+            (None, Some(layout)) => VerifySource::Layout(layout.clone()),
             (None, None) if self.evidence == VoteSourceArg::Pack => {
                 if !self.approval.rules.evidence_from.is_empty() {
                     return Err(Error::invalid_request(
@@ -148,9 +150,9 @@ impl VerifyArgs {
                     )
                     .hint("leave one option out"));
                 }
-                Source::AttachedPack
+                VerifySource::AttachedPack
             }
-            (None, None) => Source::Registry,
+            (None, None) => VerifySource::Registry,
         })
     }
 
@@ -158,11 +160,11 @@ impl VerifyArgs {
         &self,
         image: &Reference,
         policy: &Policy,
-        source: &Source,
+        source: &VerifySource,
         evidence_from: &[Repository],
         bundles: &Bundles,
-    ) -> Result<Request, Error> {
-        Ok(Request {
+    ) -> Result<VerifyRequest, Error> {
+        Ok(VerifyRequest {
             image: image.clone(),
             source: source.clone(),
             evidence_from: evidence_from.to_vec(),
@@ -183,7 +185,7 @@ impl VerifyArgs {
 async fn add_parent_index_hint(refusal: Error, registry: &Registry, verdict: &Verdict) -> Error {
     let (repository, digest) = (&verdict.repository, verdict.digest);
     let registry = registry.with_deadline(PARENT_SEARCH_TIMEOUT.min(registry.time_left()));
-    let parents = parent_indexes(&registry, repository, &[digest].into()).await;
+    let parents = find_parent_indexes(&registry, repository, &[digest].into()).await;
     match parents.get(&digest).and_then(|indexes| indexes.first()) {
         Some(index) => refusal.hint(format!(
             "name the index that contains it: `{repository}@{index}`. Or set `single = true` in the image rule"

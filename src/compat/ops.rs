@@ -11,7 +11,7 @@ pub(crate) mod root {
 pub(crate) mod pack {
     use crate::attestation::NamedTrusts;
     use crate::error::Error;
-    use crate::ops::pack::{Request, pack_image};
+    use crate::ops::pack::{PackRequest, pack_image};
     use crate::policy::Policy;
     use crate::registry::Registry;
     use crate::report::pack::Report;
@@ -25,7 +25,7 @@ pub(crate) mod pack {
         registry: &Registry,
         policy: &Policy,
         trusts: &NamedTrusts,
-        request: &Request,
+        request: &PackRequest,
         keep: impl FnOnce(&[u8]) -> Result<(), Error>,
     ) -> Result<Report, Error> {
         pack_image(registry, policy, trusts, request, keep, |_| {}).await
@@ -35,8 +35,8 @@ pub(crate) mod pack {
 pub(crate) mod verify {
     use crate::attestation::NamedTrusts;
     use crate::error::Error;
-    use crate::ops::log_check::Logs;
-    use crate::ops::verify::{Request, verify_current};
+    use crate::ops::log_check::RunLogCache;
+    use crate::ops::verify::{VerifyRequest, verify_image};
     use crate::policy::Policy;
     use crate::registry::Registry;
     use crate::report::verdict::Verified;
@@ -49,8 +49,8 @@ pub(crate) mod verify {
         registry: &Registry,
         policy: &Policy,
         trusts: &NamedTrusts,
-        request: &Request,
+        request: &VerifyRequest,
     ) -> Result<Verified, Error> {
-        verify_current(registry, policy, trusts, request, &Logs::default()).await
+        verify_image(registry, policy, trusts, request, &RunLogCache::default()).await
     }
 }

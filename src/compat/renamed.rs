@@ -9,5 +9,7 @@ mod credentials;
 #[cfg(feature = "cli")]
 mod http;
 #[cfg(feature = "cli")]
+pub(crate) mod ops;
+#[cfg(feature = "cli")]
 mod registry;
 pub(crate) mod report;

@@ -6,19 +6,21 @@ use std::time::{Duration, Instant};
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use jiff::Timestamp;
 
-use super::context::{Context, Judged};
-use super::expected::expected;
-use super::gather::{GatheredImage, resolve};
+use super::context::{JudgedImage, JudgingContext};
+use super::image_parts::{GatheredImage, fetch_required_manifest};
 #[cfg(feature = "anchor-evm")]
 use super::log_check::check_contracts;
 use super::log_check::{
-    Logs, Online, ReleaseLogProblem, check_logs, collect_repository_names, parse_log_proof, read,
+    RegistryLogSource, ReleaseLogProblem, RunLogCache, check_release_logs, collect_repository_names,
+    fetch_release_log, parse_log_proof,
 };
-use super::log_writer::{LogWriteError, WitnessConflict, Writer, index_of};
+use super::log_writer::{LogWriteError, ReleaseLogWriter, WitnessConflict, find_release_index};
+use super::requirements::build_requirements;
 use crate::anchor::log::{ReleaseLog, ReleaseLogEntry, verify_checkpoint_time, verify_release_proof};
 use crate::anchor::{ReleaseRecord, RepositoryNameHashes};
 use crate::attestation::NamedTrusts;
 use crate::clock;
+pub use crate::compat::renamed::ops::anchor::*;
 use crate::error::{Error, ErrorKind};
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::{Descriptor, Digest, Manifest, Reference, Repository};
@@ -34,13 +36,13 @@ use crate::tlog::InclusionProof;
 const GIVE_UP_WITHOUT_PROGRESS: Duration = Duration::from_secs(20);
 
 /// The keys to sign release logs with.
-pub struct Anchoring {
+pub struct ReleaseLogKeys {
     /// One key for each log.
     pub keys: Vec<KeyPair>,
 }
 
 /// A release log after a run.
-struct Written {
+struct WrittenReleaseLog {
     log: ReleaseLog,
     /// The index of the release, if one was given.
     index: Option<u64>,
@@ -49,39 +51,39 @@ struct Written {
     notes: Vec<String>,
 }
 
-impl Anchoring {
-    fn key(&self, anchor: &ReleaseLogRule) -> Option<&KeyPair> {
+impl ReleaseLogKeys {
+    fn find_key(&self, anchor: &ReleaseLogRule) -> Option<&KeyPair> {
         self.keys.iter().find(|pair| Some(pair.public()) == anchor.key().key().as_ed25519())
     }
 
     /// Whether a key for one of these logs was given.
-    pub fn signs(&self, anchors: &[&ReleaseLogRule]) -> bool {
-        anchors.iter().any(|anchor| self.key(anchor).is_some())
+    pub fn has_key_for_any(&self, anchors: &[&ReleaseLogRule]) -> bool {
+        anchors.iter().any(|anchor| self.find_key(anchor).is_some())
     }
 
     /// Adds `release` to a log, or only gets witnesses to sign the log again.
-    async fn add(
+    async fn add_or_renew(
         &self,
         registry: &Registry,
         anchor: &ReleaseLogRule,
         release: Option<&ReleaseRecord>,
-        agree: AgreementLevel,
-    ) -> Result<Written, Error> {
+        agreement: AgreementLevel,
+    ) -> Result<WrittenReleaseLog, Error> {
         let mut conflict = None;
-        let written = self.add_with_retries(registry, anchor, release, agree, &mut conflict).await;
+        let written = self.add_with_retries(registry, anchor, release, agreement, &mut conflict).await;
         // If the time ends during a retry, the cause is the conflict and not the registry.
         written.map_err(|error| conflict.filter(|_| registry.time_left().is_zero()).unwrap_or(error))
     }
 
-    /// Writes the log until the witnesses accept it. `conflict` gets the error of the last attempt that they refused.
+    /// Writes the log until the witnesses accept it. `last_conflict` gets the error of the last attempt that they refused.
     async fn add_with_retries(
         &self,
         registry: &Registry,
         anchor: &ReleaseLogRule,
         release: Option<&ReleaseRecord>,
-        agree: AgreementLevel,
-        conflict: &mut Option<Error>,
-    ) -> Result<Written, Error> {
+        agreement: AgreementLevel,
+        last_conflict: &mut Option<Error>,
+    ) -> Result<WrittenReleaseLog, Error> {
         let key = anchor.key();
         let mut pauses = ExponentialBuilder::default()
             .with_min_delay(Duration::from_millis(200))
@@ -89,17 +91,19 @@ impl Anchoring {
             .without_max_times()
             .with_jitter()
             .build();
-        let (mut writer, mut before, mut since) = (None, 0, Instant::now());
+        let (mut writer, mut previous_size, mut last_growth) = (None, 0, Instant::now());
         loop {
-            let log = current_log(registry, anchor).await?;
-            let known = log.releases().len();
-            let there = release.and_then(|release| index_of(&log, release));
-            if let Some(index) = there.filter(|_| is_fresh(&log, anchor) || self.key(anchor).is_none()) {
+            let log = fetch_log_or_empty(registry, anchor).await?;
+            let size = log.releases().len();
+            let existing_index = release.and_then(|release| find_release_index(&log, release));
+            if let Some(index) = existing_index
+                .filter(|_| is_recently_witnessed(&log, anchor) || self.find_key(anchor).is_none())
+            {
                 // Witnesses signed this log recently.
-                let notes = writer.map(|writer: Writer<'_>| writer.notes).unwrap_or_default();
-                return Ok(Written { log, index: Some(index), action: Action::Already, notes });
+                let notes = writer.map(|writer: ReleaseLogWriter<'_>| writer.notes).unwrap_or_default();
+                return Ok(WrittenReleaseLog { log, index: Some(index), action: Action::Already, notes });
             }
-            if release.is_none() && known == 0 {
+            if release.is_none() && size == 0 {
                 return Err(Error::invalid_request(format!(
                     "there is no log `{key}` at `{}`",
                     anchor.reference()
@@ -108,60 +112,69 @@ impl Anchoring {
             }
             let writer = match &mut writer {
                 Some(writer) => writer,
-                none => none.insert(self.writer(registry, anchor)?),
+                none => none.insert(self.create_writer(registry, anchor)?),
             };
-            if known > before {
-                writer.conflicts.clear();
-                since = Instant::now();
+            if size > previous_size {
+                writer.conflicting_witnesses.clear();
+                last_growth = Instant::now();
             }
-            before = known;
-            let ahead = match writer.write(log, release, agree).await {
+            previous_size = size;
+            let ahead = match writer.write_with_witnesses(log, release, agreement).await {
                 Ok((log, index)) => {
-                    let is_new = index.is_some_and(|index| index >= known as u64);
+                    let is_new = index.is_some_and(|index| index >= size as u64);
                     let action = if is_new { Action::Added } else { Action::Renewed };
                     let mut notes = std::mem::take(&mut writer.notes);
-                    let failed = std::mem::take(&mut writer.failed).into_iter();
+                    let failed = std::mem::take(&mut writer.failed_witnesses).into_iter();
                     notes.extend(
                         failed.map(|(name, why)| format!("the witness `{name}` did not sign: {why}")),
                     );
-                    return Ok(Written { log, index, action, notes });
+                    return Ok(WrittenReleaseLog { log, index, action, notes });
                 }
                 Err(LogWriteError::Conflict(WitnessConflict(size))) => size,
                 Err(LogWriteError::Failed(error)) => return Err(error),
             };
             let pause = pauses.next().unwrap_or_default();
-            let seen = ahead.map(|seen| format!(" with {seen} releases")).unwrap_or_default();
+            let size_text = ahead.map(|size_text| format!(" with {size_text} releases")).unwrap_or_default();
             let error = Error::undecided(format!(
-                "a witness has seen another history{seen} of the log `{key}`; the registry returned one with {known}"
+                "a witness has seen another history{size_text} of the log `{key}`; the registry returned one with {size}"
             ))
             .hint(
                 "another run is writing the log, or the registry returned an old copy: run the same command again; if \
                  the log is lost, create a key for a new one with `quorate anchor key`",
             );
-            if pause >= registry.time_left() || since.elapsed() > GIVE_UP_WITHOUT_PROGRESS {
+            if pause >= registry.time_left() || last_growth.elapsed() > GIVE_UP_WITHOUT_PROGRESS {
                 return Err(error);
             }
-            *conflict = Some(error);
+            *last_conflict = Some(error);
             tokio::time::sleep(pause).await;
         }
     }
 
-    fn key_missing(&self, anchor: &ReleaseLogRule) -> Error {
-        let (key, have) = (anchor.key(), self.keys.len());
-        let why = format!("the policy requires the log `{key}`, and its key is not among the {have} given");
+    fn missing_key_error(&self, anchor: &ReleaseLogRule) -> Error {
+        let (key, key_count) = (anchor.key(), self.keys.len());
+        let why =
+            format!("the policy requires the log `{key}`, and its key is not among the {key_count} given");
         Error::invalid_request(why)
             .hint("give one key for each log, or run `quorate anchor submit` where the key is")
     }
 
-    fn writer<'a>(&'a self, registry: &'a Registry, anchor: &'a ReleaseLogRule) -> Result<Writer<'a>, Error> {
-        Ok(Writer::new(registry, anchor, self.key(anchor).ok_or_else(|| self.key_missing(anchor))?))
+    fn create_writer<'a>(
+        &'a self,
+        registry: &'a Registry,
+        anchor: &'a ReleaseLogRule,
+    ) -> Result<ReleaseLogWriter<'a>, Error> {
+        Ok(ReleaseLogWriter::new(
+            registry,
+            anchor,
+            self.find_key(anchor).ok_or_else(|| self.missing_key_error(anchor))?,
+        ))
     }
 
     /// Adds a release to every log that the policy names for it, and attaches the proofs to the image.
     ///
     /// # Errors
     /// If a log could not be written, or too few witnesses signed it.
-    async fn submit(
+    async fn add_to_all_logs(
         &self,
         registry: &Registry,
         policy: &Policy,
@@ -177,30 +190,31 @@ impl Anchoring {
         })?;
         let anchors = policy.release_logs_for(repository);
         // If a key is missing, no log is written.
-        for anchor in anchors.iter().filter(|anchor| self.key(anchor).is_none()) {
-            if index_of(&current_log(registry, anchor).await?, &release).is_none() {
-                return Err(self.key_missing(anchor));
+        for anchor in anchors.iter().filter(|anchor| self.find_key(anchor).is_none()) {
+            if find_release_index(&fetch_log_or_empty(registry, anchor).await?, &release).is_none() {
+                return Err(self.missing_key_error(anchor));
             }
         }
         let mut added = Vec::new();
         for anchor in anchors {
-            let done = self.add(registry, anchor, Some(&release), policy.agreement(repository)).await?;
-            let Written { log, index: Some(index), action, notes } = done else { continue };
+            let written =
+                self.add_or_renew(registry, anchor, Some(&release), policy.agreement(repository)).await?;
+            let WrittenReleaseLog { log, index: Some(index), action, notes } = written else { continue };
             let proof = log.inclusion_proof(index);
-            let held = proof.as_ref().and_then(|proof| {
+            let entry = proof.as_ref().and_then(|proof| {
                 let (log, seen) = (
                     anchor.key().name().to_owned(),
                     verify_checkpoint_time(proof.signed_checkpoint(), anchor).ok()?,
                 );
                 Some(ReleaseLogEntry { log, index, size: proof.signed_checkpoint().tree_size(), seen })
             });
-            let held = held.ok_or_else(|| {
+            let entry = entry.ok_or_else(|| {
                 Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
                     .hint("run the same command again")
             })?;
-            added.push(Anchored { held, action, proof: proof.map(|proof| proof.to_string()), notes });
+            added.push(Anchored { held: entry, action, proof: proof.map(|proof| proof.to_string()), notes });
         }
-        attach(registry, (policy, verdict), subject, &added).await?;
+        attach_log_proofs(registry, (policy, verdict), subject, &added).await?;
         Ok(added)
     }
 }
@@ -210,12 +224,12 @@ impl Anchoring {
 ///
 /// # Errors
 /// If a log could not be written, or lacks the release. The error is awaitable if a contract has not counted it yet.
-pub(super) async fn ensure_logged(
-    context: &Context<'_>,
+pub(super) async fn ensure_release_logged(
+    context: &JudgingContext<'_>,
     verdict: &Verdict,
     other_commits: &[Verdict],
     subject: &Descriptor,
-    anchoring: Option<&Anchoring>,
+    log_keys: Option<&ReleaseLogKeys>,
     dry_run: bool,
 ) -> Result<Vec<Anchored>, Error> {
     let repository = &verdict.repository;
@@ -223,14 +237,14 @@ pub(super) async fn ensure_logged(
     // Contracts are checked first: the log gets a release only when its tags can move.
     #[cfg(feature = "anchor-evm")]
     if !context.policy.contracts_for(repository).is_empty() && !dry_run {
-        let source = Online { context, logs: &Logs::default() };
+        let source = RegistryLogSource { context, logs: &RunLogCache::default() };
         let counted = match check_contracts(&source, context.policy, verdict.clone()).await {
             Ok(counted) => counted,
             Err(error) if error.kind() == ErrorKind::Undecided => return Err(error.into_awaitable()),
             Err(error) => return Err(error),
         };
         if let Some(log) = counted.unreachable_logs.first() {
-            return Err(unavailable_error(log));
+            return Err(log_unavailable_error(log));
         }
         if let Some(refusal) = counted.verdict.refusals.first() {
             let why = format!("{} ({})", refusal.detail, refusal.reason);
@@ -239,54 +253,56 @@ pub(super) async fn ensure_logged(
             return Err(if refusal.reason == Reason::AnchorMissing { error.into_awaitable() } else { error });
         }
     }
-    match anchoring.filter(|_| !anchors.is_empty()) {
+    match log_keys.filter(|_| !anchors.is_empty()) {
         Some(_) if dry_run => {
-            let source = Online { context, logs: &Logs::default() };
-            let there =
-                check_logs(&source, context.policy, None, verdict.clone()).await.map(|found| found.entries);
-            let there = there.unwrap_or_default();
-            let planned = |anchor: &&ReleaseLogRule| {
+            let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+            let existing = check_release_logs(&source, context.policy, None, verdict.clone())
+                .await
+                .map(|found| found.entries);
+            let existing = existing.unwrap_or_default();
+            let plan_entry = |anchor: &&ReleaseLogRule| {
                 let log = anchor.key().name().to_owned();
-                if let Some(held) = there.iter().find(|held| held.log == log).cloned() {
+                if let Some(held) = existing.iter().find(|held| held.log == log).cloned() {
                     return Anchored { held, action: Action::Already, proof: None, notes: Vec::new() };
                 }
                 let held = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
                 Anchored { held, action: Action::Planned, proof: None, notes: Vec::new() }
             };
-            return Ok(anchors.iter().map(planned).collect());
+            return Ok(anchors.iter().map(plan_entry).collect());
         }
-        Some(anchoring) => {
+        Some(keys) => {
             let mut anchored = Vec::new();
             for verdict in other_commits.iter().chain([verdict]) {
-                anchored.extend(anchoring.submit(&context.registry, context.policy, verdict, subject).await?);
+                anchored
+                    .extend(keys.add_to_all_logs(&context.registry, context.policy, verdict, subject).await?);
             }
             return Ok(anchored);
         }
         None if anchors.is_empty() => return Ok(Vec::new()),
         None => {}
     }
-    let source = Online { context, logs: &Logs::default() };
-    let found = check_logs(&source, context.policy, None, verdict.clone()).await?;
-    if let Some(log) = found.unreachable_logs.first() {
-        return Err(unavailable_error(log));
+    let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+    let checked = check_release_logs(&source, context.policy, None, verdict.clone()).await?;
+    if let Some(log) = checked.unreachable_logs.first() {
+        return Err(log_unavailable_error(log));
     }
-    if let Some(refusal) = found.verdict.refusals.first() {
+    if let Some(refusal) = checked.verdict.refusals.first() {
         let hint =
             "the policy requires this before tags move: add it with `--anchor KEY`, the key of the log";
         return Err(Error::invalid_request(format!("{} ({})", refusal.detail, refusal.reason)).hint(hint));
     }
-    let there = |held| Anchored { held, action: Action::Already, proof: None, notes: Vec::new() };
-    Ok(found.entries.into_iter().map(there).collect())
+    let to_existing_entry = |held| Anchored { held, action: Action::Already, proof: None, notes: Vec::new() };
+    Ok(checked.entries.into_iter().map(to_existing_entry).collect())
 }
 
-fn unavailable_error(log: &str) -> Error {
+fn log_unavailable_error(log: &str) -> Error {
     let why = format!("`{log}` cannot be reached, and the policy requires this release there");
     Error::outage(why).hint("run the same command again when it is available")
 }
 
 /// The current log, or an empty one if the registry has none.
-async fn current_log(registry: &Registry, anchor: &ReleaseLogRule) -> Result<ReleaseLog, Error> {
-    match read(registry, anchor).await {
+async fn fetch_log_or_empty(registry: &Registry, anchor: &ReleaseLogRule) -> Result<ReleaseLog, Error> {
+    match fetch_release_log(registry, anchor).await {
         Ok(log) => Ok(log),
         Err(ReleaseLogProblem::Refused(refusal)) if refusal.reason == Reason::AnchorMissing => {
             Ok(ReleaseLog::default())
@@ -300,22 +316,23 @@ async fn current_log(registry: &Registry, anchor: &ReleaseLogRule) -> Result<Rel
 }
 
 /// Whether witnesses signed the log within half of `max_age`.
-fn is_fresh(log: &ReleaseLog, anchor: &ReleaseLogRule) -> bool {
+fn is_recently_witnessed(log: &ReleaseLog, anchor: &ReleaseLogRule) -> bool {
     let seen = log.latest_checkpoint().and_then(|note| verify_checkpoint_time(note, anchor).ok());
     seen.is_some_and(|seen| clock::now().duration_since(seen) < anchor.max_age / 2)
 }
 
 /// Attaches the proofs to the release. Proofs from other logs stay.
-async fn attach(
+async fn attach_log_proofs(
     registry: &Registry,
     (policy, verdict): (&Policy, &Verdict),
     subject: &Descriptor,
     added: &[Anchored],
 ) -> Result<(), Error> {
     let repository = &verdict.repository;
-    let before = registry.fetch_proofs(repository, subject.digest).await?;
-    let before = before.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
-    let before: Vec<(Option<InclusionProof>, Descriptor)> = before
+    let old_manifest = registry.fetch_proofs(repository, subject.digest).await?;
+    let old_layers =
+        old_manifest.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
+    let old_proofs: Vec<(Option<InclusionProof>, Descriptor)> = old_layers
         .into_iter()
         .flatten()
         .map(|layer| {
@@ -323,29 +340,32 @@ async fn attach(
         })
         .collect();
     let (names, anchors) = (collect_repository_names(policy, verdict), policy.release_logs_for(repository));
-    let is_there = |new: &Anchored| {
+    let is_attached = |new: &Anchored| {
         let anchor = anchors.iter().find(|anchor| anchor.key().name() == new.held.log);
-        let proofs = before.iter().filter_map(|(proof, _)| proof.as_ref());
-        let holds = |anchor| {
+        let proofs = old_proofs.iter().filter_map(|(proof, _)| proof.as_ref());
+        let has_valid_proof = |anchor| {
             proofs.clone().any(|proof| verify_release_proof(proof, subject.digest, &names, anchor).is_ok())
         };
-        new.action == Action::Already && anchor.is_some_and(|anchor| holds(anchor))
+        new.action == Action::Already && anchor.is_some_and(|anchor| has_valid_proof(anchor))
     };
-    if added.iter().all(is_there) {
+    if added.iter().all(is_attached) {
         return Ok(());
     }
-    let is_new = |proof: &InclusionProof| added.iter().any(|new| new.held.log == proof.checkpoint().origin());
-    let others =
-        before.iter().filter(|(proof, layer)| layer.data.is_some() && !proof.as_ref().is_some_and(is_new));
-    let others = others.map(|(_, layer)| layer.clone());
-    let new = added.iter().filter_map(|new| new.proof.clone()).map(|proof| {
+    let is_replaced =
+        |proof: &InclusionProof| added.iter().any(|new| new.held.log == proof.checkpoint().origin());
+    let kept_layers = old_proofs
+        .iter()
+        .filter(|(proof, layer)| layer.data.is_some() && !proof.as_ref().is_some_and(is_replaced));
+    let kept_layers = kept_layers.map(|(_, layer)| layer.clone());
+    let new_layers = added.iter().filter_map(|new_layers| new_layers.proof.clone()).map(|proof| {
         let bytes = proof.into_bytes();
         Descriptor { data: Some(bytes.clone()), ..Descriptor::from_content(LOG_PROOF, &bytes) }
     });
-    let layers = others.chain(new);
-    let failed = |error| Error::undecided("the proofs of the release cannot be written").caused_by(error);
+    let layers = kept_layers.chain(new_layers);
+    let write_error =
+        |error| Error::undecided("the proofs of the release cannot be written").caused_by(error);
     let manifest = Manifest::new_referrer_with_layers(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
-    registry.attach_proofs(repository, subject.digest, &manifest.map_err(failed)?).await?;
+    registry.attach_proofs(repository, subject.digest, &manifest.map_err(write_error)?).await?;
     Ok(())
 }
 
@@ -353,18 +373,19 @@ async fn attach(
 ///
 /// # Errors
 /// If nothing was decided, or a log could not be written.
-pub async fn submit(
+pub async fn submit_to_release_logs(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
     (image, evidence_from): (&Reference, &[Repository]),
-    anchoring: &Anchoring,
+    log_keys: &ReleaseLogKeys,
 ) -> Result<(Verdict, Report), Error> {
-    let context = &Context::new(registry, policy, trusts, evidence_from).with_unlisted_votes();
-    let expected = expected(policy, &image.repository, None, None, VerdictPurpose::Verify)?;
-    let raw = resolve(registry, image).await?;
+    let context = &JudgingContext::new(registry, policy, trusts, evidence_from).with_unlisted_votes();
+    let expected = build_requirements(policy, &image.repository, None, None, VerdictPurpose::Verify)?;
+    let raw = fetch_required_manifest(registry, image).await?;
     let subject = Descriptor::from_content(&raw.media_type, &raw.bytes);
-    let Judged { gathered, verdict, .. } = context.judge((&image.repository).into(), raw, &expected).await?;
+    let JudgedImage { gathered, verdict, .. } =
+        context.fetch_and_judge((&image.repository).into(), raw, &expected).await?;
     if verdict.approval().is_none() {
         return Ok((verdict, Report::default()));
     }
@@ -372,7 +393,7 @@ pub async fn submit(
     // quorum that the release meets.
     let GatheredImage { candidate, evidence, .. } = &gathered;
     let verdict = decide_strictest_environment(policy, candidate, evidence, clock::now(), &expected);
-    let anchored = anchoring.submit(registry, policy, &verdict, &subject).await?;
+    let anchored = log_keys.add_to_all_logs(registry, policy, &verdict, &subject).await?;
     Ok((verdict, Report { anchored, ..Report::default() }))
 }
 
@@ -380,16 +401,20 @@ pub async fn submit(
 ///
 /// # Errors
 /// If a log could not be read or written, or too few witnesses signed it.
-pub async fn renew(registry: &Registry, policy: &Policy, anchoring: &Anchoring) -> Result<Report, Error> {
+pub async fn renew_release_logs(
+    registry: &Registry,
+    policy: &Policy,
+    log_keys: &ReleaseLogKeys,
+) -> Result<Report, Error> {
     let (mut logs, mut notes) = (Vec::new(), Vec::new());
     for anchor in policy.release_logs() {
-        if !anchoring.signs(&[anchor]) {
+        if !log_keys.has_key_for_any(&[anchor]) {
             notes.push(format!("the log `{}` was not renewed: its key was not given", anchor.key()));
             continue;
         }
-        let mut done = anchoring.add(registry, anchor, None, AgreementLevel::Build).await?;
-        notes.append(&mut done.notes);
-        logs.push(shown(policy, anchor, &done.log));
+        let mut written = log_keys.add_or_renew(registry, anchor, None, AgreementLevel::Build).await?;
+        notes.append(&mut written.notes);
+        logs.push(summarize_release_log(policy, anchor, &written.log));
     }
     Ok(Report { logs, anchored: Vec::new(), notes })
 }
@@ -398,11 +423,11 @@ pub async fn renew(registry: &Registry, policy: &Policy, anchoring: &Anchoring) 
 ///
 /// # Errors
 /// If a log is missing, invalid or cannot be read.
-pub async fn status(registry: &Registry, policy: &Policy) -> Result<Report, Error> {
+pub async fn fetch_release_log_status(registry: &Registry, policy: &Policy) -> Result<Report, Error> {
     let mut logs = Vec::new();
     for anchor in policy.release_logs() {
-        match read(registry, anchor).await {
-            Ok(log) => logs.push(shown(policy, anchor, &log)),
+        match fetch_release_log(registry, anchor).await {
+            Ok(log) => logs.push(summarize_release_log(policy, anchor, &log)),
             Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
             Err(ReleaseLogProblem::Refused(refusal)) => {
                 return Err(Error::new(ErrorKind::No, format!("{} ({})", refusal.detail, refusal.reason))
@@ -422,13 +447,17 @@ pub async fn status(registry: &Registry, policy: &Policy) -> Result<Report, Erro
 ///
 /// # Errors
 /// If a log lacks the image, or could not be read.
-pub async fn proofs(registry: &Registry, policy: &Policy, image: &Reference) -> Result<Report, Error> {
-    let digest: Digest = resolve(registry, image).await?.digest;
+pub async fn fetch_inclusion_proofs(
+    registry: &Registry,
+    policy: &Policy,
+    image: &Reference,
+) -> Result<Report, Error> {
+    let digest: Digest = fetch_required_manifest(registry, image).await?.digest;
     let rules = policy.rules_for_repository(&image.repository);
     let names = rules.iter().flat_map(|rule| rule.accepted_names()).chain([&image.repository]).collect();
     let mut anchored = Vec::new();
     for anchor in policy.release_logs_for(&image.repository) {
-        let log = match read(registry, anchor).await {
+        let log = match fetch_release_log(registry, anchor).await {
             Ok(log) => log,
             Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
             Err(ReleaseLogProblem::Refused(refusal)) => {
@@ -460,20 +489,20 @@ pub async fn proofs(registry: &Registry, policy: &Policy, image: &Reference) -> 
     Ok(Report { anchored, ..Report::default() })
 }
 
-fn shown(policy: &Policy, anchor: &ReleaseLogRule, log: &ReleaseLog) -> Shown {
-    let known = policy.image_rules().iter().flat_map(|rule| {
+fn summarize_release_log(policy: &Policy, anchor: &ReleaseLogRule, log: &ReleaseLog) -> Shown {
+    let repositories = policy.image_rules().iter().flat_map(|rule| {
         let own = rule.repository().parse::<Repository>().ok();
         rule.accepted_names().iter().cloned().chain(own).collect::<Vec<_>>()
     });
-    let known: Vec<(RepositoryNameHashes, Repository)> =
-        known.map(|name| ([&name].into_iter().collect(), name)).collect();
-    let repository = |release: &ReleaseRecord| {
-        known.iter().find(|(names, _)| release.has_name_in(names)).map(|(_, name)| name.clone())
+    let repositories: Vec<(RepositoryNameHashes, Repository)> =
+        repositories.map(|name| ([&name].into_iter().collect(), name)).collect();
+    let find_repository = |release: &ReleaseRecord| {
+        repositories.iter().find(|(names, _)| release.has_name_in(names)).map(|(_, name)| name.clone())
     };
     let head = log.latest_checkpoint();
     let witnesses = anchor.log.witnesses().iter().map(|known| {
-        let at = head.and_then(|head| known.witness.cosigned_at(head.checkpoint()));
-        (known.witness.to_string(), at)
+        let signed_at = head.and_then(|head| known.witness.cosigned_at(head.checkpoint()));
+        (known.witness.to_string(), signed_at)
     });
     let seen = head.and_then(|head| verify_checkpoint_time(head, anchor).ok());
     Shown {
@@ -483,6 +512,6 @@ fn shown(policy: &Policy, anchor: &ReleaseLogRule, log: &ReleaseLog) -> Shown {
         is_stale: seen.is_none_or(|seen| clock::now().duration_since(seen) > anchor.max_age),
         witnesses: witnesses.collect(),
         settled: log.releases_past_grace_period(anchor, clock::now()).len(),
-        releases: log.releases().iter().map(|release| (release.clone(), repository(release))).collect(),
+        releases: log.releases().iter().map(|release| (release.clone(), find_repository(release))).collect(),
     }
 }

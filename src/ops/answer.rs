@@ -6,7 +6,7 @@ use crate::policy::Verdict;
 use crate::report::verdict::in_brief;
 
 /// The answer if nothing is judged. `None` if the policy decides.
-pub(crate) fn unjudged(standing: ImageCoverage<'_>) -> Option<(AdmissionDecision, String)> {
+pub(crate) fn answer_without_verdict(standing: ImageCoverage<'_>) -> Option<(AdmissionDecision, String)> {
     match standing {
         ImageCoverage::Exempt(exemption) => {
             Some((AdmissionDecision::Exempt(exemption.digest), exemption.reason.clone()))
@@ -19,7 +19,7 @@ pub(crate) fn unjudged(standing: ImageCoverage<'_>) -> Option<(AdmissionDecision
     }
 }
 
-pub(crate) fn judged(verdict: &Verdict) -> (AdmissionDecision, String) {
+pub(crate) fn answer_from_verdict(verdict: &Verdict) -> (AdmissionDecision, String) {
     if verdict.approval().is_some() {
         (AdmissionDecision::Met(verdict.digest), String::new())
     } else {
@@ -27,7 +27,7 @@ pub(crate) fn judged(verdict: &Verdict) -> (AdmissionDecision, String) {
     }
 }
 
-pub(crate) fn failed(error: &Error) -> (AdmissionDecision, String) {
+pub(crate) fn answer_from_error(error: &Error) -> (AdmissionDecision, String) {
     let why: Vec<String> = std::iter::once(error.to_string()).chain(error.causes()).collect();
     (AdmissionDecision::Undecided(error.kind()), why.join(": "))
 }

@@ -2,9 +2,10 @@
 
 use futures_util::future::join_all;
 
-use super::assemble_sources::{MAX_IMAGES, SourceContent, read_sources};
-use super::attachment_copy::keep_index_artifacts;
-use super::stop::{Stop, join_in_order};
+use super::assemble_sources::{AssembleInputs, MAX_SOURCE_IMAGES, read_sources};
+use super::attachment_copy::attach_index_artifacts;
+use super::early_stop::{RefusalOrError, join_in_order};
+pub use crate::compat::renamed::ops::assemble::*;
 use crate::error::Error;
 use crate::image::layout::Layout;
 use crate::image::{images, layers};
@@ -16,10 +17,10 @@ use crate::registry::{self, Registry};
 use crate::report::assemble::{Assembled, Report};
 
 /// The annotation for the creation time (image-spec, `annotations.md`).
-pub(crate) const CREATED: &str = "org.opencontainers.image.created";
+pub(crate) const CREATED_ANNOTATION: &str = "org.opencontainers.image.created";
 
 /// The maximum number of candidate tags.
-const MAX_TAGS: usize = 100;
+const MAX_CANDIDATE_TAGS: usize = 100;
 
 /// The media type of an index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +33,7 @@ pub enum IndexType {
 
 /// The inputs of `assemble`.
 #[derive(Debug)]
-pub struct Request {
+pub struct AssembleRequest {
     /// The destination of the index.
     pub store: ImageStore,
     /// The tags of the index. Without tags, the index is written only by digest.
@@ -56,34 +57,37 @@ pub struct Request {
 ///
 /// # Errors
 /// When the sources could not be read or the index not be written.
-pub async fn run(registry: &Registry, request: Request) -> Result<Report, Error> {
-    if request.sources.len() > MAX_IMAGES {
+pub async fn assemble_index(registry: &Registry, request: AssembleRequest) -> Result<Report, Error> {
+    if request.sources.len() > MAX_SOURCE_IMAGES {
         return Err(Error::invalid_request(format!(
-            "{} sources were given, but at most {MAX_IMAGES} are allowed",
+            "{} sources were given, but at most {MAX_SOURCE_IMAGES} are allowed",
             request.sources.len()
         ))
         .hint("a release has one image for each platform"));
     }
-    if request.tags.len() > MAX_TAGS {
+    if request.tags.len() > MAX_CANDIDATE_TAGS {
         return Err(Error::invalid_request(format!(
-            "{} tags were given, but at most {MAX_TAGS} are allowed",
+            "{} tags were given, but at most {MAX_CANDIDATE_TAGS} are allowed",
             request.tags.len()
         ))
         .hint("one candidate tag is enough to attest and promote an index"));
     }
-    match assemble(registry, request).await {
-        Ok(done) => Ok(Report::Assembled(done)),
-        Err(Stop::Refused(refusal)) => Ok(Report::Refused(refusal)),
-        Err(Stop::Failed(error)) => Err(error),
+    match build_and_write_index(registry, request).await {
+        Ok(assembled) => Ok(Report::Assembled(assembled)),
+        Err(RefusalOrError::Refused(refusal)) => Ok(Report::Refused(refusal)),
+        Err(RefusalOrError::Failed(error)) => Err(error),
     }
 }
 
-async fn assemble(registry: &Registry, request: Request) -> Result<Assembled, Stop> {
-    let SourceContent { images, artifacts, recompressed } = read_sources(registry, &request.sources).await?;
+async fn build_and_write_index(
+    registry: &Registry,
+    request: AssembleRequest,
+) -> Result<Assembled, RefusalOrError> {
+    let AssembleInputs { images, artifacts, recompressed } = read_sources(registry, &request.sources).await?;
     let (mut index, sources) =
         release::assemble_release_index(&images, &request.expected, &request.annotations)?;
     if request.check_content {
-        join_in_order(images.iter().map(|image| check_content(registry, image))).await?;
+        join_in_order(images.iter().map(|image| check_layer_content(registry, image))).await?;
     }
     if request.index_type == Some(IndexType::Docker) {
         index = index.to_docker_manifest_list().map_err(|error| {
@@ -92,15 +96,14 @@ async fn assemble(registry: &Registry, request: Request) -> Result<Assembled, St
                 .hint("leave out the annotations and `--commit-time`, or write an OCI index")
         })?;
     }
-    let (here, elsewhere): (Vec<&SourceImage>, Vec<&SourceImage>) =
+    let (at_destination, to_copy): (Vec<&SourceImage>, Vec<&SourceImage>) =
         images.iter().partition(|image| image.place.store() == request.store);
     if !request.dry_run {
-        let elsewhere: Vec<_> =
-            elsewhere.iter().map(|image| (image.place.store(), &image.manifest)).collect();
-        images::bring(registry, &elsewhere, &request.store).await?;
+        let to_copy: Vec<_> = to_copy.iter().map(|image| (image.place.store(), &image.manifest)).collect();
+        images::bring(registry, &to_copy, &request.store).await?;
     }
     // A job that waits for the tag of the index finds the attachments, too.
-    let attachments = Box::pin(keep_index_artifacts(
+    let attachments = Box::pin(attach_index_artifacts(
         registry,
         &artifacts,
         &index.manifests,
@@ -108,7 +111,7 @@ async fn assemble(registry: &Registry, request: Request) -> Result<Assembled, St
         request.dry_run,
     ))
     .await;
-    let mut done = Assembled {
+    let mut assembled = Assembled {
         tags: request.tags.iter().map(|tag| tag.tag().clone()).collect(),
         store: request.store.clone(),
         index,
@@ -121,10 +124,10 @@ async fn assemble(registry: &Registry, request: Request) -> Result<Assembled, St
         warnings: Vec::new(),
     };
     if !request.dry_run {
-        done.warnings = store_by_digest(registry, &here, &request.store).await;
-        write_index(registry, &mut done, &request).await?;
+        assembled.warnings = store_by_digest(registry, &at_destination, &request.store).await;
+        write_index_with_fallback(registry, &mut assembled, &request).await?;
     }
-    Ok(done)
+    Ok(assembled)
 }
 
 /// Stores the images that the target already has by digest, so that they outlast their tags. Returns a warning for each
@@ -143,22 +146,32 @@ async fn store_by_digest(registry: &Registry, images: &[&SourceImage], store: &I
 }
 
 /// Writes the index. Some registries accept Docker manifests only in a Docker manifest list, which then replaces it.
-async fn write_index(registry: &Registry, done: &mut Assembled, request: &Request) -> Result<(), Error> {
-    let docker = done.index.manifests.iter().all(|child| child.media_type == media_type::DOCKER_MANIFEST);
-    done.new_versions = match write(registry, done, &request.tags).await {
-        Err(error) if request.index_type.is_none() && docker && is_refused(&error) => {
+async fn write_index_with_fallback(
+    registry: &Registry,
+    assembled: &mut Assembled,
+    request: &AssembleRequest,
+) -> Result<(), Error> {
+    let has_only_docker_manifests =
+        assembled.index.manifests.iter().all(|child| child.media_type == media_type::DOCKER_MANIFEST);
+    assembled.new_versions = match write_index_and_tags(registry, assembled, &request.tags).await {
+        Err(error)
+            if request.index_type.is_none()
+                && has_only_docker_manifests
+                && is_refused_by_registry(&error) =>
+        {
             // The ready workflows always pass a time, and a manifest list cannot contain it.
-            let mut annotations = done.index.annotations.clone();
-            if annotations.remove(CREATED).is_some() {
-                done.warnings
+            let mut annotations = assembled.index.annotations.clone();
+            if annotations.remove(CREATED_ANNOTATION).is_some() {
+                assembled
+                    .warnings
                     .push("a Docker manifest list has no creation time, so the time is left out".to_owned());
             }
-            let list = ImageIndex::assemble(done.index.manifests.clone(), annotations)
+            let list = ImageIndex::assemble(assembled.index.manifests.clone(), annotations)
                 .and_then(|index| index.to_docker_manifest_list());
-            done.index = list.map_err(|why| {
+            assembled.index = list.map_err(|why| {
                 error.hint(format!("the images have Docker's media types, and the index may need one: {why}"))
             })?;
-            write(registry, done, &request.tags).await?
+            write_index_and_tags(registry, assembled, &request.tags).await?
         }
         written => written?,
     };
@@ -166,13 +179,13 @@ async fn write_index(registry: &Registry, done: &mut Assembled, request: &Reques
 }
 
 /// Whether the registry refused the request.
-fn is_refused(error: &Error) -> bool {
+fn is_refused_by_registry(error: &Error) -> bool {
     let source = std::error::Error::source(error).and_then(|source| source.downcast_ref());
     matches!(source, Some(registry::RegistryError::Refused { .. }))
 }
 
 /// Checks the layers of an image against its configuration and platform.
-async fn check_content(registry: &Registry, image: &SourceImage) -> Result<(), Stop> {
+async fn check_layer_content(registry: &Registry, image: &SourceImage) -> Result<(), RefusalOrError> {
     let store = image.place.store();
     let read = layers::bind(registry, &store, &image.manifest, &image.config, layers::Depth::Read).await?;
     let programs = read.map_err(|unbound| AssemblyRefusal {
@@ -183,36 +196,40 @@ async fn check_content(registry: &Registry, image: &SourceImage) -> Result<(), S
 }
 
 /// Writes the index under all tags, or by digest if there are none. Returns the new version tags.
-async fn write(registry: &Registry, done: &Assembled, tags: &[CandidateTag]) -> Result<Vec<Tag>, Error> {
-    let repository = match &done.store {
+async fn write_index_and_tags(
+    registry: &Registry,
+    assembled: &Assembled,
+    tags: &[CandidateTag],
+) -> Result<Vec<Tag>, Error> {
+    let repository = match &assembled.store {
         ImageStore::Repository(repository) => repository,
         ImageStore::Layout(path) => {
             let layout = Layout::create(path)?;
-            layout.write_blob(done.index.bytes())?;
+            layout.write_blob(assembled.index.bytes())?;
             if tags.is_empty() {
-                layout.list(&done.index.descriptor(), None)?;
+                layout.list(&assembled.index.descriptor(), None)?;
             }
-            tags.iter().try_for_each(|tag| layout.list(&done.index.descriptor(), Some(tag.tag())))?;
+            tags.iter().try_for_each(|tag| layout.list(&assembled.index.descriptor(), Some(tag.tag())))?;
             return Ok(Vec::new());
         }
     };
-    let (media_type, bytes) = (&done.index.media_type, done.index.bytes());
+    let (media_type, bytes) = (&assembled.index.media_type, assembled.index.bytes());
     if tags.is_empty() {
         registry.push_manifest(repository, media_type, bytes).await?;
     }
-    let tag_writer::CandidateTagWrites { results: written, new_versions: new } =
+    let tag_writer::CandidateTagWrites { results: written, new_versions } =
         tag_writer::write_candidate_tags(registry, repository, tags, media_type, bytes).await;
-    let named = |wrote: bool| {
-        let tags = tags.iter().zip(&written).filter(|(_, written)| written.is_ok() == wrote);
+    let join_tags = |is_written: bool| {
+        let tags = tags.iter().zip(&written).filter(|(_, written)| written.is_ok() == is_written);
         tags.map(|(tag, _)| tag.tag().as_str()).collect::<Vec<_>>().join(", ")
     };
-    let (yes, no) = (named(true), named(false));
+    let (written_tags, failed_tags) = (join_tags(true), join_tags(false));
     match written.into_iter().find_map(Result::err) {
-        None => Ok(new),
-        Some(error) if yes.is_empty() => Err(error),
+        None => Ok(new_versions),
+        Some(error) if written_tags.is_empty() => Err(error),
         Some(error) => Err(Error::undecided(format!(
-            "{} is named {yes}; whether it is named {no} is not known",
-            done.image()
+            "{} is named {written_tags}; whether it is named {failed_tags} is not known",
+            assembled.image()
         ))
         .caused_by(error)
         .hint("run the same command again: the same images give the same index")),

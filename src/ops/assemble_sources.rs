@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::stop::{Stop, join_in_order};
+use super::early_stop::{RefusalOrError, join_in_order};
 use crate::error::Error;
 use crate::image::images;
 use crate::oci::handover::{ImageSource, StatedImageProperties};
@@ -11,7 +11,7 @@ use crate::oci::{Descriptor, Digest, ImageConfig, ImageLocation, ImageStore, Man
 use crate::registry::{RawManifest, Registry};
 
 /// The maximum number of sources, and of images in a source index.
-pub(super) const MAX_IMAGES: usize = 64;
+pub(super) const MAX_SOURCE_IMAGES: usize = 64;
 
 /// The hint for a file that names a missing image.
 const MISSING_IMAGE_HINT: &str = "check that the build pushes to this repository (`push: true`). If the file belongs to \
@@ -20,7 +20,7 @@ const MISSING_IMAGE_HINT: &str = "check that the build pushes to this repository
 
 /// The content of one or more sources.
 #[derive(Default)]
-pub(super) struct SourceContent {
+pub(super) struct AssembleInputs {
     /// The images for the index.
     pub images: Vec<SourceImage>,
     /// The entries of source indexes that are not images, with their locations.
@@ -30,35 +30,38 @@ pub(super) struct SourceContent {
 }
 
 /// An entry of a source index.
-struct Entry {
+struct SourceIndexEntry {
     descriptor: Descriptor,
     /// The platforms that the entries of the surrounding indexes state.
-    outer: Vec<StatedImageProperties>,
+    outer_platforms: Vec<StatedImageProperties>,
 }
 
 /// Reads all sources. A refusal names the file that listed its source.
 pub(super) async fn read_sources(
     registry: &Registry,
     sources: &[ImageSource],
-) -> Result<SourceContent, Stop> {
+) -> Result<AssembleInputs, RefusalOrError> {
     let reads = sources.iter().map(|source| async move {
         read_source(registry, source).await.map_err(|stop| match (stop, &source.stated.by) {
-            (Stop::Refused(AssemblyRefusal { fault, detail }), Some(by)) => {
-                Stop::Refused(AssemblyRefusal { fault, detail: format!("{detail} (`{by}` names it)") })
+            (RefusalOrError::Refused(AssemblyRefusal { fault, detail }), Some(by)) => {
+                RefusalOrError::Refused(AssemblyRefusal {
+                    fault,
+                    detail: format!("{detail} (`{by}` names it)"),
+                })
             }
             (stop, _) => stop,
         })
     });
-    let mut all = SourceContent::default();
+    let mut inputs = AssembleInputs::default();
     for content in join_in_order(reads).await? {
-        all.images.extend(content.images);
-        all.artifacts.extend(content.artifacts);
-        all.recompressed.extend(content.recompressed);
+        inputs.images.extend(content.images);
+        inputs.artifacts.extend(content.artifacts);
+        inputs.recompressed.extend(content.recompressed);
     }
-    Ok(all)
+    Ok(inputs)
 }
 
-async fn read_source(registry: &Registry, source: &ImageSource) -> Result<SourceContent, Stop> {
+async fn read_source(registry: &Registry, source: &ImageSource) -> Result<AssembleInputs, RefusalOrError> {
     let ImageSource { place, stated } = source;
     let raw = images::look(registry, place).await?.ok_or_else(|| match &stated.by {
         None => images::absent(place)
@@ -69,11 +72,12 @@ async fn read_source(registry: &Registry, source: &ImageSource) -> Result<Source
     release::check_stated_type_and_size(place, stated, &raw.media_type, raw.bytes.len())?;
     if !media_type::is_index(&raw.media_type) {
         let image =
-            read_image(registry, place, &[stated], release::parse_image_manifest(place, raw.bytes)?).await?;
-        return Ok(SourceContent { images: vec![image], ..SourceContent::default() });
+            read_source_image(registry, place, &[stated], release::parse_image_manifest(place, raw.bytes)?)
+                .await?;
+        return Ok(AssembleInputs { images: vec![image], ..AssembleInputs::default() });
     }
     let (entries, mut artifacts) = flatten_index(registry, place, raw.bytes).await?;
-    let read = join_in_order(entries.iter().map(|entry| read_entry(registry, source, entry))).await?;
+    let read = join_in_order(entries.iter().map(|entry| read_index_entry(registry, source, entry))).await?;
     let mut images = Vec::new();
     for (entry, image) in entries.into_iter().zip(read) {
         match image {
@@ -86,7 +90,7 @@ async fn read_source(registry: &Registry, source: &ImageSource) -> Result<Source
     }
     let recompressed = release::remove_non_gzip_duplicates(&mut images);
     let artifacts = artifacts.into_iter().map(|artifact| (place.store(), artifact)).collect();
-    Ok(SourceContent { images, artifacts, recompressed })
+    Ok(AssembleInputs { images, artifacts, recompressed })
 }
 
 /// Lists the manifests of an index and of the indexes inside it: first those that may be images, then the artifacts.
@@ -94,46 +98,50 @@ async fn flatten_index(
     registry: &Registry,
     place: &ImageLocation,
     bytes: Vec<u8>,
-) -> Result<(Vec<Entry>, Vec<Descriptor>), Stop> {
+) -> Result<(Vec<SourceIndexEntry>, Vec<Descriptor>), RefusalOrError> {
     let (mut manifests, mut all_artifacts) = (Vec::new(), Vec::new());
     let mut level = vec![(bytes, Vec::new())];
     let mut read_indexes = BTreeSet::new();
     while !level.is_empty() {
         let mut nested = Vec::new();
-        for (bytes, outer) in level {
+        for (bytes, outer_platforms) in level {
             let IndexEntries { images, indexes, artifacts } =
-                release::classify_index_entries(place, bytes, outer.len())?;
-            let to_entry = |descriptor| Entry { descriptor, outer: outer.clone() };
+                release::classify_index_entries(place, bytes, outer_platforms.len())?;
+            let to_entry =
+                |descriptor| SourceIndexEntry { descriptor, outer_platforms: outer_platforms.clone() };
             manifests.extend(images.into_iter().map(to_entry));
             nested
                 .extend(indexes.into_iter().filter(|index| read_indexes.insert(index.digest)).map(to_entry));
             all_artifacts.extend(artifacts);
         }
         for (number, what) in [(manifests.len(), "images"), (read_indexes.len(), "indexes")] {
-            if number > MAX_IMAGES {
-                let message =
-                    format!("`{place}` is an index of {number} {what}, and at most {MAX_IMAGES} are read");
+            if number > MAX_SOURCE_IMAGES {
+                let message = format!(
+                    "`{place}` is an index of {number} {what}, and at most {MAX_SOURCE_IMAGES} are read"
+                );
                 return Err(Error::invalid_request(message).hint("name the images that you mean").into());
             }
         }
-        level = join_in_order(nested.into_iter().map(|Entry { descriptor, mut outer }| async move {
-            let raw = read_listed(registry, place, &descriptor).await?;
-            outer.push(release::inherit_platform(&descriptor));
-            Ok((raw.bytes, outer))
-        }))
+        level = join_in_order(nested.into_iter().map(
+            |SourceIndexEntry { descriptor, mut outer_platforms }| async move {
+                let raw = read_listed_manifest(registry, place, &descriptor).await?;
+                outer_platforms.push(release::inherit_platform(&descriptor));
+                Ok((raw.bytes, outer_platforms))
+            },
+        ))
         .await?;
     }
     Ok((manifests, all_artifacts))
 }
 
 /// Reads an entry of a source index; `None` if it is an artifact.
-async fn read_entry(
+async fn read_index_entry(
     registry: &Registry,
     source: &ImageSource,
-    entry: &Entry,
-) -> Result<Option<SourceImage>, Stop> {
+    entry: &SourceIndexEntry,
+) -> Result<Option<SourceImage>, RefusalOrError> {
     let (place, child) = (&source.place, &entry.descriptor);
-    let raw = read_listed(registry, place, child).await?;
+    let raw = read_listed_manifest(registry, place, child).await?;
     if release::is_artifact_entry(child, &raw.bytes) {
         return Ok(None);
     }
@@ -141,16 +149,16 @@ async fn read_entry(
     let manifest = release::parse_image_manifest(&place.at_digest(child.digest), raw.bytes)?;
     let listed = StatedImageProperties::from(child);
     let stated: Vec<&StatedImageProperties> =
-        [&source.stated].into_iter().chain(&entry.outer).chain([&listed]).collect();
-    Ok(Some(read_image(registry, place, &stated, manifest).await?))
+        [&source.stated].into_iter().chain(&entry.outer_platforms).chain([&listed]).collect();
+    Ok(Some(read_source_image(registry, place, &stated, manifest).await?))
 }
 
 /// Reads a manifest or index that the index at `place` lists, and compares it with its descriptor.
-async fn read_listed(
+async fn read_listed_manifest(
     registry: &Registry,
     place: &ImageLocation,
     listed: &Descriptor,
-) -> Result<RawManifest, Stop> {
+) -> Result<RawManifest, RefusalOrError> {
     let raw = images::manifest(registry, &place.store(), listed.digest).await?;
     let raw = raw.ok_or_else(|| release::missing_part_refusal(place, listed.digest))?;
     release::check_stated_type_and_size(
@@ -163,12 +171,12 @@ async fn read_listed(
 }
 
 /// Reads an image whose manifest was fetched from `place`.
-async fn read_image(
+async fn read_source_image(
     registry: &Registry,
     place: &ImageLocation,
     stated: &[&StatedImageProperties],
     manifest: Manifest,
-) -> Result<SourceImage, Stop> {
+) -> Result<SourceImage, RefusalOrError> {
     let config = images::blob(registry, &place.store(), &manifest.config, ImageConfig::MAX_BYTES).await?;
     Ok(SourceImage::new(place, stated, manifest, config.as_deref())?)
 }

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::{join, try_join_all};
 use futures_util::stream::{self, StreamExt as _};
 
-use super::attachment_search::{AttachmentSearch, is_own_artifact, to_obstacle};
-use super::context::Context;
-use super::gather::{GatheredImage, predicate_types};
+use super::attachment_search::{AttachmentSearch, is_quorate_artifact, to_obstacle};
+use super::context::JudgingContext;
+use super::image_parts::{GatheredImage, accepted_predicate_types};
 use crate::attestation::summary::SUMMARY_V1;
 use crate::error::Error;
 use crate::image::images;
@@ -28,19 +28,25 @@ const MAX_RECORD_BYTES: u64 = 64 << 10;
 /// Copies everything that is attached to a release and to its images, and the attachments of these attachments. The
 /// target must have the release.
 pub(super) async fn copy_attachments(
-    context: &Context<'_>,
-    from: &Repository,
-    to: &Repository,
+    context: &JudgingContext<'_>,
+    source: &Repository,
+    destination: &Repository,
     release: &GatheredImage,
 ) -> Vec<AttachmentResult> {
-    let registry = &limit_client(&context.registry);
+    let registry = &with_half_time_left(&context.registry);
     let images: Vec<Digest> = release.candidate.parsed_manifests().map(Manifest::digest).collect();
-    let (source, vote_types) = (ImageStore::from(from), predicate_types(context.policy, to));
-    let target = Target { registry, store: &to.into(), images: &images, vote_types: &vote_types };
+    let (source_store, vote_types) =
+        (ImageStore::from(source), accepted_predicate_types(context.policy, destination));
+    let target = AttachmentDestination {
+        registry,
+        store: &destination.into(),
+        images: &images,
+        vote_types: &vote_types,
+    };
     let votes: BTreeSet<Digest> =
         release.verified_bundles.iter().map(|proven| Digest::of(&proven.bundle_bytes)).collect();
     let is_copied_elsewhere = |attachment: &Attachment| {
-        is_own_artifact(&to_referrer_descriptor(attachment.manifest()))
+        is_quorate_artifact(&to_referrer_descriptor(attachment.manifest()))
             || attachment.blobs().any(|blob| votes.contains(&blob.digest))
     };
     let mut search = AttachmentSearch::new(registry);
@@ -53,10 +59,10 @@ pub(super) async fn copy_attachments(
             return results;
         }
         let mut attachments = Vec::new();
-        for found in search.find_attached(from, &subjects).await {
+        for found in search.find_attached(source, &subjects).await {
             match found {
                 Ok(attachment) if is_copied_elsewhere(&attachment) => {}
-                Ok(attachment) => attachments.push((source.clone(), attachment)),
+                Ok(attachment) => attachments.push((source_store.clone(), attachment)),
                 Err(skipped) => results.push(*skipped),
             }
         }
@@ -67,14 +73,14 @@ pub(super) async fn copy_attachments(
 }
 
 /// Keeps the `artifacts` of source indexes as referrers of their `images`. The target must have the images.
-pub(super) async fn keep_index_artifacts(
+pub(super) async fn attach_index_artifacts(
     registry: &Registry,
     artifacts: &[(ImageStore, Descriptor)],
     images: &[Descriptor],
-    to: &ImageStore,
+    destination: &ImageStore,
     dry_run: bool,
 ) -> Vec<AttachmentResult> {
-    let registry = &limit_client(registry);
+    let registry = &with_half_time_left(registry);
     let (mut attachments, mut results) = (Vec::new(), Vec::new());
     for (source, found) in AttachmentSearch::new(registry).find_in_index(artifacts, images).await {
         match found {
@@ -87,13 +93,13 @@ pub(super) async fn keep_index_artifacts(
     }
     let images: Vec<Digest> = images.iter().map(|image| image.digest).collect();
     // Without a policy, every bundle may be a vote.
-    let target = Target { registry, store: to, images: &images, vote_types: &[] };
+    let target = AttachmentDestination { registry, store: destination, images: &images, vote_types: &[] };
     results.extend(target.write_all(&attachments).await);
     results
 }
 
 /// A client for attachments. It leaves half of the remaining time and all of the memory limit to the release.
-fn limit_client(registry: &Registry) -> Registry {
+fn with_half_time_left(registry: &Registry) -> Registry {
     registry.with_deadline(registry.time_left() / 2)
 }
 
@@ -101,7 +107,7 @@ fn limit_client(registry: &Registry) -> Registry {
 type SourcedAttachment = (ImageStore, Attachment);
 
 /// The repository or layout that gets the attachments of one release.
-struct Target<'a> {
+struct AttachmentDestination<'a> {
     registry: &'a Registry,
     store: &'a ImageStore,
     /// The manifests that have votes.
@@ -118,17 +124,17 @@ struct ExistingReferrers {
     are_in_tag: bool,
 }
 
-impl Target<'_> {
+impl AttachmentDestination<'_> {
     async fn write_all(&self, attachments: &[SourcedAttachment]) -> Vec<AttachmentResult> {
         let mut referrers: BTreeMap<Digest, Vec<&SourcedAttachment>> = BTreeMap::new();
-        let (mut tagged, mut seen) = (Vec::new(), BTreeSet::new());
+        let (mut tagged, mut queued) = (Vec::new(), BTreeSet::new());
         for sourced @ (from, attachment) in attachments {
             match (attachment.tag(), self.store) {
                 (Some(tag), ImageStore::Repository(to)) => tagged.push(async move {
                     let written = self.write_tagged(from, to, tag, attachment).await;
                     AttachmentResult::new(attachment, written.unwrap_or_else(AttachmentAction::Skipped))
                 }),
-                _ if seen.insert(attachment.manifest().digest()) => {
+                _ if queued.insert(attachment.manifest().digest()) => {
                     referrers.entry(attachment.subject()).or_default().push(sourced);
                 }
                 _ => {}
@@ -136,14 +142,15 @@ impl Target<'_> {
         }
         let referrers =
             referrers.iter().map(|(subject, referrers)| self.write_referrers(*subject, referrers));
-        let (referrers, tagged) = join(run_limited(referrers.collect()), run_limited(tagged)).await;
+        let (referrers, tagged) =
+            join(run_concurrent_writes(referrers.collect()), run_concurrent_writes(tagged)).await;
         referrers.into_iter().flatten().chain(tagged).collect()
     }
 
     /// Writes an attachment under one of cosign's tags. An existing tag stays as it is.
     async fn write_tagged(
         &self,
-        from: &ImageStore,
+        source: &ImageStore,
         to: &Repository,
         tag: &Tag,
         attachment: &Attachment,
@@ -151,16 +158,20 @@ impl Target<'_> {
         let manifest = attachment.manifest();
         let existing =
             self.registry.fetch_current_digest(&to.at_tag(tag.clone())).await.map_err(to_obstacle)?;
-        let (named, action) = if let Some(existing) = existing {
+        let (tagged_digest, action) = if let Some(existing) = existing {
             (existing, AttachmentAction::Present)
         } else {
-            self.write_content(from, attachment).await.map_err(to_obstacle)?;
+            self.write_blobs_and_manifest(source, attachment).await.map_err(to_obstacle)?;
             (
                 self.registry.create_cosign_tag(to, tag, manifest).await.map_err(to_obstacle)?,
                 AttachmentAction::Copied,
             )
         };
-        if named == manifest.digest() { Ok(action) } else { Err(AttachmentError::TagTaken(named)) }
+        if tagged_digest == manifest.digest() {
+            Ok(action)
+        } else {
+            Err(AttachmentError::TagTaken(tagged_digest))
+        }
     }
 
     /// Writes referrers of one subject, as far as they leave room for votes.
@@ -197,28 +208,28 @@ impl Target<'_> {
         referrers: &[&SourcedAttachment],
         existing: &ExistingReferrers,
     ) -> Vec<AttachmentAction> {
-        let mut room = ReferrerBudget::new(&existing.entries, self.images.len(), is_own_artifact);
+        let mut room = ReferrerBudget::new(&existing.entries, self.images.len(), is_quorate_artifact);
         let writes = referrers.iter().map(|(from, attachment)| {
             let is_present =
                 existing.entries.iter().any(|entry| entry.digest == attachment.manifest().digest());
-            let admitted = (!is_present).then(|| self.admit(attachment, &mut room));
+            let admitted = (!is_present).then(|| self.reserve_room(attachment, &mut room));
             async move {
                 let Some(admitted) = admitted else { return Ok(AttachmentAction::Present) };
                 admitted?;
-                self.write_content(from, attachment).await.map_err(to_obstacle)?;
+                self.write_blobs_and_manifest(from, attachment).await.map_err(to_obstacle)?;
                 Ok(AttachmentAction::Copied)
             }
         });
-        let written = run_limited(writes.collect()).await.into_iter();
+        let written = run_concurrent_writes(writes.collect()).await.into_iter();
         let mut actions: Vec<_> =
             written.map(|action| action.unwrap_or_else(AttachmentAction::Skipped)).collect();
-        let (new, new_actions): (Vec<&Manifest>, Vec<_>) = referrers
+        let (new_manifests, new_actions): (Vec<&Manifest>, Vec<_>) = referrers
             .iter()
             .map(|(_, attachment)| attachment.manifest())
             .zip(&mut actions)
             .filter(|(_, action)| **action == AttachmentAction::Copied)
             .unzip();
-        if let Err(obstacle) = self.add_to_list(subject, &new, existing).await {
+        if let Err(obstacle) = self.add_to_referrers_list(subject, &new_manifests, existing).await {
             for action in new_actions {
                 *action = AttachmentAction::Skipped(obstacle.clone());
             }
@@ -227,7 +238,11 @@ impl Target<'_> {
     }
 
     /// Checks that a new referrer cannot get in the way of votes or of the record.
-    fn admit(&self, attachment: &Attachment, room: &mut ReferrerBudget) -> Result<(), AttachmentError> {
+    fn reserve_room(
+        &self,
+        attachment: &Attachment,
+        room: &mut ReferrerBudget,
+    ) -> Result<(), AttachmentError> {
         if self.images.contains(&attachment.subject()) && attachment.is_read_as_bundle(self.vote_types) {
             return Err(AttachmentError::MayBeVote);
         }
@@ -238,7 +253,7 @@ impl Target<'_> {
     }
 
     /// Adds new referrers to the referrers tag or the layout's index. A registry with the referrers API lists them itself.
-    async fn add_to_list(
+    async fn add_to_referrers_list(
         &self,
         subject: Digest,
         new: &[&Manifest],
@@ -262,14 +277,18 @@ impl Target<'_> {
     }
 
     /// Writes the blobs of an attachment, and then its manifest by digest.
-    async fn write_content(&self, from: &ImageStore, attachment: &Attachment) -> Result<(), Error> {
+    async fn write_blobs_and_manifest(
+        &self,
+        source: &ImageStore,
+        attachment: &Attachment,
+    ) -> Result<(), Error> {
         // The source need not have a blob that is inlined, but registries require it.
         let inlined: BTreeSet<&Vec<u8>> = attachment.blobs().filter_map(|blob| blob.data.as_ref()).collect();
         match self.store {
             ImageStore::Repository(to) => {
                 try_join_all(inlined.into_iter().map(|data| self.registry.push_blob(to, data.clone())))
                     .await?;
-                if from == self.store {
+                if source == self.store {
                     let manifest = attachment.manifest();
                     self.registry.push_manifest(to, &manifest.media_type, manifest.bytes()).await?;
                     return Ok(());
@@ -280,11 +299,11 @@ impl Target<'_> {
                 inlined.into_iter().try_for_each(|data| layout.write_blob(data).map(drop))?;
             }
         }
-        Box::pin(images::bring(self.registry, &[(from.clone(), attachment.manifest())], self.store)).await
+        Box::pin(images::bring(self.registry, &[(source.clone(), attachment.manifest())], self.store)).await
     }
 }
 
 /// Runs a few futures at a time. The results are in the order of the futures.
-async fn run_limited<T>(work: Vec<impl Future<Output = T>>) -> Vec<T> {
+async fn run_concurrent_writes<T>(work: Vec<impl Future<Output = T>>) -> Vec<T> {
     stream::iter(work).buffered(MAX_CONCURRENT_WRITES).collect().await
 }

@@ -2,7 +2,7 @@
 
 use futures_util::future::{join, join_all};
 
-use super::gather::PREDICATE_TYPES;
+use super::image_parts::VOTE_PREDICATE_TYPES;
 use crate::error::Error;
 use crate::image::images;
 use crate::oci::attachment::{
@@ -42,7 +42,7 @@ impl<'a> AttachmentSearch<'a> {
         let (lists, tagged) = join(lists, tagged).await;
         let mut found: Vec<FoundAttachment> = Vec::new();
         for attachment in tagged.into_iter().flatten() {
-            found.push(attachment.and_then(|attachment| match self.take_count(1) {
+            found.push(attachment.and_then(|attachment| match self.reserve_attachments(1) {
                 0 => Err(report_as_skipped(&attachment, AttachmentError::TooMany)),
                 _ => Ok(attachment),
             }));
@@ -54,8 +54,8 @@ impl<'a> AttachmentSearch<'a> {
             match listed {
                 Err(error) => found.push(unlisted(to_obstacle(error))),
                 Ok(mut listed) => {
-                    listed.retain(|entry| !is_own_artifact(entry));
-                    if !listed.split_off(self.take_count(listed.len())).is_empty() {
+                    listed.retain(|entry| !is_quorate_artifact(entry));
+                    if !listed.split_off(self.reserve_attachments(listed.len())).is_empty() {
                         found.push(unlisted(AttachmentError::TooMany));
                     }
                     reads.extend(
@@ -65,7 +65,7 @@ impl<'a> AttachmentSearch<'a> {
             }
         }
         found.extend(join_all(reads).await);
-        found.into_iter().map(|attachment| self.take_bytes(attachment?)).collect()
+        found.into_iter().map(|attachment| self.reserve_bytes(attachment?)).collect()
     }
 
     /// Finds the attachments of `images` among the `artifacts` that a source index lists. Each result has the location
@@ -78,13 +78,17 @@ impl<'a> AttachmentSearch<'a> {
         let registry = self.registry;
         let artifacts: Vec<_> =
             artifacts.iter().filter(|(_, entry)| media_type::is_manifest(&entry.media_type)).collect();
-        let allowed = self.take_count(artifacts.len());
+        let allowed = self.reserve_attachments(artifacts.len());
         let reads = artifacts.into_iter().enumerate().map(|(position, (store, entry))| async move {
             let read = async {
                 if position >= allowed {
                     return Err(AttachmentError::TooMany);
                 }
-                Attachment::parse_index_entry(entry, read_manifest(registry, store, entry).await?, images)
+                Attachment::parse_index_entry(
+                    entry,
+                    read_attachment_manifest(registry, store, entry).await?,
+                    images,
+                )
             };
             let name = || AttachmentName {
                 index_entry: Some(entry.digest),
@@ -94,18 +98,18 @@ impl<'a> AttachmentSearch<'a> {
         });
         let found = join_all(reads).await.into_iter().flatten();
         found
-            .map(|(store, found)| (store, found.and_then(|attachment| self.take_bytes(attachment))))
+            .map(|(store, found)| (store, found.and_then(|attachment| self.reserve_bytes(attachment))))
             .collect()
     }
 
     /// Returns how many of the `wanted` attachments the limit allows.
-    fn take_count(&mut self, wanted: usize) -> usize {
+    fn reserve_attachments(&mut self, wanted: usize) -> usize {
         let allowed = wanted.min(self.attachments_left);
         self.attachments_left -= allowed;
         allowed
     }
 
-    fn take_bytes(&mut self, attachment: Attachment) -> FoundAttachment {
+    fn reserve_bytes(&mut self, attachment: Attachment) -> FoundAttachment {
         let left = self.bytes_left.checked_sub(attachment.size());
         self.bytes_left = left.ok_or_else(|| report_as_skipped(&attachment, AttachmentError::TooLarge))?;
         Ok(attachment)
@@ -114,12 +118,12 @@ impl<'a> AttachmentSearch<'a> {
 
 /// Whether a referrer is a vote, an offline bundle or a log proof. Only verified votes are copied, and the other two
 /// are valid only in their repository.
-pub(super) fn is_own_artifact(entry: &Descriptor) -> bool {
+pub(super) fn is_quorate_artifact(entry: &Descriptor) -> bool {
     matches!(entry.artifact_type.as_deref(), Some(media_type::PACK | media_type::LOG_PROOF))
         || entry
             .annotations
             .get(PREDICATE_TYPE_ANNOTATION)
-            .is_some_and(|stated| PREDICATE_TYPES.contains(&stated.as_str()))
+            .is_some_and(|stated| VOTE_PREDICATE_TYPES.contains(&stated.as_str()))
 }
 
 /// The obstacle for a request that failed.
@@ -150,12 +154,12 @@ async fn read_referrer(
     subject: Digest,
     entry: Descriptor,
 ) -> FoundAttachment {
-    let bytes = read_manifest(registry, store, &entry).await;
+    let bytes = read_attachment_manifest(registry, store, &entry).await;
     let read = bytes.and_then(|bytes| Attachment::parse_referrer(subject, bytes));
     read.map_err(|obstacle| Box::new(AttachmentName::listed(Some(subject), &entry).skip(obstacle)))
 }
 
-async fn read_manifest(
+async fn read_attachment_manifest(
     registry: &Registry,
     store: &ImageStore,
     entry: &Descriptor,

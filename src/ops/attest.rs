@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use futures_util::future::{join, join_all, try_join, try_join_all};
 use sigstore_crypto::KeyAlgorithm;
 
-use super::gather::{PREDICATE_TYPES, resolve};
-use super::sign::{BundleTarget, Signing, attach, legacy};
+use super::image_parts::{VOTE_PREDICATE_TYPES, fetch_required_manifest};
+use super::sign::{BundleTarget, SigningSetup, attach_bundle, warn_of_legacy_signatures};
 use crate::anchor::release::hash_image_leaf;
 use crate::anchor::vote;
 use crate::attestation::bundle::Bundle;
@@ -16,6 +16,7 @@ use crate::attestation::{
     AcceptedSigner, Attestation, BuildContent, BuildPredicate, BuildRemarks, PublicKey, RawBundle,
     SigstoreTrust, Statement, StatementClaim,
 };
+pub use crate::compat::renamed::ops::attest::*;
 use crate::error::Error;
 use crate::files;
 use crate::image::layer_cache::LayerCache;
@@ -34,7 +35,7 @@ use crate::sigstore::pending::Pending;
 
 /// The builds to attest, and where their votes go.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
-pub struct Request {
+pub struct AttestRequest {
     /// An index with an image for each build, or the manifest of one platform.
     pub image: Reference,
     /// The builds, one for each system.
@@ -61,7 +62,7 @@ pub struct Request {
 }
 
 /// A bundle that was signed elsewhere and is to be attached.
-pub struct Signed<'a> {
+pub struct AttachBundleRequest<'a> {
     /// The image to attach the bundle to.
     pub image: Reference,
     /// The signed bundle.
@@ -79,15 +80,15 @@ pub struct Signed<'a> {
 }
 
 /// A statement to sign, and the votes that are already attached to its manifest.
-struct Ready {
+struct PreparedVote {
     statement: Statement,
     subject: Descriptor,
-    found: CollectedBundles,
+    attached_votes: CollectedBundles,
 }
 
 /// The result of comparing a build with the pushed image.
-enum Preparation {
-    Ready(Ready),
+enum VotePreparation {
+    Ready(PreparedVote),
     /// The build differs, and no dissent is to be signed.
     Differs(Difference),
 }
@@ -96,57 +97,61 @@ enum Preparation {
 ///
 /// # Errors
 /// If the request is wrong, or if the image, a signing service or the registry fails.
-pub async fn run(
+pub async fn attest_builds(
     registry: &Registry,
-    signing: &Signing<'_>,
-    request: &Request,
+    signing: &SigningSetup<'_>,
+    request: &AttestRequest,
     warn: impl Fn(&str),
 ) -> Result<Vec<Report>, Error> {
-    let image = resolve(registry, &request.image).await?;
+    let image = fetch_required_manifest(registry, &request.image).await?;
     let cache = request.reuse_from.as_ref().map(|_| LayerCache::open()).unwrap_or_default();
-    let compared = request.builds.iter().map(|build| prepare(registry, &image, request, build, &cache));
+    let compared = request.builds.iter().map(|build| prepare_vote(registry, &image, request, build, &cache));
     // The search for earlier votes needs the signer.
     let (compared, signing_key) = join(join_all(compared), signing.signing_key(None)).await;
-    let (mut readies, mut differences) = (Vec::new(), Vec::new());
+    let (mut prepared_votes, mut differences) = (Vec::new(), Vec::new());
     for compared in compared {
         match compared? {
-            Preparation::Ready(ready) => readies.push(ready),
-            Preparation::Differs(difference) => differences.push(Report::Differs(difference)),
+            VotePreparation::Ready(ready) => prepared_votes.push(ready),
+            VotePreparation::Differs(difference) => differences.push(Report::Differs(difference)),
         }
     }
     if !differences.is_empty() {
         return Ok(differences);
     }
-    let may_sign = signing_key?.may_sign();
-    let own = [(&may_sign, signing.trust)];
+    let may_sign = signing_key?.to_signer_matcher();
+    let own_signers = [(&may_sign, signing.trust)];
     let warn = request.attach.then_some(&warn);
-    try_join_all(readies.iter_mut().map(|ready| {
-        ready.search_unlisted(registry, &request.store, &request.slot, (&own, request.agree), warn)
+    try_join_all(prepared_votes.iter_mut().map(|prepared| {
+        prepared.add_unlisted_votes(
+            registry,
+            &request.store,
+            &request.slot,
+            (&own_signers, request.agree),
+            warn,
+        )
     }))
     .await?;
     let mut to_sign = Vec::new();
     let mut reports = Vec::new();
-    for ready in readies {
-        match earlier(&ready.found, (&own, request.agree), &ready.statement) {
-            Earlier::Nothing { .. } => to_sign.push(ready),
-            Earlier::Same(..) if request.again => to_sign.push(ready),
-            Earlier::Same(attested, bundle) => {
-                write_bundle(request, &bundle)?;
+    for prepared in prepared_votes {
+        match find_earlier_vote(&prepared.attached_votes, (&own_signers, request.agree), &prepared.statement)
+        {
+            EarlierVote::Absent { .. } => to_sign.push(prepared),
+            EarlierVote::Same(..) if request.again => to_sign.push(prepared),
+            EarlierVote::Same(attested, bundle) => {
+                write_bundle_file(request, &bundle)?;
                 reports.push(Report::Already(*attested));
             }
-            Earlier::Contradicts(bundle, content) => differences.push(Report::Differs(contradiction(
-                &ready.statement,
-                ready.subject.digest,
-                bundle,
-                content,
-            ))),
+            EarlierVote::Contradicts(bundle, content) => differences.push(Report::Differs(
+                conflicting_vote_mismatch(&prepared.statement, prepared.subject.digest, bundle, content),
+            )),
         }
     }
     if !differences.is_empty() {
         return Ok(differences);
     }
     if request.attach {
-        to_sign.iter().try_for_each(Ready::check_room)?;
+        to_sign.iter().try_for_each(PreparedVote::check_attestation_limit)?;
     }
     let signed = to_sign.iter().map(|vote| sign_and_store_vote(registry, signing, request, &may_sign, vote));
     // All signatures are completed, so that one error does not leave others half done.
@@ -160,17 +165,18 @@ pub async fn run(
 /// the request has these options.
 async fn sign_and_store_vote(
     registry: &Registry,
-    signing: &Signing<'_>,
-    request: &Request,
+    signing: &SigningSetup<'_>,
+    request: &AttestRequest,
     may_sign: &AcceptedSigner,
-    prepared: &Ready,
+    prepared: &PreparedVote,
 ) -> Result<Report, Error> {
     let mut statement = prepared.statement.clone();
     if let (Some(_), Some(part)) = (&statement.build.remarks.vote, hash_image_leaf(&statement)) {
         let signature = signing.signing_key(None).await?.sign(&vote::contract_vote_message(&part)).await?;
         statement.build.remarks.vote = vote::encode_contract_signature(&signature);
     }
-    let (pending, earlier_run) = unattached(request, may_sign, prepared, signing.services.logs.len());
+    let (pending, earlier_run) =
+        find_unfinished_bundle(request, may_sign, prepared, signing.services.logs.len());
     let payload = match &earlier_run {
         // The statement of an earlier run may have another time or run ID.
         Some((_, payload)) => payload.clone(),
@@ -181,21 +187,20 @@ async fn sign_and_store_vote(
     let digests = (Digest::of(&payload), Digest::of(&pre_auth_encoding(&payload)));
     let finish = async {
         let signed_before = earlier_run.map(|(bundle, _)| bundle);
-        let signed = signing.sign(Ok(payload), &pending, signed_before, verified).await;
+        let signed = signing.sign_and_log(Ok(payload), &pending, signed_before, verify_new_bundle).await;
         if let (Err(_), Some(unfinished)) = (&signed, pending.read()) {
             // A log may have the entry. With this file, another machine can complete the vote.
-            let _ = write_bundle(request, &unfinished);
+            let _ = write_bundle_file(request, &unfinished);
         }
         let ((attestation, log_index), json) = signed?;
-        let written = write_bundle(request, &json);
+        let written = write_bundle_file(request, &json);
         // A vote that was logged is attached even if its file could not be written.
         let attached = if request.attach {
             let attached =
-                prepared.attach(registry, &attestation, &request.store, &request.slot, &json).await;
-            Some(
-                attached
-                    .map_err(|error| if written.is_err() { nowhere_stored(request, error) } else { error })?,
-            )
+                prepared.attach_vote(registry, &attestation, &request.store, &request.slot, &json).await;
+            Some(attached.map_err(|error| {
+                if written.is_err() { bundle_not_stored_error(request, error) } else { error }
+            })?)
         } else {
             None
         };
@@ -203,38 +208,38 @@ async fn sign_and_store_vote(
             pending.remove();
         }
         written?;
-        Ok::<_, Error>(Report::Attested(attested(&attestation, log_index, attached)))
+        Ok::<_, Error>(Report::Attested(to_signed_vote_report(&attestation, log_index, attached)))
     };
     let report_unfinished = |error: Error| {
         let (payload, message) = digests;
-        Report::Unfinished(Unfinished { payload, message, error: with_way_to_complete(error, &pending) })
+        Report::Unfinished(Unfinished { payload, message, error: add_pending_vote_hint(error, &pending) })
     };
     Ok(finish.await.unwrap_or_else(report_unfinished))
 }
 
 /// Compares a build with the pushed image, and prepares the statement to sign.
-async fn prepare(
+async fn prepare_vote(
     registry: &Registry,
     image: &RawManifest,
-    request: &Request,
+    request: &AttestRequest,
     build: &BuildPredicate,
     cache: &LayerCache,
-) -> Result<Preparation, Error> {
+) -> Result<VotePreparation, Error> {
     let repository = &request.image.repository;
-    let (subject, manifest) = child(registry, &request.image, image, build.system).await?;
-    let (compared, found) = join(
-        compare(registry, repository, build, &manifest, cache),
+    let (subject, manifest) = fetch_platform_manifest(registry, &request.image, image, build.system).await?;
+    let (compared, attached_votes) = join(
+        compare_build_with_image(registry, repository, build, &manifest, cache),
         registry.collect_bundles(
             &request.store,
             subject.digest,
             std::slice::from_ref(&request.slot),
-            &PREDICATE_TYPES,
+            &VOTE_PREDICATE_TYPES,
         ),
     )
     .await;
     let claim = match (compared?, request.record_dissent) {
         (None, false) => StatementClaim::Build,
-        (Some(difference), false) => return Ok(Preparation::Differs(difference)),
+        (Some(difference), false) => return Ok(VotePreparation::Differs(difference)),
         (Some(_), true) => StatementClaim::Dissent { disputes: subject.digest },
         (None, true) => {
             return Err(Error::invalid_request(
@@ -255,7 +260,7 @@ async fn prepare(
     // A placeholder: the signature is added when the statement is signed.
     statement.build.remarks.vote =
         hash_image_leaf(&statement).filter(|_| request.votes).map(|_| String::new());
-    Ok(Preparation::Ready(Ready { statement, subject, found: found? }))
+    Ok(VotePreparation::Ready(PreparedVote { statement, subject, attached_votes: attached_votes? }))
 }
 
 /// Attaches a bundle that was signed elsewhere, after verifying it and comparing it with the pushed image.
@@ -263,9 +268,9 @@ async fn prepare(
 ///
 /// # Errors
 /// If the bundle is invalid or is for another image, or if the registry fails.
-pub async fn attach_signed(
+pub async fn attach_signed_bundle(
     registry: &Registry,
-    request: &Signed<'_>,
+    request: &AttachBundleRequest<'_>,
     warn: impl Fn(&str),
 ) -> Result<Report, Error> {
     let refused = |reason: Reason, detail: String| {
@@ -276,7 +281,7 @@ pub async fn attach_signed(
     let attestation = verify_attestation(&bundle, request.may_sign.iter().copied())
         .map_err(|rejection| refused(rejection.reason, rejection.detail))?;
     let (statement, signer) = (attestation.statement(), attestation.signer());
-    let (repository, store) = (&request.image.repository, &request.store);
+    let (repository, vote_repository) = (&request.image.repository, &request.store);
     if statement.name != *repository {
         let detail = format!("it is for `{}`, not for `{repository}`", statement.name);
         return Err(refused(Reason::NameMismatch, detail).hint(
@@ -286,23 +291,29 @@ pub async fn attach_signed(
     let builder = request.policy.and_then(|policy| policy.find_builder(signer));
     let slot = match request.slot.as_ref().or(builder.and_then(|builder| builder.slots.first())) {
         Some(slot) => slot.clone(),
-        None => slot_of(&statement.build.builder)?,
+        None => slot_for_builder(&statement.build.builder)?,
     };
-    let image = resolve(registry, &request.image).await?;
-    let (subject, manifest) = child(registry, &request.image, &image, statement.build.system).await?;
+    let image = fetch_required_manifest(registry, &request.image).await?;
+    let (subject, manifest) =
+        fetch_platform_manifest(registry, &request.image, &image, statement.build.system).await?;
     if statement.manifest_digest() != subject.digest {
-        let (about, system) = (statement.manifest_digest(), statement.build.system);
-        let detail =
-            format!("it is for {about}, and `{}` has {} for {system}", request.image, subject.digest);
+        let (voted_manifest, system) = (statement.manifest_digest(), statement.build.system);
+        let detail = format!(
+            "it is for {voted_manifest}, and `{}` has {} for {system}",
+            request.image, subject.digest
+        );
         let refused = refused(Reason::OtherManifest, detail);
         return Err(if manifest.config.digest == statement.build.content.config_digest {
             refused.hint(RECOMPRESSED_HINT)
         } else {
-            refused.hint(format!("attach it to `{repository}@{about}`, or attest the image that is there"))
+            refused.hint(format!(
+                "attach it to `{repository}@{voted_manifest}`, or attest the image that is there"
+            ))
         });
     }
     let difference =
-        compare(registry, repository, &statement.build, &manifest, &LayerCache::default()).await?;
+        compare_build_with_image(registry, repository, &statement.build, &manifest, &LayerCache::default())
+            .await?;
     match (difference, &statement.claim) {
         (None, StatementClaim::Build) | (Some(_), StatementClaim::Dissent { .. }) => {}
         (Some(difference), StatementClaim::Build) => return Ok(Report::Differs(difference)),
@@ -312,30 +323,40 @@ pub async fn attach_signed(
                 .hint("sign a statement that approves the image: `quorate attest`"));
         }
     }
-    let found = registry
-        .collect_bundles(store, subject.digest, std::slice::from_ref(&slot), &PREDICATE_TYPES)
+    let attached_votes = registry
+        .collect_bundles(vote_repository, subject.digest, std::slice::from_ref(&slot), &VOTE_PREDICATE_TYPES)
         .await?;
-    let same = AcceptedSigner::from(signer);
-    let own = request.may_sign.iter().filter(|(may_sign, _)| may_sign.accepts(signer));
-    let own: Vec<_> = own.map(|(_, trust)| (&same, *trust)).collect();
-    let mut ready = Ready { statement: statement.clone(), subject, found };
-    let agree = request.policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository));
-    ready.search_unlisted(registry, store, &slot, (&own, agree), Some(&warn)).await?;
-    match earlier(&ready.found, (&own, agree), statement) {
-        Earlier::Nothing { .. } => {}
-        Earlier::Same(..) if request.again && !ready.found.bundles.contains(&request.bundle) => {}
-        Earlier::Same(attested, _) => return Ok(Report::Already(*attested)),
-        Earlier::Contradicts(before, content) => {
-            return Ok(Report::Differs(contradiction(statement, ready.subject.digest, before, content)));
+    let same_signer = AcceptedSigner::from(signer);
+    let own_signers = request.may_sign.iter().filter(|(may_sign, _)| may_sign.accepts(signer));
+    let own_signers: Vec<_> = own_signers.map(|(_, trust)| (&same_signer, *trust)).collect();
+    let mut prepared = PreparedVote { statement: statement.clone(), subject, attached_votes };
+    let agreement =
+        request.policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository));
+    prepared
+        .add_unlisted_votes(registry, vote_repository, &slot, (&own_signers, agreement), Some(&warn))
+        .await?;
+    match find_earlier_vote(&prepared.attached_votes, (&own_signers, agreement), statement) {
+        EarlierVote::Absent { .. } => {}
+        EarlierVote::Same(..)
+            if request.again && !prepared.attached_votes.bundles.contains(&request.bundle) => {}
+        EarlierVote::Same(attested, _) => return Ok(Report::Already(*attested)),
+        EarlierVote::Contradicts(earlier_bundle, content) => {
+            return Ok(Report::Differs(conflicting_vote_mismatch(
+                statement,
+                prepared.subject.digest,
+                earlier_bundle,
+                content,
+            )));
         }
     }
-    ready.check_room()?;
-    let put = ready.attach(registry, &attestation, store, &slot, &request.bundle).await?;
-    Ok(Report::Attested(attested(&attestation, bundle.log_index(), Some(put))))
+    prepared.check_attestation_limit()?;
+    let attached =
+        prepared.attach_vote(registry, &attestation, vote_repository, &slot, &request.bundle).await?;
+    Ok(Report::Attested(to_signed_vote_report(&attestation, bundle.log_index(), Some(attached))))
 }
 
 /// Whether a vote also needs a signature for the contracts of the policy. Contracts only verify P-256 keys.
-pub(crate) fn signs_for_contracts(
+pub(crate) fn needs_contract_signature(
     policy: Option<&Policy>,
     repository: &Repository,
     key: Option<&PublicKey>,
@@ -348,7 +369,7 @@ pub(crate) fn signs_for_contracts(
 ///
 /// # Errors
 /// If the name is not a valid slot.
-pub fn slot_of(builder: &str) -> Result<Slot, Error> {
+pub fn slot_for_builder(builder: &str) -> Result<Slot, Error> {
     Slot::from_builder_name(builder).map_err(|error| {
         Error::invalid_request(format!("the builder's name `{builder}` cannot be a slot"))
             .caused_by(error)
@@ -356,11 +377,11 @@ pub fn slot_of(builder: &str) -> Result<Slot, Error> {
     })
 }
 
-impl Ready {
+impl PreparedVote {
     /// Refuses a vote after which `verify` could not read the votes of the image any more. A dissent is always
     /// attached: the image must not be approved without it.
-    fn check_room(&self) -> Result<(), Error> {
-        let attached = self.found.bundles.len() + self.found.skipped.len();
+    fn check_attestation_limit(&self) -> Result<(), Error> {
+        let attached = self.attached_votes.bundles.len() + self.attached_votes.skipped.len();
         if self.statement.claim != StatementClaim::Build || attached < MAX_ATTESTATIONS {
             return Ok(());
         }
@@ -372,42 +393,52 @@ impl Ready {
 
     /// Before this signer makes a new statement, searches for votes that the registry does not list,
     /// and warns of older signatures.
-    async fn search_unlisted(
+    async fn add_unlisted_votes(
         &mut self,
         registry: &Registry,
-        store: &Repository,
+        vote_repository: &Repository,
         slot: &Slot,
         signer: (&[(&AcceptedSigner, &SigstoreTrust)], AgreementLevel),
         warn: Option<&impl Fn(&str)>,
     ) -> Result<(), Error> {
-        let Earlier::Nothing { first } = earlier(&self.found, signer, &self.statement) else { return Ok(()) };
+        let EarlierVote::Absent { is_first_bundle } =
+            find_earlier_vote(&self.attached_votes, signer, &self.statement)
+        else {
+            return Ok(());
+        };
         let subject = self.subject.digest;
         let unlisted = async {
             Ok(registry
-                .collect_unlisted_bundles(store, subject, std::slice::from_ref(slot), &PREDICATE_TYPES)
+                .collect_unlisted_bundles(
+                    vote_repository,
+                    subject,
+                    std::slice::from_ref(slot),
+                    &VOTE_PREDICATE_TYPES,
+                )
                 .await?)
         };
         let warned = async {
-            match warn.filter(|_| first) {
-                Some(warn) => legacy(registry, store, subject, warn).await,
+            match warn.filter(|_| is_first_bundle) {
+                Some(warn) => warn_of_legacy_signatures(registry, vote_repository, subject, warn).await,
                 None => Ok(()),
             }
         };
-        self.found.bundles.extend(try_join(unlisted, warned).await?.0.bundles);
+        self.attached_votes.bundles.extend(try_join(unlisted, warned).await?.0.bundles);
         Ok(())
     }
 
-    async fn attach(
+    async fn attach_vote(
         &self,
         registry: &Registry,
         attestation: &Attestation,
-        store: &Repository,
+        vote_repository: &Repository,
         slot: &Slot,
         bundle: &[u8],
     ) -> Result<Attached, Error> {
-        let has_referrers_api = self.found.by_api;
-        let target = BundleTarget { repository: store, subject: &self.subject, slot, has_referrers_api };
-        attach(
+        let has_referrers_api = self.attached_votes.by_api;
+        let target =
+            BundleTarget { repository: vote_repository, subject: &self.subject, slot, has_referrers_api };
+        attach_bundle(
             registry,
             target,
             bundle,
@@ -419,18 +450,19 @@ impl Ready {
 }
 
 /// The attestation in a bundle, and its index in the transparency log.
-fn verified(
+fn verify_new_bundle(
     bundle: &[u8],
     signer: &AcceptedSigner,
     trust: &SigstoreTrust,
 ) -> Result<(Attestation, Option<u64>), (Reason, String)> {
     let bundle = Bundle::parse(bundle)?;
-    let attestation = verify_attestation(&bundle, [(signer, trust)]).map_err(|r| (r.reason, r.detail))?;
+    let attestation = verify_attestation(&bundle, [(signer, trust)])
+        .map_err(|rejection| (rejection.reason, rejection.detail))?;
     Ok((attestation, bundle.log_index()))
 }
 
 /// Adds the place of a signed vote to the hint of an error, if the vote was stored.
-fn with_way_to_complete(error: Error, pending: &Pending) -> Error {
+fn add_pending_vote_hint(error: Error, pending: &Pending) -> Error {
     let Some(path) = pending.path() else { return error };
     let next = error.hint_text().map(|next| format!("{next}; ")).unwrap_or_default();
     error.hint(format!(
@@ -440,7 +472,7 @@ fn with_way_to_complete(error: Error, pending: &Pending) -> Error {
 }
 
 /// Writes the bundle to the file in the request, if there is one.
-fn write_bundle(request: &Request, bundle: &[u8]) -> Result<(), Error> {
+fn write_bundle_file(request: &AttestRequest, bundle: &[u8]) -> Result<(), Error> {
     let Some(path) = &request.bundle_out else { return Ok(()) };
     files::write(path, bundle).map_err(|error| {
         let hint = if request.attach {
@@ -454,7 +486,7 @@ fn write_bundle(request: &Request, bundle: &[u8]) -> Result<(), Error> {
     })
 }
 
-fn nowhere_stored(request: &Request, error: Error) -> Error {
+fn bundle_not_stored_error(request: &AttestRequest, error: Error) -> Error {
     let path = request.bundle_out.as_ref().map(|path| format!(" nor written to `{}`", path.display()));
     let path = path.unwrap_or_default();
     Error::undecided(format!("the bundle is not attached{path}"))
@@ -463,7 +495,7 @@ fn nowhere_stored(request: &Request, error: Error) -> Error {
 }
 
 /// The manifest for a system: a child of the index, or the image itself.
-pub(super) async fn child(
+pub(super) async fn fetch_platform_manifest(
     registry: &Registry,
     image: &Reference,
     raw: &RawManifest,
@@ -475,7 +507,7 @@ pub(super) async fn child(
     let raw = if media_type::is_index(&raw.media_type) {
         let index = ImageIndex::parse(raw.bytes.clone()).map_err(|error| malformed(&error))?;
         let child = index.child_for_platform(&system.platform()).map_err(|error| malformed(&error))?.digest;
-        resolve(registry, &image.repository.at_digest(child)).await?
+        fetch_required_manifest(registry, &image.repository.at_digest(child)).await?
     } else {
         raw.clone()
     };
@@ -486,7 +518,7 @@ pub(super) async fn child(
     Ok((manifest.descriptor(), manifest))
 }
 
-async fn compare(
+async fn compare_build_with_image(
     registry: &Registry,
     repository: &Repository,
     build: &BuildPredicate,
@@ -494,8 +526,13 @@ async fn compare(
     cache: &LayerCache,
 ) -> Result<Option<Difference>, Error> {
     let BuildContent { config_digest, .. } = build.content;
-    let differs = |what: BuildMismatchCode, detail| {
-        Ok(Some(Difference { reason: what.code(), manifest: manifest.digest(), detail, hint: what.hint() }))
+    let differs = |mismatch: BuildMismatchCode, detail| {
+        Ok(Some(Difference {
+            reason: mismatch.code(),
+            manifest: manifest.digest(),
+            detail,
+            hint: mismatch.hint(),
+        }))
     };
     if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
         return differs(
@@ -504,10 +541,12 @@ async fn compare(
         );
     }
     if manifest.config.digest != config_digest {
-        let theirs = manifest.config.digest;
+        let pushed_config = manifest.config.digest;
         return differs(
             BuildMismatchCode::ConfigDiffers,
-            format!("this build has the configuration digest {config_digest}, the pushed image {theirs}"),
+            format!(
+                "this build has the configuration digest {config_digest}, the pushed image {pushed_config}"
+            ),
         );
     }
     let size = manifest.config.size;
@@ -530,16 +569,18 @@ async fn compare(
     };
     let platform: Platform = build.system.platform();
     if !config.matches_platform(&platform) {
-        let (system, states) = (build.system, &config.platform);
+        let (system, pushed_platform) = (build.system, &config.platform);
         return differs(
             BuildMismatchCode::PlatformDiffers,
-            format!("this build is for the platform {platform} ({system}), the pushed image for {states}"),
+            format!(
+                "this build is for the platform {platform} ({system}), the pushed image for {pushed_platform}"
+            ),
         );
     }
     let store = ImageStore::Repository(repository.clone());
-    let bound =
+    let layer_check =
         layers::bind_with_cache(registry, &store, manifest, &config, layers::Depth::Bind, cache).await?;
-    Ok(bound.into_result().err().map(|unbound| Difference {
+    Ok(layer_check.into_result().err().map(|unbound| Difference {
         reason: unbound.reason,
         manifest: manifest.digest(),
         detail: unbound.detail,
@@ -549,7 +590,7 @@ async fn compare(
 
 /// A statement without its build time, run ID and contract vote, which differ in each run. The flags tell whether the
 /// statement has them: a policy may require them.
-fn without_run(statement: &Statement) -> (Statement, [bool; 3]) {
+fn strip_run_details(statement: &Statement) -> (Statement, [bool; 3]) {
     let mut statement = statement.clone();
     let remarks = &mut statement.build.remarks;
     let present = [
@@ -561,108 +602,119 @@ fn without_run(statement: &Statement) -> (Statement, [bool; 3]) {
 }
 
 /// A bundle that an earlier run signed, and its payload.
-type SignedBefore = (sigstore_types::Bundle, Vec<u8>);
+type EarlierSignedBundle = (sigstore_types::Bundle, Vec<u8>);
 
 /// The file that stores the bundle of this statement until it is attached. Also the unfinished bundle of an earlier run,
-/// from this file or from `--bundle-out`. A finished bundle has `logs` log entries.
-fn unattached(
-    request: &Request,
+/// from this file or from `--bundle-out`. A finished bundle has `log_count` log entries.
+fn find_unfinished_bundle(
+    request: &AttestRequest,
     may_sign: &AcceptedSigner,
-    ready: &Ready,
-    logs: usize,
-) -> (Pending, Option<SignedBefore>) {
-    let expected = without_run(&ready.statement);
+    prepared: &PreparedVote,
+    log_count: usize,
+) -> (Pending, Option<EarlierSignedBundle>) {
+    let expected = strip_run_details(&prepared.statement);
     let name = format!("{may_sign}\n{}\n{:?}\n", request.store, expected.1).into_bytes();
     let pending = Pending::new(&Digest::of(&[name, expected.0.to_payload().unwrap_or_default()].concat()));
-    let read = |bytes: Vec<u8>| {
+    let parse_if_matching = |bytes: Vec<u8>| {
         // A run that was killed may have attached it.
-        let is_new = !ready.found.bundles.contains(&bytes);
-        Bundle::parse(&bytes).ok().filter(|bundle| is_new && without_run(bundle.statement()) == expected)?;
+        let is_new = !prepared.attached_votes.bundles.contains(&bytes);
+        Bundle::parse(&bytes)
+            .ok()
+            .filter(|bundle| is_new && strip_run_details(bundle.statement()) == expected)?;
         let payload = RawBundle::parse(&bytes).ok()?.payload().to_vec();
-        let inner: sigstore_types::Bundle = serde_json::from_slice(&bytes).ok()?;
-        Some((inner, payload))
+        let sigstore_bundle: sigstore_types::Bundle = serde_json::from_slice(&bytes).ok()?;
+        Some((sigstore_bundle, payload))
     };
-    let from_output = || {
+    let from_bundle_out = || {
         let path = request.bundle_out.as_ref().filter(|_| !request.again)?;
-        let (bundle, payload) = read(files::read(path).ok()?)?;
+        let (bundle, payload) = parse_if_matching(files::read(path).ok()?)?;
         // With `--no-attach`, each run makes a new signature.
-        let is_finished = bundle.verification_material.tlog_entries.len() >= logs;
+        let is_finished = bundle.verification_material.tlog_entries.len() >= log_count;
         (request.attach || !is_finished).then_some((bundle, payload))
     };
-    let stored = pending.read().and_then(read);
-    (pending, stored.or_else(from_output))
+    let stored = pending.read().and_then(parse_if_matching);
+    (pending, stored.or_else(from_bundle_out))
 }
 
 /// The earlier statement of this signer about a manifest.
-enum Earlier {
+enum EarlierVote {
     /// There is none. `first`: no other bundle is attached either.
-    Nothing { first: bool },
+    Absent { is_first_bundle: bool },
     /// An equal statement, in this bundle.
     Same(Box<Attested>, Vec<u8>),
     /// Another result of the same build.
     Contradicts(Digest, BuildContent),
 }
 
-fn earlier(
-    found: &CollectedBundles,
-    (signer, agree): (&[(&AcceptedSigner, &SigstoreTrust)], AgreementLevel),
+fn find_earlier_vote(
+    attached_votes: &CollectedBundles,
+    (own_signers, agreement): (&[(&AcceptedSigner, &SigstoreTrust)], AgreementLevel),
     statement: &Statement,
-) -> Earlier {
+) -> EarlierVote {
     // Parts of the result that builders need not agree on are ignored.
-    let now = statement.build.content;
+    let new_content = statement.build.content;
     let comparable = |statement: &Statement| {
         let mut statement = statement.clone();
-        if agree.compared_part(statement.build.content) == agree.compared_part(now) {
-            statement.build.content = now;
+        if agreement.compared_part(statement.build.content) == agreement.compared_part(new_content) {
+            statement.build.content = new_content;
         }
-        without_run(&statement)
+        strip_run_details(&statement)
     };
     let is_bundle = |found: &Descriptor| found.artifact_type.as_deref() == Some(media_type::BUNDLE);
-    let mut contradicts =
-        Earlier::Nothing { first: found.bundles.is_empty() && !found.others.iter().any(is_bundle) };
-    for bytes in &found.bundles {
+    let mut earlier_vote = EarlierVote::Absent {
+        is_first_bundle: attached_votes.bundles.is_empty() && !attached_votes.others.iter().any(is_bundle),
+    };
+    for bytes in &attached_votes.bundles {
         let Ok(bundle) = Bundle::parse(bytes) else { continue };
-        let Ok(attestation) = verify_attestation(&bundle, signer.iter().copied()) else { continue };
-        let said = attestation.statement();
-        if comparable(said) == comparable(statement) {
-            let same = attested(&attestation, bundle.log_index(), None);
-            return Earlier::Same(Box::new(same), bytes.clone());
+        let Ok(attestation) = verify_attestation(&bundle, own_signers.iter().copied()) else { continue };
+        let earlier_statement = attestation.statement();
+        if comparable(earlier_statement) == comparable(statement) {
+            let same = to_signed_vote_report(&attestation, bundle.log_index(), None);
+            return EarlierVote::Same(Box::new(same), bytes.clone());
         }
-        let build = |s: &Statement| {
-            let mut build = s.build.clone();
+        let build_identity = |signed: &Statement| {
+            let mut build = signed.build.clone();
             build.remarks = BuildRemarks::default();
-            build.content = now;
-            (s.name.clone(), build)
+            build.content = new_content;
+            (signed.name.clone(), build)
         };
-        if agree.compared_part(said.build.content) != agree.compared_part(now)
-            && build(said) == build(statement)
+        if agreement.compared_part(earlier_statement.build.content) != agreement.compared_part(new_content)
+            && build_identity(earlier_statement) == build_identity(statement)
         {
-            contradicts = Earlier::Contradicts(attestation.bundle_digest(), said.build.content);
+            earlier_vote =
+                EarlierVote::Contradicts(attestation.bundle_digest(), earlier_statement.build.content);
         }
     }
-    contradicts
+    earlier_vote
 }
 
-fn contradiction(
+fn conflicting_vote_mismatch(
     statement: &Statement,
     manifest: Digest,
     bundle: Digest,
-    before: BuildContent,
+    earlier_content: BuildContent,
 ) -> Difference {
-    let now = statement.build.content;
+    let new_content = statement.build.content;
     Difference {
         reason: BuildMismatchCode::Equivocation.code(),
         manifest,
         detail: format!(
             "this signer has signed another result of this build (bundle {bundle})\n  \
              then: narHash {}, configuration {}\n  now:  narHash {}, configuration {}",
-            before.nar_hash, before.config_digest, now.nar_hash, now.config_digest
+            earlier_content.nar_hash,
+            earlier_content.config_digest,
+            new_content.nar_hash,
+            new_content.config_digest
         ),
         hint: BuildMismatchCode::Equivocation.hint(),
     }
 }
 
-fn attested(attestation: &Attestation, log_index: Option<u64>, attached: Option<Attached>) -> Attested {
+fn to_signed_vote_report(
+    attestation: &Attestation,
+    log_index: Option<u64>,
+    attached: Option<Attached>,
+) -> Attested {
     Attested {
         statement: attestation.statement().clone(),
         signer: attestation.signer().clone(),

@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt as _};
 
-use super::answer::{failed, judged, unjudged};
-use super::parent_index::{is_part, parent_indexes};
-use super::verify::{self, several};
+use super::answer::{answer_from_error, answer_from_verdict, answer_without_verdict};
+use super::parent_index::{find_parent_indexes, is_refused_as_platform_image};
+use super::verify::{self, verify_images};
 use crate::attestation::NamedTrusts;
 use crate::clock;
 use crate::cluster::{
     AdmissionDecision, ClusterSettings, ImageCoverage, ImageUse, RunningImageId, Workload,
     find_image_coverage,
 };
+pub use crate::compat::renamed::ops::audit::*;
 use crate::error::{Error, ErrorKind};
 use crate::oci::{Digest, Reference, Repository, TagOrDigest};
 use crate::policy::Policy;
@@ -28,7 +29,7 @@ const MAX_CONCURRENT_TAGS: usize = 8;
 
 /// The settings of the cluster.
 #[derive(Debug, Clone, Copy)]
-pub struct Rules<'a> {
+pub struct AuditRules<'a> {
     /// The policy.
     pub policy: &'a Policy,
     /// The `cluster.toml`, if there is one.
@@ -39,118 +40,131 @@ pub struct Rules<'a> {
 
 /// An image to check: its name in an object, and the running image if there is one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct ImageCheck {
+struct AuditedImageKey {
     /// The reference, or an invalid name with its error.
     image: Result<Reference, (String, String)>,
     running: Option<RunningImageId>,
     /// Whether `kubectl apply` can start the image by its name as well.
-    can_start: bool,
+    can_start_by_name: bool,
 }
 
-impl ImageCheck {
-    fn of(one: &ImageUse) -> Self {
-        let image = one.image.clone().map_err(|error| (one.written.clone(), error.to_string()));
-        Self { image, running: one.running.clone(), can_start: one.can_start }
+impl AuditedImageKey {
+    fn from_use(image_use: &ImageUse) -> Self {
+        let image = image_use.image.clone().map_err(|error| (image_use.written.clone(), error.to_string()));
+        Self { image, running: image_use.running.clone(), can_start_by_name: image_use.can_start }
     }
 
     /// The additional check of the name, if `kubectl apply` can start the image.
-    fn by_name(&self) -> Option<Self> {
-        self.can_start.then(|| Self { image: self.image.clone(), running: None, can_start: false })
+    fn to_check_by_name(&self) -> Option<Self> {
+        self.can_start_by_name.then(|| Self {
+            image: self.image.clone(),
+            running: None,
+            can_start_by_name: false,
+        })
     }
 }
 
-/// Checks each distinct image of the workloads. Only contacts repositories that the policy names. `request`
+/// Checks each distinct image of the workloads. Only contacts repositories that the policy names. `build_request`
 /// creates the verification request for an image.
-pub async fn run(
+pub async fn audit_workloads(
     registry: &Registry,
-    rules: Rules<'_>,
+    rules: AuditRules<'_>,
     workloads: Vec<Workload>,
-    request: impl Fn(&Reference) -> Result<verify::Request, Error>,
+    build_request: impl Fn(&Reference) -> Result<verify::VerifyRequest, Error>,
 ) -> Audit {
-    let all: BTreeSet<ImageCheck> = workloads.iter().flat_map(|one| &one.uses).map(ImageCheck::of).collect();
-    let mut judge = Judge { registry, rules, request, judged: BTreeMap::new(), parents: BTreeMap::new() };
-    let by_name: Vec<ImageCheck> = all.iter().filter_map(ImageCheck::by_name).collect();
-    let first = all.iter().chain(&by_name).filter_map(|check| judge.first(check)).collect();
-    judge.judge_all(first).await;
-    let second = all.iter().filter_map(|check| judge.second(check)).collect();
-    judge.judge_all(second).await;
-    judge.judge_parents(&all).await;
-    let moved = judge.moved(&all).await;
-    let images: Vec<Image> = all.iter().map(|check| judge.image(check, &moved)).collect();
-    let numbers: BTreeMap<&ImageCheck, usize> = all.iter().zip(0..).collect();
-    let number = |one: &ImageUse| numbers.get(&ImageCheck::of(one)).copied().unwrap_or_default();
-    let workloads = workloads.into_iter().map(|one| {
-        let numbers = one.uses.iter().map(number).collect();
-        (one, numbers)
+    let checks: BTreeSet<AuditedImageKey> =
+        workloads.iter().flat_map(|one| &one.uses).map(AuditedImageKey::from_use).collect();
+    let mut auditor =
+        ImageAuditor { registry, rules, build_request, results: BTreeMap::new(), parents: BTreeMap::new() };
+    let by_name: Vec<AuditedImageKey> = checks.iter().filter_map(AuditedImageKey::to_check_by_name).collect();
+    let first_images =
+        checks.iter().chain(&by_name).filter_map(|check| auditor.select_image_to_judge(check)).collect();
+    auditor.judge_all(first_images).await;
+    let named_images = checks.iter().filter_map(|check| auditor.select_named_index(check)).collect();
+    auditor.judge_all(named_images).await;
+    auditor.judge_parent_indexes(&checks).await;
+    let current_tags = auditor.resolve_running_tags(&checks).await;
+    let images: Vec<Image> =
+        checks.iter().map(|check| auditor.to_image_report(check, &current_tags)).collect();
+    let positions: BTreeMap<&AuditedImageKey, usize> = checks.iter().zip(0..).collect();
+    let position_of = |image_use: &ImageUse| {
+        positions.get(&AuditedImageKey::from_use(image_use)).copied().unwrap_or_default()
+    };
+    let workloads = workloads.into_iter().map(|workload| {
+        let numbers = workload.uses.iter().map(position_of).collect();
+        (workload, numbers)
     });
     Audit {
         policy: rules.policy.digest(),
         cluster: rules.cluster.map(ClusterSettings::digest),
         workloads: workloads.collect(),
         images,
-        judged: judge.judged,
+        judged: auditor.results,
         unchecked: BTreeMap::new(),
     }
 }
 
-struct Judge<'a, F> {
+struct ImageAuditor<'a, F> {
     registry: &'a Registry,
-    rules: Rules<'a>,
-    request: F,
-    judged: BTreeMap<Reference, Result<Verified, Error>>,
+    rules: AuditRules<'a>,
+    build_request: F,
+    results: BTreeMap<Reference, Result<Verified, Error>>,
     /// For the image of one platform, the indexes that contain it.
     parents: BTreeMap<Reference, Vec<Reference>>,
 }
 
-impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
+impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'a, F> {
     /// Judges the images that were not judged before.
     async fn judge_all(&mut self, mut images: BTreeSet<Reference>) {
-        images.retain(|image| !self.judged.contains_key(image));
-        let requests = images.iter().map(&self.request).collect();
-        let Rules { policy, trusts, .. } = self.rules;
-        let answers = several(self.registry, policy, trusts, requests, IMAGE_TIMEOUT).await;
-        self.judged.extend(images.into_iter().zip(answers));
+        images.retain(|image| !self.results.contains_key(image));
+        let requests = images.iter().map(&self.build_request).collect();
+        let AuditRules { policy, trusts, .. } = self.rules;
+        let answers = verify_images(self.registry, policy, trusts, requests, IMAGE_TIMEOUT).await;
+        self.results.extend(images.into_iter().zip(answers));
     }
 
     /// Whether an exemption or a policy rule applies to an image.
-    fn standing(&self, image: &Reference, digest: Option<Digest>) -> ImageCoverage<'a> {
-        let Rules { policy, cluster, .. } = self.rules;
+    fn find_coverage(&self, image: &Reference, digest: Option<Digest>) -> ImageCoverage<'a> {
+        let AuditRules { policy, cluster, .. } = self.rules;
         find_image_coverage(policy, cluster, &image.repository, digest, clock::now())
     }
 
     /// The image to judge first. A running digest has priority over the tag, which may have moved.
-    fn first(&self, ImageCheck { image, running, .. }: &ImageCheck) -> Option<Reference> {
+    fn select_image_to_judge(
+        &self,
+        AuditedImageKey { image, running, .. }: &AuditedImageKey,
+    ) -> Option<Reference> {
         let image = image.as_ref().ok()?;
-        let known = digest_of(image, running.as_ref());
-        let judged = matches!(self.standing(image, known), ImageCoverage::Judged);
+        let known_digest = find_known_digest(image, running.as_ref());
+        let has_rule = matches!(self.find_coverage(image, known_digest), ImageCoverage::Judged);
         Some(match running {
             Some(RunningImageId::Other(_)) => return None,
             Some(RunningImageId::Image(digest)) => image.repository.at_digest(*digest),
             _ => image.clone(),
         })
-        .filter(|_| judged)
+        .filter(|_| has_rule)
     }
 
     /// The image that the object names, if the running digest belongs to a single platform.
-    fn second(&self, check: &ImageCheck) -> Option<Reference> {
-        let first = self.judged.get(&self.first(check)?)?.as_ref().ok()?;
-        check.image.clone().ok().filter(|_| is_part(first))
+    fn select_named_index(&self, check: &AuditedImageKey) -> Option<Reference> {
+        let first = self.results.get(&self.select_image_to_judge(check)?)?.as_ref().ok()?;
+        check.image.clone().ok().filter(|_| is_refused_as_platform_image(first))
     }
 
     /// Finds the indexes of images of one platform that are not in the image that the object names, and judges them.
-    async fn judge_parents(&mut self, all: &BTreeSet<ImageCheck>) {
-        let mut parts: BTreeMap<&Repository, BTreeSet<Digest>> = BTreeMap::new();
-        for check in all {
+    async fn judge_parent_indexes(&mut self, checks: &BTreeSet<AuditedImageKey>) {
+        let mut platform_images: BTreeMap<&Repository, BTreeSet<Digest>> = BTreeMap::new();
+        for check in checks {
             if let Ok(image) = &check.image
-                && let Some((_, Ok(part))) = self.verdict(check, image)
-                && is_part(part)
+                && let Some((_, Ok(part))) = self.find_result(check, image)
+                && is_refused_as_platform_image(part)
             {
-                parts.entry(&image.repository).or_default().insert(part.verdict.digest);
+                platform_images.entry(&image.repository).or_default().insert(part.verdict.digest);
             }
         }
-        for (repository, parts) in parts {
+        for (repository, parts) in platform_images {
             let registry = self.registry.with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()));
-            for (part, parents) in parent_indexes(&registry, repository, &parts).await {
+            for (part, parents) in find_parent_indexes(&registry, repository, &parts).await {
                 let parents: Vec<Reference> =
                     parents.into_iter().map(|parent| repository.at_digest(parent)).collect();
                 self.judge_all(parents.iter().cloned().collect()).await;
@@ -160,46 +174,58 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
     }
 
     /// The index that contains the image of one platform: an approved one, if there is any.
-    fn parent(&self, part: &Verified) -> Option<(&Reference, &Result<Verified, Error>)> {
-        let part = part.verdict.repository.at_digest(part.verdict.digest);
+    fn find_parent_index(&self, platform_image: &Verified) -> Option<(&Reference, &Result<Verified, Error>)> {
+        let part = platform_image.verdict.repository.at_digest(platform_image.verdict.digest);
         let parents = || self.parents.get(&part).into_iter().flatten();
         let is_approved = |index: &&Reference| {
-            self.judged.get(*index).is_some_and(|found| {
+            self.results.get(*index).is_some_and(|found| {
                 found.as_ref().is_ok_and(|verified| verified.verdict.approval().is_some())
             })
         };
-        self.judged.get_key_value(parents().find(is_approved).or_else(|| parents().next())?)
+        self.results.get_key_value(parents().find(is_approved).or_else(|| parents().next())?)
     }
 
     /// Resolves the tags from which running images were started. `None` means that a tag no longer exists.
-    async fn moved(&self, all: &BTreeSet<ImageCheck>) -> BTreeMap<Reference, Option<Digest>> {
-        let begun = |check: &ImageCheck| {
-            let ImageCheck { image: Ok(image), running: Some(RunningImageId::Image(_)), .. } = check else {
+    async fn resolve_running_tags(
+        &self,
+        checks: &BTreeSet<AuditedImageKey>,
+    ) -> BTreeMap<Reference, Option<Digest>> {
+        let started_from_tag = |check: &AuditedImageKey| {
+            let AuditedImageKey { image: Ok(image), running: Some(RunningImageId::Image(_)), .. } = check
+            else {
                 return None;
             };
-            let tagged = matches!(image.target, TagOrDigest::Tag(_)) && self.first(check).is_some();
-            Some(image.clone()).filter(|image| tagged && !self.judged.contains_key(image))
+            let is_judged_tag =
+                matches!(image.target, TagOrDigest::Tag(_)) && self.select_image_to_judge(check).is_some();
+            Some(image.clone()).filter(|image| is_judged_tag && !self.results.contains_key(image))
         };
-        let tags: BTreeSet<Reference> = all.iter().filter_map(begun).collect();
-        let now = stream::iter(tags).map(|tag| async {
-            let now = self
+        let tags: BTreeSet<Reference> = checks.iter().filter_map(started_from_tag).collect();
+        let resolutions = stream::iter(tags).map(|tag| async {
+            let digest = self
                 .registry
                 .with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()))
                 .fetch_current_digest(&tag)
                 .await;
-            Some((tag, now.ok()?))
+            Some((tag, digest.ok()?))
         });
-        now.buffered(MAX_CONCURRENT_TAGS).filter_map(async |known| known).collect().await
+        resolutions.buffered(MAX_CONCURRENT_TAGS).filter_map(async |known| known).collect().await
     }
 
-    fn image(&self, check: &ImageCheck, moved: &BTreeMap<Reference, Option<Digest>>) -> Image {
-        let ImageCheck { image, running, .. } = check;
-        let (by, (answer, why)) = match image {
-            Ok(image) => self.answer(check, image),
+    fn to_image_report(
+        &self,
+        check: &AuditedImageKey,
+        current_tags: &BTreeMap<Reference, Option<Digest>>,
+    ) -> Image {
+        let AuditedImageKey { image, running, .. } = check;
+        let (judged_as, (answer, why)) = match image {
+            Ok(image) => self.answer_with_name_check(check, image),
             Err((_, why)) => (None, (AdmissionDecision::Undecided(ErrorKind::Request), why.clone())),
         };
-        let now = image.as_ref().ok().and_then(|image| self.now(image, running.as_ref(), moved));
-        let note = match (running, now) {
+        let current_digest = image
+            .as_ref()
+            .ok()
+            .and_then(|image| self.find_current_digest(image, running.as_ref(), current_tags));
+        let note = match (running, current_digest) {
             (Some(RunningImageId::Image(digest)), Some(Some(now))) if now != *digest => {
                 Some(format!("its tag names {now} now: the next Pod runs that image"))
             }
@@ -212,41 +238,43 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
             answer,
             why,
             notes: note.into_iter().collect(),
-            by: by.cloned(),
+            by: judged_as.cloned(),
         }
     }
 
     /// The digest to which the name of a running image now resolves. `None` if no change is known, and
     /// `Some(None)` if the tag no longer exists.
     #[allow(clippy::option_option, reason = "not known, or known to be gone")]
-    fn now(
+    fn find_current_digest(
         &self,
         image: &Reference,
         running: Option<&RunningImageId>,
-        moved: &BTreeMap<Reference, Option<Digest>>,
+        current_tags: &BTreeMap<Reference, Option<Digest>>,
     ) -> Option<Option<Digest>> {
-        match (self.judged.get(image), running) {
+        match (self.results.get(image), running) {
             (Some(Ok(named)), Some(RunningImageId::Image(digest))) if !named.holds.contains_key(digest) => {
                 Some(Some(named.verdict.digest))
             }
-            _ => moved.get(image).copied(),
+            _ => current_tags.get(image).copied(),
         }
     }
 
     /// The judged image, if there is one, and the answer with its reason.
-    fn answer(
+    fn answer_with_name_check(
         &self,
-        check: &ImageCheck,
+        check: &AuditedImageKey,
         image: &Reference,
     ) -> (Option<&Reference>, (AdmissionDecision, String)) {
-        let running = self.one_answer(check, image);
-        let Some(by_name) = check.by_name().filter(|_| running.1.0.is_allowed()) else { return running };
-        let (by, (answer, why)) = self.one_answer(&by_name, image);
+        let running = self.answer_single_check(check, image);
+        let Some(by_name) = check.to_check_by_name().filter(|_| running.1.0.is_allowed()) else {
+            return running;
+        };
+        let (judged_as, (answer, why)) = self.answer_single_check(&by_name, image);
         if answer.is_allowed() {
             return running;
         }
         (
-            by,
+            judged_as,
             (
                 answer,
                 format!("`status` names another image, but `kubectl apply` would start this one: {why}"),
@@ -254,74 +282,81 @@ impl<'a, F: Fn(&Reference) -> Result<verify::Request, Error>> Judge<'a, F> {
         )
     }
 
-    fn one_answer(
+    fn answer_single_check(
         &self,
-        check: &ImageCheck,
+        check: &AuditedImageKey,
         image: &Reference,
     ) -> (Option<&Reference>, (AdmissionDecision, String)) {
         let running = check.running.as_ref();
-        if let Some(answer) = unjudged(self.standing(image, digest_of(image, running))) {
+        if let Some(answer) =
+            answer_without_verdict(self.find_coverage(image, find_known_digest(image, running)))
+        {
             return (None, answer);
         }
-        let unknown = |why: String| (None, (AdmissionDecision::Undecided(ErrorKind::Undecided), why));
+        let undecided = |why: String| (None, (AdmissionDecision::Undecided(ErrorKind::Undecided), why));
         if let Some(RunningImageId::Other(id)) = running {
-            return unknown(format!("the node reports the image ID `{id}`, which is not a digest"));
+            return undecided(format!("the node reports the image ID `{id}`, which is not a digest"));
         }
-        let Some((by, result)) = self.verdict(check, image) else {
+        let Some((judged_as, result)) = self.find_result(check, image) else {
             let why = "the node reports only the config digest, and the image that the object \
                        names now has another config";
-            return unknown(why.to_owned());
+            return undecided(why.to_owned());
         };
         let answer = match result {
-            Err(error) => failed(error),
-            Ok(verified) if is_part(verified) && by != image => {
-                return unknown(
+            Err(error) => answer_from_error(error),
+            Ok(verified) if is_refused_as_platform_image(verified) && judged_as != image => {
+                return undecided(
                     "the node only names the image of one platform, and no tag names an index that contains it".to_owned(),
                 );
             }
             Ok(verified) => {
-                let mut found = judged(&verified.verdict);
-                if let Some((index, _)) = self.parent(verified).filter(|_| is_part(verified)) {
-                    found.1 =
-                        format!("{}; it is the image of one platform: name the index, `{index}`", found.1);
+                let mut answer = answer_from_verdict(&verified.verdict);
+                if let Some((index, _)) =
+                    self.find_parent_index(verified).filter(|_| is_refused_as_platform_image(verified))
+                {
+                    answer.1 =
+                        format!("{}; it is the image of one platform: name the index, `{index}`", answer.1);
                 }
-                if verified.notes.contains(&VerdictNoteCode::OriginUnread) && found.0.is_allowed() {
-                    VerdictNoteCode::OriginUnread.text().clone_into(&mut found.1);
+                if verified.notes.contains(&VerdictNoteCode::OriginUnread) && answer.0.is_allowed() {
+                    VerdictNoteCode::OriginUnread.text().clone_into(&mut answer.1);
                 }
                 // An exemption may apply to the digest that the tag names.
-                let exempt = || unjudged(self.standing(image, Some(verified.verdict.digest)));
-                if found.0.is_allowed() { found } else { exempt().unwrap_or(found) }
+                let exempt =
+                    || answer_without_verdict(self.find_coverage(image, Some(verified.verdict.digest)));
+                if answer.0.is_allowed() { answer } else { exempt().unwrap_or(answer) }
             }
         };
-        (Some(by), answer)
+        (Some(judged_as), answer)
     }
 
     /// The judged image and its result. `None` if no judged image matches the running image.
-    fn verdict(
+    fn find_result(
         &self,
-        check: &ImageCheck,
+        check: &AuditedImageKey,
         image: &Reference,
     ) -> Option<(&Reference, &Result<Verified, Error>)> {
-        let first = self.judged.get_key_value(&self.first(check)?)?;
-        let named = self.judged.get_key_value(image);
-        let holds = |verified: &Verified| match &check.running {
+        let first = self.results.get_key_value(&self.select_image_to_judge(check)?)?;
+        let named = self.results.get_key_value(image);
+        let contains_running = |verified: &Verified| match &check.running {
             Some(RunningImageId::Image(digest)) => verified.holds.contains_key(digest),
             Some(RunningImageId::Config(config)) => verified.holds.values().any(|held| held == config),
             _ => true,
         };
         match (first, &check.running) {
-            ((by, Ok(part)), Some(RunningImageId::Image(_))) if is_part(part) && by != image => {
-                let named = named.filter(|(_, whole)| whole.as_ref().is_ok_and(holds));
-                named.or_else(|| self.parent(part)).or(Some(first))
+            ((judged_as, Ok(part)), Some(RunningImageId::Image(_)))
+                if is_refused_as_platform_image(part) && judged_as != image =>
+            {
+                let named = named.filter(|(_, whole)| whole.as_ref().is_ok_and(contains_running));
+                named.or_else(|| self.find_parent_index(part)).or(Some(first))
             }
-            ((_, Ok(verified)), Some(RunningImageId::Config(_))) if !holds(verified) => None,
+            ((_, Ok(verified)), Some(RunningImageId::Config(_))) if !contains_running(verified) => None,
             _ => Some(first),
         }
     }
 }
 
 /// The digest of an image, if it is known without a registry request.
-fn digest_of(image: &Reference, running: Option<&RunningImageId>) -> Option<Digest> {
+fn find_known_digest(image: &Reference, running: Option<&RunningImageId>) -> Option<Digest> {
     match (running, &image.target) {
         (Some(RunningImageId::Image(digest)), _) | (_, TagOrDigest::Digest(digest)) => Some(*digest),
         _ => None,

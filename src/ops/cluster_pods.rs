@@ -39,12 +39,12 @@ impl ClusterPods {
         let finished = ["status.phase!=Succeeded", "status.phase!=Failed"].map(str::to_owned);
         let left_out = filter.left_out.iter().map(|name| format!("metadata.namespace!={name}"));
         let selector = finished.into_iter().chain(left_out).collect::<Vec<_>>().join(",");
-        let all = filter.selected.is_empty().then_some(None);
+        let all_namespaces = filter.selected.is_empty().then_some(None);
         let mut pods = Vec::new();
-        for namespace in filter.selected.iter().map(|name| Some(name.as_str())).chain(all) {
+        for namespace in filter.selected.iter().map(|name| Some(name.as_str())).chain(all_namespaces) {
             let collection =
                 ResourceCollection::new("api/v1", namespace, "pods").with_field_selector(&selector);
-            add_pages(&client, &collection, &mut pods).await?;
+            fetch_pod_pages(&client, &collection, &mut pods).await?;
         }
         Ok(Self { client, pods })
     }
@@ -85,8 +85,8 @@ impl ClusterPods {
     fn plan_events(&self, audit: &Audit) -> Vec<PodEvent> {
         let now = clock::now();
         let pod_of_each_use = self.pods.iter().flat_map(|pod| pod.workload.uses.iter().map(move |_| pod));
-        let events = pod_of_each_use.zip(audit.uses()).filter_map(|(pod, (one, image))| {
-            let event = pod.warning_event(one, image.answer, &image.why, now)?;
+        let events = pod_of_each_use.zip(audit.uses()).filter_map(|(pod, (image_use, image))| {
+            let event = pod.warning_event(image_use, image.answer, &image.why, now)?;
             Some(((image.answer.severity(), event.name.clone()), event))
         });
         // Containers of one Pod with the same image share an Event.
@@ -94,22 +94,22 @@ impl ClusterPods {
     }
 }
 
-async fn add_pages(
+async fn fetch_pod_pages(
     client: &KubernetesClient,
     collection: &ResourceCollection,
     pods: &mut Vec<ListedPod>,
 ) -> Result<(), Error> {
-    let mut next = None;
+    let mut continue_token = None;
     loop {
-        let page = client.list_page(collection, PODS_PER_PAGE, next.as_deref()).await;
+        let page = client.list_page(collection, PODS_PER_PAGE, continue_token.as_deref()).await;
         let page = page.map_err(|error| explain_failed_list(client, error))?;
         pods.extend(page.items);
         if pods.len() > MAX_PODS {
             return Err(Error::invalid_request(format!("the cluster has more than {MAX_PODS} Pods"))
                 .hint("check one namespace at a time, with `--namespace`"));
         }
-        next = page.continue_token;
-        if next.is_none() {
+        continue_token = page.continue_token;
+        if continue_token.is_none() {
             return Ok(());
         }
     }

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use futures_util::future::{try_join, try_join_all};
 
-use super::difference::{ComparedImage, Comparison, Layers};
+use super::difference::{ComparedImage, ImageComparison, LayerLocation};
+pub use crate::compat::renamed::ops::compare::*;
 use crate::error::Error;
 use crate::image::built::Built;
 use crate::image::images;
@@ -21,7 +22,7 @@ use crate::report::split::Split;
 
 /// Where to read an image or an index.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Source {
+pub enum CompareSource {
     /// A registry, or an OCI image layout.
     Place(ImageLocation),
     /// The output of a build.
@@ -33,16 +34,21 @@ pub enum Source {
 ///
 /// # Errors
 /// If one of them cannot be read.
-pub async fn compare(registry: &Registry, one: &Source, other: &Source) -> Result<Vec<Split>, Error> {
-    let (ours, theirs) = try_join(open(registry, one), open(registry, other)).await?;
-    let all: BTreeSet<&Platform> = ours.keys().chain(theirs.keys()).collect();
+pub async fn compare_images(
+    registry: &Registry,
+    one: &CompareSource,
+    other: &CompareSource,
+) -> Result<Vec<Split>, Error> {
+    let (ours, theirs) =
+        try_join(read_platform_images(registry, one), read_platform_images(registry, other)).await?;
+    let platforms: BTreeSet<&Platform> = ours.keys().chain(theirs.keys()).collect();
     // An image for one platform is not compared with the other platforms of an index.
     let is_compared = |platform: &&Platform| {
         let is_single_other = |side: &ImagesByPlatform| side.len() == 1 && !side.contains_key(*platform);
         !is_single_other(&ours) && !is_single_other(&theirs) || ours.len() + theirs.len() == 2
     };
     let mut pairs = Vec::new();
-    for platform in all.into_iter().filter(is_compared) {
+    for platform in platforms.into_iter().filter(is_compared) {
         // An index can have several images for a platform. Each of them is compared.
         let sides = [&ours, &theirs].map(|side| side.get(platform).map_or(&[][..], Vec::as_slice));
         let pair_at = |at: usize| (platform, sides.map(|images| images.get(at).or(images.last())));
@@ -51,12 +57,12 @@ pub async fn compare(registry: &Registry, one: &Source, other: &Source) -> Resul
     let mut splits = Vec::new();
     // One comparison at a time bounds the memory.
     for &(platform, sides) in &pairs {
-        let Comparison { differences, causes } = if let [Some(ours), Some(theirs)] = sides {
+        let ImageComparison { differences, causes } = if let [Some(ours), Some(theirs)] = sides {
             ours.compare_with(registry, theirs, pairs.len()).await?
         } else {
             let [ours, theirs] =
                 sides.map(|side| if side.is_some() { "there" } else { "not there" }.to_owned());
-            Comparison::of_unexplained(BuildDifference {
+            ImageComparison::of_unexplained(BuildDifference {
                 cause: DifferenceCauseCode::Fields,
                 at: platform.to_string(),
                 ours,
@@ -84,73 +90,78 @@ pub(super) async fn open_built_image(registry: &Registry, built: &Built) -> Resu
     let how = How { store_root: PathBuf::from("/"), gzip: false, run: false, system: None };
     let outgoing = Arc::new(Outgoing::of(registry, built, &how).await?);
     let (manifest, config) = (outgoing.manifest.clone(), outgoing.config_bytes()?);
-    ComparedImage::new(Some(manifest), &config, Layers::Built(outgoing))
-        .ok_or_else(|| unreadable(&built.to_string()))
+    ComparedImage::new(Some(manifest), &config, LayerLocation::Built(outgoing))
+        .ok_or_else(|| no_readable_image_error(&built.to_string()))
 }
 
-async fn open(registry: &Registry, source: &Source) -> Result<ImagesByPlatform, Error> {
+async fn read_platform_images(
+    registry: &Registry,
+    source: &CompareSource,
+) -> Result<ImagesByPlatform, Error> {
     match source {
-        Source::Built(built) => {
+        CompareSource::Built(built) => {
             let image = open_built_image(registry, built).await?;
             Ok([(image.config.platform.clone(), vec![image])].into())
         }
-        Source::Place(place) => {
+        CompareSource::Place(place) => {
             let raw = images::find(registry, place).await?;
-            let (store, named) = (place.store(), place.to_string());
+            let (store, source_name) = (place.store(), place.to_string());
             let manifests = if media_type::is_index(&raw.media_type) {
-                let index =
-                    ImageIndex::parse(raw.bytes).map_err(|error| unreadable(&named).caused_by(error))?;
+                let index = ImageIndex::parse(raw.bytes)
+                    .map_err(|error| no_readable_image_error(&source_name).caused_by(error))?;
                 // A missing manifest could have any content, so the comparison fails.
-                let child = async |digest: Digest| {
-                    let absent =
-                        || Error::invalid_request(format!("`{named}` names {digest}, which is missing"));
+                let fetch_child = async |digest: Digest| {
+                    let absent = || {
+                        Error::invalid_request(format!("`{source_name}` names {digest}, which is missing"))
+                    };
                     images::manifest(registry, &store, digest).await?.ok_or_else(absent)
                 };
                 // Tools list artifacts of other types as well.
                 let is_image = |one: &&Descriptor| {
                     media_type::is_manifest(&one.media_type) || media_type::is_index(&one.media_type)
                 };
-                try_join_all(index.manifests.iter().filter(is_image).map(|one| child(one.digest))).await?
+                try_join_all(index.manifests.iter().filter(is_image).map(|one| fetch_child(one.digest)))
+                    .await?
             } else {
                 vec![raw]
             };
-            let each = manifests.into_iter().map(async |raw| {
-                let manifest =
-                    Manifest::parse(raw.bytes).map_err(|error| unreadable(&named).caused_by(error))?;
-                image(registry, &store, manifest, &named).await
+            let reads = manifests.into_iter().map(async |raw| {
+                let manifest = Manifest::parse(raw.bytes)
+                    .map_err(|error| no_readable_image_error(&source_name).caused_by(error))?;
+                read_compared_image(registry, &store, manifest, &source_name).await
             });
             let mut images = ImagesByPlatform::new();
-            for (platform, image) in try_join_all(each).await?.into_iter().flatten() {
+            for (platform, image) in try_join_all(reads).await?.into_iter().flatten() {
                 images.entry(platform).or_default().push(image);
             }
             // Two sources without images do not count as equal.
-            if images.is_empty() { Err(unreadable(&named)) } else { Ok(images) }
+            if images.is_empty() { Err(no_readable_image_error(&source_name)) } else { Ok(images) }
         }
     }
 }
 
 /// Reads an image. `None` for another artifact.
-async fn image(
+async fn read_compared_image(
     registry: &Registry,
     store: &ImageStore,
     manifest: Manifest,
-    named: &str,
+    source_name: &str,
 ) -> Result<Option<(Platform, ComparedImage)>, Error> {
     if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
         return Ok(None);
     }
     let config = images::blob(registry, store, &manifest.config, ImageConfig::MAX_BYTES).await?;
     let is_artifact = !manifest.is_image();
-    let image =
-        config.and_then(|config| ComparedImage::new(Some(manifest), &config, Layers::Store(store.clone())));
+    let image = config
+        .and_then(|config| ComparedImage::new(Some(manifest), &config, LayerLocation::Store(store.clone())));
     if image.is_none() && is_artifact {
         return Ok(None);
     }
-    let image = image.ok_or_else(|| unreadable(named))?;
+    let image = image.ok_or_else(|| no_readable_image_error(source_name))?;
     // BuildKit stores build records like images, with the platform `unknown`.
     Ok(Some((image.config.platform.clone(), image)).filter(|(platform, _)| platform.os() != "unknown"))
 }
 
-fn unreadable(named: &str) -> Error {
-    Error::invalid_request(format!("`{named}` contains no image that can be read"))
+fn no_readable_image_error(source_name: &str) -> Error {
+    Error::invalid_request(format!("`{source_name}` contains no image that can be read"))
 }

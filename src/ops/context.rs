@@ -7,8 +7,9 @@ use std::time::Duration;
 use futures_util::future::{join_all, try_join, try_join_all};
 use quorate_core::unread_votes::{self, UnreadVotes};
 
-use super::gather::{
-    GatheredImage, content, list_child_manifests, predicate_types, verify_image_parts, withheld,
+use super::image_parts::{
+    GatheredImage, accepted_predicate_types, find_withheld_vote_error, list_child_manifests,
+    read_manifest_and_config, verify_image_parts,
 };
 use crate::attestation::{BundleRejection, NamedTrusts};
 use crate::clock;
@@ -23,66 +24,66 @@ const ORIGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The registry client, policy and trust settings of a run.
 #[derive(Clone)]
-pub(crate) struct Context<'a> {
+pub(crate) struct JudgingContext<'a> {
     pub(crate) registry: Registry,
     pub(crate) policy: &'a Policy,
     pub(crate) trusts: &'a NamedTrusts,
     /// Further repositories from which votes are read.
     pub(crate) evidence_from: &'a [Repository],
-    vote_tags: ReadVoteTags,
+    vote_tags: VoteTagReading,
 }
 
 /// When the tags of votes are read on a registry with the referrers API. A vote has such a tag if the registry did not
 /// list it at once.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum ReadVoteTags {
+enum VoteTagReading {
     IfVotesAreMissing,
     Always,
 }
 
 /// The repository that has an image, and the repository whose rule judges it. They differ before `promote --to` copies.
 #[derive(Clone, Copy)]
-pub(crate) struct Location<'a> {
+pub(crate) struct ImageRepositories<'a> {
     pub(crate) stored_in: &'a Repository,
     pub(crate) judged_as: &'a Repository,
 }
 
 /// A verdict, and the votes that it rests on.
-pub(crate) struct Judged {
+pub(crate) struct JudgedImage {
     pub(crate) gathered: GatheredImage,
     pub(crate) verdict: Verdict,
     /// Why a repository in `names` could not be read, if the verdict stands without its votes.
-    pub(crate) unread: Option<UnreadVotes>,
+    pub(crate) unread_origin: Option<UnreadVotes>,
 }
 
-impl<'a> From<&'a Repository> for Location<'a> {
+impl<'a> From<&'a Repository> for ImageRepositories<'a> {
     fn from(repository: &'a Repository) -> Self {
         Self { stored_in: repository, judged_as: repository }
     }
 }
 
-impl Judged {
+impl JudgedImage {
     /// Whether a mirror approves the image with its own votes, and its origin cannot be reached.
-    pub(crate) fn is_without_origin(&self) -> bool {
-        self.unread.is_some() && self.verdict.approval().is_some()
+    pub(crate) fn is_approved_without_origin(&self) -> bool {
+        self.unread_origin.is_some() && self.verdict.approval().is_some()
     }
 }
 
-impl<'a> Context<'a> {
+impl<'a> JudgingContext<'a> {
     pub(crate) fn new(
         registry: &Registry,
         policy: &'a Policy,
         trusts: &'a NamedTrusts,
         evidence_from: &'a [Repository],
     ) -> Self {
-        let vote_tags = ReadVoteTags::IfVotesAreMissing;
+        let vote_tags = VoteTagReading::IfVotesAreMissing;
         Self { registry: registry.clone(), policy, trusts, evidence_from, vote_tags }
     }
 
     /// A context that also finds a dissent that the registry does not list yet. It is for commands whose result lasts, and
     /// costs one request for each builder and platform.
     pub(crate) fn with_unlisted_votes(self) -> Self {
-        Self { vote_tags: ReadVoteTags::Always, ..self }
+        Self { vote_tags: VoteTagReading::Always, ..self }
     }
 
     /// A context whose requests have their own deadline and memory limit.
@@ -96,58 +97,59 @@ impl<'a> Context<'a> {
     }
 
     /// Fetches an image and its votes, and judges it.
-    pub(crate) async fn judge(
+    pub(crate) async fn fetch_and_judge(
         &self,
-        location: Location<'_>,
+        location: ImageRepositories<'_>,
         image: RawManifest,
         expected: &ReleaseExpectations,
-    ) -> Result<Judged, Error> {
-        let (mut parts, skipped) = self.fetch(location, image).await?;
+    ) -> Result<JudgedImage, Error> {
+        let (mut parts, skipped) = self.fetch_image_parts(location, image).await?;
         self.judge_parts(location, &mut parts, &skipped, BTreeMap::new(), expected).await
     }
 
     /// Fetches an image and its votes, without the repositories in `names`, for a caller that approves nothing.
-    pub(crate) async fn gather(
+    pub(crate) async fn fetch_verified_votes(
         &self,
         repository: &Repository,
         image: RawManifest,
     ) -> Result<GatheredImage, Error> {
-        Ok(self.judge_without_names(repository, image, &ReleaseExpectations::default()).await?.gathered)
+        Ok(self.judge_without_origins(repository, image, &ReleaseExpectations::default()).await?.gathered)
     }
 
-    /// Like [`Self::judge`], but the repositories in `names` are not read.
-    pub(crate) async fn judge_without_names(
+    /// Like [`Self::fetch_and_judge`], but the repositories in `names` are not read.
+    pub(crate) async fn judge_without_origins(
         &self,
         repository: &Repository,
         image: RawManifest,
         expected: &ReleaseExpectations,
-    ) -> Result<Judged, Error> {
-        let (mut parts, skipped) = self.fetch(repository.into(), image).await?;
+    ) -> Result<JudgedImage, Error> {
+        let (mut parts, skipped) = self.fetch_image_parts(repository.into(), image).await?;
         self.judge_own_votes(repository.into(), &mut parts, &skipped, expected).await
     }
 
-    /// The first half of [`Self::judge`]: fetches manifests, configurations and bundles. It also returns the attached
+    /// The first half of [`Self::fetch_and_judge`]: fetches manifests, configurations and bundles. It also returns the attached
     /// artifacts that cannot be votes.
-    pub(crate) async fn fetch(
+    pub(crate) async fn fetch_image_parts(
         &self,
-        location: Location<'_>,
+        location: ImageRepositories<'_>,
         image: RawManifest,
     ) -> Result<(ImageParts, Vec<BundleRejection>), Error> {
         let mut parts = ImageParts::from_root(&image.media_type, image.bytes);
         let children = list_child_manifests(&parts, self.policy, location.judged_as);
         let store = ImageStore::Repository(location.stored_in.clone());
-        let places = self.places_of_votes(location.stored_in);
+        let repositories = self.vote_repositories(location.stored_in);
         let found = try_join_all(children.iter().map(|child| {
-            let votes = places.iter().map(|place| self.collect_votes(location, place, child.digest));
-            try_join(content(&self.registry, &store, &parts, child), try_join_all(votes))
+            let votes =
+                repositories.iter().map(|repository| self.collect_votes(location, repository, child.digest));
+            try_join(read_manifest_and_config(&self.registry, &store, &parts, child), try_join_all(votes))
         }))
         .await?;
         let mut skipped = Vec::new();
-        for (child, (content, everywhere)) in children.iter().zip(found) {
+        for (child, (content, votes_by_repository)) in children.iter().zip(found) {
             for part in content {
                 parts.add_child(part);
             }
-            for collected in everywhere {
+            for collected in votes_by_repository {
                 for bundle in collected.bundles {
                     parts.add_bundle(bundle);
                 }
@@ -157,141 +159,144 @@ impl<'a> Context<'a> {
         Ok((parts, skipped))
     }
 
-    /// The second half of [`Self::judge`], for callers that add or remove bundles first.
+    /// The second half of [`Self::fetch_and_judge`], for callers that add or remove bundles first.
     ///
     /// It adds the votes in the repositories of `names` to `parts`: a mirror does not get later dissents, and a
-    /// pull-through cache gets no votes at all. The bundles in `kept` come from earlier reads, and are added too.
+    /// pull-through cache gets no votes at all. The bundles in `cached_bundles` come from earlier reads, and are added too.
     ///
     /// # Errors
     /// If a repository cannot be read, unless the verdict [stands](unread_votes::verdict_stands) without its votes.
     pub(crate) async fn judge_parts(
         &self,
-        location: Location<'_>,
+        location: ImageRepositories<'_>,
         parts: &mut ImageParts,
         skipped: &[BundleRejection],
-        kept: BTreeMap<Digest, Arc<[u8]>>,
+        cached_bundles: BTreeMap<Digest, Arc<[u8]>>,
         expected: &ReleaseExpectations,
-    ) -> Result<Judged, Error> {
-        let own = self.judge_own_votes(location, parts, skipped, expected).await?;
+    ) -> Result<JudgedImage, Error> {
+        let with_own_votes = self.judge_own_votes(location, parts, skipped, expected).await?;
         let own_count = parts.bundles.len();
-        let needs_answer =
-            kept.is_empty() && !unread_votes::can_decide_locally(&own.verdict, location.stored_in);
+        let needs_answer = cached_bundles.is_empty()
+            && !unread_votes::can_decide_locally(&with_own_votes.verdict, location.stored_in);
         let time_left = self.registry.time_left();
         let context =
             self.with_deadline(if needs_answer { time_left } else { time_left.min(ORIGIN_TIMEOUT) });
-        let unread = context.add_votes_of_other_names(location, parts).await?;
-        parts.bundles.extend(kept);
-        let mut all =
-            (parts.bundles.len() > own_count).then(|| self.decide(location, parts, skipped, expected));
+        let unread = context.add_origin_votes(location, parts).await?;
+        parts.bundles.extend(cached_bundles);
+        let mut with_all_votes = (parts.bundles.len() > own_count)
+            .then(|| self.verify_and_decide(location, parts, skipped, expected));
         if unread.is_none() {
-            let (names, verdict) = (self.other_names(location), &all.as_ref().unwrap_or(&own).verdict);
+            let (names, verdict) = (
+                self.origin_repositories(location),
+                &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict,
+            );
             if self.add_unlisted_votes(location, &names, verdict, parts).await? {
-                all = Some(self.decide(location, parts, skipped, expected));
+                with_all_votes = Some(self.verify_and_decide(location, parts, skipped, expected));
             }
         }
-        let verdict = &all.as_ref().unwrap_or(&own).verdict;
+        let verdict = &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict;
         match unread {
             Some(unread)
                 if !unread_votes::is_valid_without_unread_votes(
                     verdict,
-                    &own.verdict,
+                    &with_own_votes.verdict,
                     location.stored_in,
                     &unread,
                 ) =>
             {
                 Err(unread.into_error())
             }
-            unread => Ok(Judged { unread, ..all.unwrap_or(own) }),
+            unread_origin => Ok(JudgedImage { unread_origin, ..with_all_votes.unwrap_or(with_own_votes) }),
         }
     }
 
     /// The repositories that may have votes on an image of `repository`.
-    pub(crate) fn places_of_votes<'r>(&'r self, repository: &'r Repository) -> BTreeSet<&'r Repository> {
+    pub(crate) fn vote_repositories<'r>(&'r self, repository: &'r Repository) -> BTreeSet<&'r Repository> {
         self.evidence_from.iter().chain([repository]).collect()
     }
 
     /// Verifies the bundles of `parts`, and decides.
-    fn decide(
+    fn verify_and_decide(
         &self,
-        location: Location<'_>,
+        location: ImageRepositories<'_>,
         parts: &ImageParts,
         skipped: &[BundleRejection],
         expected: &ReleaseExpectations,
-    ) -> Judged {
+    ) -> JudgedImage {
         let gathered =
             verify_image_parts(location.judged_as, parts, skipped.to_vec(), self.policy, self.trusts);
         let verdict = decide(self.policy, &gathered.candidate, &gathered.evidence, clock::now(), expected);
-        Judged { gathered, verdict, unread: None }
+        JudgedImage { gathered, verdict, unread_origin: None }
     }
 
     /// Decides on the votes in `parts`. If votes are missing, it adds the unlisted votes, and decides again.
     async fn judge_own_votes(
         &self,
-        location: Location<'_>,
+        location: ImageRepositories<'_>,
         parts: &mut ImageParts,
         skipped: &[BundleRejection],
         expected: &ReleaseExpectations,
-    ) -> Result<Judged, Error> {
-        if let Some(error) = withheld(self.policy, location.judged_as, skipped) {
+    ) -> Result<JudgedImage, Error> {
+        if let Some(error) = find_withheld_vote_error(self.policy, location.judged_as, skipped) {
             return Err(error);
         }
-        let judged = self.decide(location, parts, skipped, expected);
-        let places = self.places_of_votes(location.stored_in);
-        let has_more = self.add_unlisted_votes(location, &places, &judged.verdict, parts).await?;
-        Ok(if has_more { self.decide(location, parts, skipped, expected) } else { judged })
+        let judged = self.verify_and_decide(location, parts, skipped, expected);
+        let repositories = self.vote_repositories(location.stored_in);
+        let has_more = self.add_unlisted_votes(location, &repositories, &judged.verdict, parts).await?;
+        Ok(if has_more { self.verify_and_decide(location, parts, skipped, expected) } else { judged })
     }
 
     /// The bundles that one repository has for the image of one platform.
     async fn collect_votes(
         &self,
-        location: Location<'_>,
-        place: &Repository,
+        location: ImageRepositories<'_>,
+        repository: &Repository,
         image: Digest,
     ) -> Result<CollectedBundles, Error> {
         let Self { registry, policy, .. } = self;
-        let (slots, types) = (policy.slots(), predicate_types(policy, location.judged_as));
-        let referrers = registry.fetch_referrers(place, image).await?;
-        let reads_tags = self.vote_tags == ReadVoteTags::Always && referrers != Referrers::Unsupported;
+        let (slots, types) = (policy.slots(), accepted_predicate_types(policy, location.judged_as));
+        let referrers = registry.fetch_referrers(repository, image).await?;
+        let reads_tags = self.vote_tags == VoteTagReading::Always && referrers != Referrers::Unsupported;
         let unlisted = async {
             if reads_tags {
-                registry.collect_tagged_bundles(place, image, &slots, &types).await
+                registry.collect_tagged_bundles(repository, image, &slots, &types).await
             } else {
                 Ok(CollectedBundles::default())
             }
         };
         let (mut collected, unlisted) =
-            try_join(registry.collect_listed_bundles(place, image, referrers, &slots, &types), unlisted)
+            try_join(registry.collect_listed_bundles(repository, image, referrers, &slots, &types), unlisted)
                 .await?;
         collected.bundles.extend(unlisted.bundles);
         Ok(collected)
     }
 
-    /// If the verdict lacks votes, adds the bundles that `places` have but do not list. Returns whether one was new.
+    /// If the verdict lacks votes, adds the bundles that `repositories` have but do not list. Returns whether one was new.
     async fn add_unlisted_votes(
         &self,
-        location: Location<'_>,
-        places: &BTreeSet<&Repository>,
+        location: ImageRepositories<'_>,
+        repositories: &BTreeSet<&Repository>,
         verdict: &Verdict,
         parts: &mut ImageParts,
     ) -> Result<bool, Error> {
-        if self.vote_tags == ReadVoteTags::Always || !lacks_votes(verdict) {
+        if self.vote_tags == VoteTagReading::Always || !lacks_votes(verdict) {
             return Ok(false);
         }
         let Self { registry, policy, .. } = self;
-        let types = predicate_types(policy, location.judged_as);
+        let types = accepted_predicate_types(policy, location.judged_as);
         let mut unlisted = Vec::new();
         for row in &verdict.platforms {
             let Some(image) = row.digest else { continue };
             // A builder whose vote for another commit is counted may have an unlisted vote, too.
             let is_short = matches!(verdict.outcome, VerdictOutcome::Short);
             let missing = row.cells.iter().filter(|cell| !is_short || cell.status != VoteStatus::Counted);
-            let builders =
-                missing.filter_map(|cell| policy.builders().iter().find(|b| b.name == cell.builder));
+            let builders = missing
+                .filter_map(|cell| policy.builders().iter().find(|builder| builder.name == cell.builder));
             let slots: Vec<Slot> = builders.flat_map(|builder| builder.slots.iter().cloned()).collect();
             let (slots, types) = (Arc::new(slots), &types);
-            unlisted.extend(places.iter().map(|place| {
+            unlisted.extend(repositories.iter().map(|repository| {
                 let slots = slots.clone();
-                async move { registry.collect_unlisted_bundles(place, image, &slots, types).await }
+                async move { registry.collect_unlisted_bundles(repository, image, &slots, types).await }
             }));
         }
         let listed_count = parts.bundles.len();
@@ -302,8 +307,8 @@ impl<'a> Context<'a> {
     }
 
     /// The repositories in `names` that are not among the [places of votes](Self::places_of_votes).
-    fn other_names(&self, location: Location<'_>) -> BTreeSet<&Repository> {
-        let already_read = self.places_of_votes(location.stored_in);
+    fn origin_repositories(&self, location: ImageRepositories<'_>) -> BTreeSet<&Repository> {
+        let already_read = self.vote_repositories(location.stored_in);
         let names = self
             .policy
             .rules_for_repository(location.judged_as)
@@ -313,12 +318,12 @@ impl<'a> Context<'a> {
     }
 
     /// Adds the votes in the repositories of `names` to `parts`. Returns the most severe failure to read one of them.
-    async fn add_votes_of_other_names(
+    async fn add_origin_votes(
         &self,
-        location: Location<'_>,
+        location: ImageRepositories<'_>,
         parts: &mut ImageParts,
     ) -> Result<Option<UnreadVotes>, Error> {
-        let names = self.other_names(location);
+        let names = self.origin_repositories(location);
         if names.is_empty() {
             return Ok(None);
         }
@@ -341,7 +346,7 @@ impl<'a> Context<'a> {
             }
         }
         let most_severe = failures.into_iter().min_by_key(|unread| unread.failure.is_outage());
-        withheld(self.policy, location.judged_as, &skipped).map_or(Ok(most_severe), Err)
+        find_withheld_vote_error(self.policy, location.judged_as, &skipped).map_or(Ok(most_severe), Err)
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::context::{Context, Judged};
-use super::expected::expected;
-use super::gather::{AnyAttestation, GatheredImage, resolve};
+use super::context::{JudgedImage, JudgingContext};
+use super::image_parts::{AnyAttestation, GatheredImage, fetch_required_manifest};
 use super::log_check::ContractAnswer;
+use super::requirements::build_requirements;
 use crate::anchor::check::{ReleaseLogProblem, collect_repository_names};
 use crate::anchor::contract::{self, ContractCreation, ProvenContractState};
 use crate::anchor::release::hash_image_leaf;
@@ -21,26 +21,26 @@ use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::tlog;
 
-const MAX_RECORDS: usize = 16;
+const MAX_RELEASE_RECORDS: usize = 16;
 
 /// Whether a contract has counted the votes of a judged release.
 ///
 /// # Errors
 /// If the registry must be read for older records, and cannot be.
-pub(crate) async fn has(
+pub(crate) async fn query_contract(
     registry: &Registry,
     policy: &Policy,
     contract: &ContractRule,
     verdict: &Verdict,
 ) -> Result<ContractAnswer, Error> {
     let service = ServiceClient::with_client(registry.http());
-    let own: Vec<Digest> =
+    let own_roots: Vec<Digest> =
         ReleaseRecord::from_verdict(verdict).iter().map(ReleaseRecord::merkle_root).collect();
     // A yes is certain when as many endpoints as `agree` answer. Before a no, all endpoints are asked.
     if contract.agree < contract.rpc.len()
         && let Ok(settled) = Settled::now(&service, contract, true).await
         && settled.young().is_ok()
-        && let Ok(ProvenContractState::Stored) = settled.proven(&own).await
+        && let Ok(ProvenContractState::Stored) = settled.proven(&own_roots).await
     {
         return Ok(ContractAnswer::Counted);
     }
@@ -51,24 +51,26 @@ pub(crate) async fn has(
     if let Err(error) = settled.young() {
         return Ok(ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error)));
     }
-    match settled.proven(&own).await {
+    match settled.proven(&own_roots).await {
         Ok(ProvenContractState::Nothing) => {}
-        answered => return Ok(is_stored(contract, &settled, answered)),
+        answered => return Ok(to_contract_answer(contract, &settled, answered)),
     }
     // The contract may have counted the same builds for another commit, or in another repository.
     let names = collect_repository_names(policy, verdict);
     let attached = registry.fetch_proofs(&verdict.repository, verdict.digest).await?.unwrap_or_default();
-    let matching = records(attached).into_iter().filter(|release| is_record_of(release, &names, verdict));
+    let matching = parse_release_records(attached)
+        .into_iter()
+        .filter(|release| is_record_of_verdict(release, &names, verdict));
     let roots: BTreeSet<Digest> =
-        matching.map(|release| release.merkle_root()).filter(|root| !own.contains(root)).collect();
-    let roots: Vec<Digest> = roots.into_iter().take(MAX_RECORDS).collect();
+        matching.map(|release| release.merkle_root()).filter(|root| !own_roots.contains(root)).collect();
+    let roots: Vec<Digest> = roots.into_iter().take(MAX_RELEASE_RECORDS).collect();
     if roots.is_empty() {
         return Ok(ContractAnswer::NotCounted);
     }
-    Ok(is_stored(contract, &settled, settled.proven(&roots).await))
+    Ok(to_contract_answer(contract, &settled, settled.proven(&roots).await))
 }
 
-fn is_stored(
+fn to_contract_answer(
     contract: &ContractRule,
     settled: &Settled<'_>,
     answered: Result<ProvenContractState, Error>,
@@ -80,8 +82,11 @@ fn is_stored(
         Ok(ProvenContractState::Stored) => ContractAnswer::Counted,
         Ok(ProvenContractState::Nothing) => ContractAnswer::NotCounted,
         Ok(ProvenContractState::Absent) => {
-            let at = settled.number();
-            refused(Reason::AnchorMissing, format!("there is no contract at {address}, as of the block {at}"))
+            let block_number = settled.number();
+            refused(
+                Reason::AnchorMissing,
+                format!("there is no contract at {address}, as of the block {block_number}"),
+            )
         }
         Ok(ProvenContractState::Other(code)) => {
             let why = format!(
@@ -95,7 +100,7 @@ fn is_stored(
 }
 
 /// Whether a record is of the judged release, with all its platforms.
-fn is_record_of(release: &ReleaseRecord, names: &RepositoryNameHashes, verdict: &Verdict) -> bool {
+fn is_record_of_verdict(release: &ReleaseRecord, names: &RepositoryNameHashes, verdict: &Verdict) -> bool {
     let mut rows = verdict.platforms.iter().filter_map(|row| Some((row.system, row.digest?)));
     release.index_digest() == verdict.digest
         && release.has_name_in(names)
@@ -107,9 +112,9 @@ fn is_record_of(release: &ReleaseRecord, names: &RepositoryNameHashes, verdict: 
 }
 
 /// The release records that are attached to an image, with or without a log proof.
-fn records(manifest: Vec<u8>) -> Vec<ReleaseRecord> {
+fn parse_release_records(manifest: Vec<u8>) -> Vec<ReleaseRecord> {
     let layers = Manifest::parse(manifest).map(|manifest| manifest.layers).unwrap_or_default();
-    let record = |layer: Descriptor| {
+    let parse_record = |layer: Descriptor| {
         let bytes = layer.data?;
         match layer.media_type.as_str() {
             LOG_RECORD => ReleaseRecord::parse(&bytes).ok(),
@@ -120,12 +125,12 @@ fn records(manifest: Vec<u8>) -> Vec<ReleaseRecord> {
             _ => None,
         }
     };
-    layers.into_iter().filter_map(record).collect()
+    layers.into_iter().filter_map(parse_record).collect()
 }
 
 /// A transaction that makes a contract store a release.
 #[derive(Debug)]
-pub struct Call {
+pub struct ContractCall {
     /// The address of the contract.
     pub to: [u8; 20],
     /// The ID of the chain.
@@ -140,18 +145,19 @@ pub struct Call {
 ///
 /// # Errors
 /// If nothing was decided, or too few votes are signed for contracts.
-pub async fn calls(
+pub async fn build_contract_calls(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
     (image, evidence_from): (&Reference, &[Repository]),
-) -> Result<(Verdict, Vec<Call>), Error> {
+) -> Result<(Verdict, Vec<ContractCall>), Error> {
     let repository = &image.repository;
-    let context = &Context::new(registry, policy, trusts, evidence_from);
-    let expected = expected(policy, repository, None, None, VerdictPurpose::Verify)?;
-    let raw = resolve(registry, image).await?;
+    let context = &JudgingContext::new(registry, policy, trusts, evidence_from);
+    let expected = build_requirements(policy, repository, None, None, VerdictPurpose::Verify)?;
+    let raw = fetch_required_manifest(registry, image).await?;
     let subject = Descriptor::from_content(&raw.media_type, &raw.bytes);
-    let Judged { gathered, verdict, .. } = context.judge((&image.repository).into(), raw, &expected).await?;
+    let JudgedImage { gathered, verdict, .. } =
+        context.fetch_and_judge((&image.repository).into(), raw, &expected).await?;
     if verdict.approval().is_none() {
         return Ok((verdict, Vec::new()));
     }
@@ -160,22 +166,24 @@ pub async fn calls(
             .hint("let as many builders as the quorum requires attest with `quorate attest`")
     })?;
     let (head, hashes) = release.first_leaf_and_image_hashes();
-    let votes = votes(policy, &verdict, &gathered);
-    let keys: BTreeSet<Vec<u8>> = votes.values().flatten().map(|vote| key_of(vote).to_vec()).collect();
+    let votes = collect_contract_votes(policy, &verdict, &gathered);
+    let keys: BTreeSet<Vec<u8>> =
+        votes.values().flatten().map(|vote| contract_vote_key(vote).to_vec()).collect();
     let keys: Vec<Vec<u8>> = keys.into_iter().collect();
     let service = ServiceClient::with_client(registry.http());
     let mut calls = Vec::new();
     for contract in policy.contracts_for(repository) {
         // A contract keeps the operators that it was created with, even if the policy has changed.
-        let known: BTreeMap<Vec<u8>, Digest> =
+        let operators_by_key: BTreeMap<Vec<u8>, Digest> =
             operators(&service, contract, &keys).await?.into_iter().collect();
         let mut parts = Vec::new();
         for (hash, system) in hashes.iter().zip(release.images().keys()) {
-            let of = votes.get(hash).into_iter().flatten();
-            let of: BTreeMap<&Digest, &Vec<u8>> =
-                of.filter_map(|vote| Some((known.get(key_of(vote))?, vote))).collect();
-            if of.len() < contract.quorum {
-                let (have, need, address) = (of.len(), contract.quorum, shown(&contract.address));
+            let part_votes = votes.get(hash).into_iter().flatten();
+            let operator_votes: BTreeMap<&Digest, &Vec<u8>> = part_votes
+                .filter_map(|vote| Some((operators_by_key.get(contract_vote_key(vote))?, vote)))
+                .collect();
+            if operator_votes.len() < contract.quorum {
+                let (have, need, address) = (operator_votes.len(), contract.quorum, shown(&contract.address));
                 return Err(Error::refusal(format!(
                     "the contract {address} needs votes of {need} of its operators for {system}, and has {have}"
                 ))
@@ -183,15 +191,15 @@ pub async fn calls(
                     "run `quorate attest --again` with this policy and a key: certificates cannot sign for contracts",
                 ));
             }
-            parts.push((*hash, of.into_values().take(contract.quorum).cloned().collect()));
+            parts.push((*hash, operator_votes.into_values().take(contract.quorum).cloned().collect()));
         }
-        calls.push(Call {
+        calls.push(ContractCall {
             to: contract.address,
             chain: contract.chain,
             data: contract::encode_release_call(&head, &parts),
         });
     }
-    attach(registry, repository, &subject, vec![release]).await?;
+    attach_release_records(registry, repository, &subject, vec![release]).await?;
     Ok((verdict, calls))
 }
 
@@ -199,35 +207,44 @@ pub async fn calls(
 ///
 /// # Errors
 /// If they could not be read or written.
-pub(super) async fn copy_records(
+pub(super) async fn copy_release_records(
     registry: &Registry,
-    from: &Repository,
-    to: &Repository,
+    source: &Repository,
+    destination: &Repository,
     image: &Descriptor,
 ) -> Result<(), Error> {
-    let attached = registry.fetch_proofs(from, image.digest).await?.map(records).unwrap_or_default();
-    attach(registry, to, image, attached.into_iter().take(MAX_RECORDS).collect()).await
+    let attached =
+        registry.fetch_proofs(source, image.digest).await?.map(parse_release_records).unwrap_or_default();
+    attach_release_records(
+        registry,
+        destination,
+        image,
+        attached.into_iter().take(MAX_RELEASE_RECORDS).collect(),
+    )
+    .await
 }
 
 /// Attaches records to an image, in addition to existing ones.
-async fn attach(
+async fn attach_release_records(
     registry: &Registry,
     repository: &Repository,
     subject: &Descriptor,
     mut releases: Vec<ReleaseRecord>,
 ) -> Result<(), Error> {
-    let before = registry.fetch_proofs(repository, subject.digest).await?;
-    let known = before.clone().map(records).unwrap_or_default();
+    let old_manifest = registry.fetch_proofs(repository, subject.digest).await?;
+    let known = old_manifest.clone().map(parse_release_records).unwrap_or_default();
     releases.retain(|release| !known.contains(release));
     if releases.is_empty() {
         return Ok(());
     }
-    let others = before.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
-    let new = releases.iter().map(|release| {
+    let old_layers =
+        old_manifest.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
+    let new_layers = releases.iter().map(|release| {
         let record = release.to_bytes();
         Descriptor { data: Some(record.clone()), ..Descriptor::from_content(LOG_RECORD, &record) }
     });
-    let layers = others.unwrap_or_default().into_iter().filter(|layer| layer.data.is_some()).chain(new);
+    let layers =
+        old_layers.unwrap_or_default().into_iter().filter(|layer| layer.data.is_some()).chain(new_layers);
     let manifest = Manifest::new_referrer_with_layers(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
     let manifest =
         manifest.map_err(|error| Error::undecided("the record cannot be written").caused_by(error))?;
@@ -236,12 +253,16 @@ async fn attach(
 }
 
 /// The public key in a vote for a contract, as x and y.
-fn key_of(vote: &[u8]) -> &[u8] {
+fn contract_vote_key(vote: &[u8]) -> &[u8] {
     vote.get(..64).unwrap_or_default()
 }
 
 /// The valid votes for contracts, for each part of a release.
-fn votes(policy: &Policy, verdict: &Verdict, gathered: &GatheredImage) -> BTreeMap<Digest, Vec<Vec<u8>>> {
+fn collect_contract_votes(
+    policy: &Policy,
+    verdict: &Verdict,
+    gathered: &GatheredImage,
+) -> BTreeMap<Digest, Vec<Vec<u8>>> {
     let rows = verdict.platforms.iter().flat_map(|row| &row.cells);
     let counted: Vec<&str> =
         rows.filter(|cell| cell.status == VoteStatus::Counted).map(|cell| cell.builder.as_str()).collect();
@@ -251,8 +272,9 @@ fn votes(policy: &Policy, verdict: &Verdict, gathered: &GatheredImage) -> BTreeM
         let (statement, signer) = (attestation.statement(), attestation.signer());
         let (Signer::Key(key), Some(part)) = (signer, hash_image_leaf(statement)) else { continue };
         let builder = policy.find_builder(signer).filter(|builder| counted.contains(&builder.name.as_str()));
-        let written = statement.build.remarks.vote.as_deref();
-        let vote = builder.and(written).and_then(|written| vote::verify_contract_vote(written, key, &part));
+        let encoded_vote = statement.build.remarks.vote.as_deref();
+        let vote =
+            builder.and(encoded_vote).and_then(|written| vote::verify_contract_vote(written, key, &part));
         votes.entry(part).or_default().extend(vote);
     }
     votes
@@ -262,14 +284,17 @@ fn votes(policy: &Policy, verdict: &Verdict, gathered: &GatheredImage) -> BTreeM
 ///
 /// # Errors
 /// If fewer operators have such keys than the quorum needs.
-pub fn creation(policy: &Policy, quorum: usize) -> Result<(ContractCreation, Vec<String>), Error> {
-    let (mut keys, mut without): (Vec<(&str, &PublicKey)>, Vec<String>) = Default::default();
+pub fn plan_contract_creation(
+    policy: &Policy,
+    quorum: usize,
+) -> Result<(ContractCreation, Vec<String>), Error> {
+    let (mut keys, mut builders_without_key): (Vec<(&str, &PublicKey)>, Vec<String>) = Default::default();
     for builder in policy.builders() {
-        let own = builder.unrevoked_keys().filter(|key| key.p256_coordinates().is_some());
-        let before = keys.len();
-        keys.extend(own.map(|key| (builder.operator.as_str(), key)));
-        if keys.len() == before {
-            without.push(builder.name.clone());
+        let p256_keys = builder.unrevoked_keys().filter(|key| key.p256_coordinates().is_some());
+        let key_count = keys.len();
+        keys.extend(p256_keys.map(|key| (builder.operator.as_str(), key)));
+        if keys.len() == key_count {
+            builders_without_key.push(builder.name.clone());
         }
     }
     let mut operators: Vec<&str> = keys.iter().map(|(operator, _)| *operator).collect();
@@ -285,5 +310,5 @@ pub fn creation(policy: &Policy, quorum: usize) -> Result<(ContractCreation, Vec
     let data = contract::encode_creation_code(quorum, &keys).ok_or_else(|| {
         Error::undecided("the built-in code of the contract is invalid; please report this bug")
     })?;
-    Ok((contract::plan_contract_creation(&data), without))
+    Ok((contract::plan_contract_creation(&data), builders_without_key))
 }

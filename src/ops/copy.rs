@@ -4,10 +4,12 @@
 
 use futures_util::future::try_join_all;
 
-use super::attest::slot_of;
-use super::context::Context;
-use super::gather::{AnyAttestation, GatheredImage, VerifiedBundle, predicate_types, verify_any_bundle};
-use super::sign::{BundleTarget, attach};
+use super::attest::slot_for_builder;
+use super::context::JudgingContext;
+use super::image_parts::{
+    AnyAttestation, GatheredImage, VerifiedBundle, accepted_predicate_types, verify_any_bundle,
+};
+use super::sign::{BundleTarget, attach_bundle};
 use crate::error::Error;
 use crate::image::images;
 #[cfg(feature = "anchor-evm")]
@@ -21,9 +23,9 @@ use crate::report::promote::Copied;
 /// # Errors
 /// If a part could not be read or written.
 pub(super) async fn copy_release(
-    context: &Context<'_>,
-    from: &Repository,
-    to: &Repository,
+    context: &JudgingContext<'_>,
+    source: &Repository,
+    destination: &Repository,
     release: &GatheredImage,
 ) -> Result<Copied, Error> {
     let children = try_join_all(release.candidate.parsed_manifests().map(|child| async move {
@@ -32,21 +34,21 @@ pub(super) async fn copy_release(
             .iter()
             .filter(|proven| proven.subject.digest == child.digest())
             .collect();
-        Box::pin(copy_child(context, from, to, child, &proven)).await
+        Box::pin(copy_platform_image(context, source, destination, child, &proven)).await
     }))
     .await?;
     let image = &release.candidate;
-    let exists = context.registry.has_manifest(&to.at_digest(image.digest())).await?;
+    let exists = context.registry.has_manifest(&destination.at_digest(image.digest())).await?;
     if !exists {
-        context.registry.push_manifest(to, image.media_type(), image.bytes()).await?;
+        context.registry.push_manifest(destination, image.media_type(), image.bytes()).await?;
     }
     #[cfg(feature = "anchor-evm")]
-    if !context.policy.contracts_for(to).is_empty() {
+    if !context.policy.contracts_for(destination).is_empty() {
         let image = Descriptor::from_content(image.media_type(), image.bytes());
-        super::contract_votes::copy_records(&context.registry, from, to, &image).await?;
+        super::contract_votes::copy_release_records(&context.registry, source, destination, &image).await?;
     }
     Ok(Copied {
-        from: from.clone(),
+        from: source.clone(),
         images: children.iter().filter(|copied| copied.was_missing).count(),
         attestations: children.iter().map(|copied| copied.new_votes).sum(),
     })
@@ -61,59 +63,64 @@ struct PlatformCopy {
 }
 
 /// Copies the image of one platform, and its votes.
-async fn copy_child(
-    context: &Context<'_>,
+async fn copy_platform_image(
+    context: &JudgingContext<'_>,
     from: &Repository,
-    to: &Repository,
+    destination: &Repository,
     child: &Manifest,
-    proven: &[&VerifiedBundle],
+    votes: &[&VerifiedBundle],
 ) -> Result<PlatformCopy, Error> {
-    let exists = context.registry.has_manifest(&to.at_digest(child.digest())).await?;
+    let exists = context.registry.has_manifest(&destination.at_digest(child.digest())).await?;
     if !exists {
         let source = ImageStore::Repository(from.clone());
-        images::bring(&context.registry, &[(source, child)], &ImageStore::Repository(to.clone())).await?;
+        images::bring(&context.registry, &[(source, child)], &ImageStore::Repository(destination.clone()))
+            .await?;
     }
     // This comes after the image: some registries do not list votes on an image that they do not have.
-    let (slots, types) = (context.policy.slots(), predicate_types(context.policy, to));
-    let mut there = context.registry.collect_bundles(to, child.digest(), &slots, &types).await?;
-    let listed = there.by_api;
-    if exists && there.bundles.len() < proven.len() {
-        there.bundles.extend(
-            context.registry.collect_unlisted_bundles(to, child.digest(), &slots, &types).await?.bundles,
+    let (slots, types) = (context.policy.slots(), accepted_predicate_types(context.policy, destination));
+    let mut existing = context.registry.collect_bundles(destination, child.digest(), &slots, &types).await?;
+    let has_referrers_api = existing.by_api;
+    if exists && existing.bundles.len() < votes.len() {
+        existing.bundles.extend(
+            context
+                .registry
+                .collect_unlisted_bundles(destination, child.digest(), &slots, &types)
+                .await?
+                .bundles,
         );
     }
-    let there: Vec<_> = there
+    let existing: Vec<_> = existing
         .bundles
         .iter()
         .filter_map(|bytes| verify_any_bundle(bytes, context.policy, context.trusts).ok())
         .collect();
     let mut copied = Vec::new();
-    let mut due = Vec::new();
-    for VerifiedBundle { subject: child, attestation, bundle_bytes: bundle } in proven {
+    let mut uploads = Vec::new();
+    for VerifiedBundle { subject, attestation, bundle_bytes } in votes {
         // A vote may be attached twice, with different timestamps. A time rule may accept only
         // one of them, so both are copied.
-        let said = (attestation.statement_digest_and_signer(), attestation.verified_time_range());
-        if !there
+        let vote_identity = (attestation.statement_digest_and_signer(), attestation.verified_time_range());
+        if !existing
             .iter()
-            .any(|there| (there.statement_digest_and_signer(), there.verified_time_range()) == said)
-            && !copied.contains(&said)
+            .any(|other| (other.statement_digest_and_signer(), other.verified_time_range()) == vote_identity)
+            && !copied.contains(&vote_identity)
         {
-            let slot = slot(context, attestation)?;
-            let (kind, time) =
+            let slot = select_builder_slot(context, attestation)?;
+            let (predicate_type, time) =
                 (attestation.predicate_type(), attestation.verified_time_range().map(|(first, _)| first));
-            due.push(async move {
+            uploads.push(async move {
                 let target =
-                    BundleTarget { repository: to, subject: child, slot: &slot, has_referrers_api: listed };
-                attach(&context.registry, target, bundle, kind, time).await
+                    BundleTarget { repository: destination, subject, slot: &slot, has_referrers_api };
+                attach_bundle(&context.registry, target, bundle_bytes, predicate_type, time).await
             });
-            copied.push(said);
+            copied.push(vote_identity);
         }
     }
-    if listed {
-        try_join_all(due).await?;
+    if has_referrers_api {
+        try_join_all(uploads).await?;
     } else {
         // Without the referrers API, votes share a tag, so they are attached one by one.
-        for attach in due {
+        for attach in uploads {
             attach.await?;
         }
     }
@@ -121,10 +128,10 @@ async fn copy_child(
 }
 
 /// The slot in which the policy looks for the votes of a builder.
-fn slot(context: &Context<'_>, attestation: &AnyAttestation) -> Result<Slot, Error> {
+fn select_builder_slot(context: &JudgingContext<'_>, attestation: &AnyAttestation) -> Result<Slot, Error> {
     let builder = context.policy.find_builder(attestation.statement_digest_and_signer().1);
     match builder.and_then(|builder| builder.slots.first()) {
         Some(slot) => Ok(slot.clone()),
-        None => slot_of(attestation.builder_name()),
+        None => slot_for_builder(attestation.builder_name()),
     }
 }

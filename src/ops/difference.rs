@@ -24,13 +24,13 @@ const MAX_COMPARED_LAYERS: usize = 256;
 
 /// How two images differ.
 #[derive(Default)]
-pub(super) struct Comparison {
+pub(super) struct ImageComparison {
     /// The fields that differ, and the most severe difference of each layer.
     pub(super) differences: Vec<BuildDifference>,
     pub(super) causes: Vec<CauseGroup>,
 }
 
-impl Comparison {
+impl ImageComparison {
     /// The result for images that could not be compared.
     pub(super) fn of_unexplained(difference: BuildDifference) -> Self {
         let differences = vec![difference];
@@ -47,12 +47,12 @@ impl Comparison {
 pub(super) struct ComparedImage {
     pub(super) manifest: Option<Manifest>,
     pub(super) config: ImageConfig,
-    document: Value,
-    layers: Layers,
+    config_json: Value,
+    layers: LayerLocation,
 }
 
 /// Where the layers of an image are.
-pub(super) enum Layers {
+pub(super) enum LayerLocation {
     Store(ImageStore),
     /// In the output of a build.
     Built(Arc<Outgoing>),
@@ -60,14 +60,14 @@ pub(super) enum Layers {
 
 impl ComparedImage {
     /// An image with this configuration. `None` if the configuration is malformed.
-    pub(super) fn new(manifest: Option<Manifest>, config: &[u8], layers: Layers) -> Option<Self> {
-        let document = parse_strict(config, &JsonShape::Any).ok()?;
-        Some(Self { manifest, config: ImageConfig::parse(config).ok()?, document, layers })
+    pub(super) fn new(manifest: Option<Manifest>, config: &[u8], layers: LayerLocation) -> Option<Self> {
+        let config_json = parse_strict(config, &JsonShape::Any).ok()?;
+        Some(Self { manifest, config: ImageConfig::parse(config).ok()?, config_json, layers })
     }
 
     pub(super) fn as_built(&self) -> BuiltImage<'_> {
         BuiltImage {
-            config: &self.document,
+            config: &self.config_json,
             diff_ids: &self.config.diff_ids,
             manifest: self.manifest.as_ref(),
         }
@@ -79,14 +79,14 @@ impl ComparedImage {
         registry: &Registry,
         theirs: &Self,
         comparisons: usize,
-    ) -> Result<Comparison, Error> {
+    ) -> Result<ImageComparison, Error> {
         let mut differences = Vec::new();
         if self.config.digest == theirs.config.digest {
-            let Some(manifest) = &theirs.manifest else { return Ok(Comparison::default()) };
+            let Some(manifest) = &theirs.manifest else { return Ok(ImageComparison::default()) };
             match self.find_forged_layers(registry, theirs).await? {
                 Some(forged) if forged.cause == DifferenceCauseCode::Files => differences.push(forged),
-                Some(unreadable) => return Ok(Comparison::of_unexplained(unreadable)),
-                None => return Ok(Comparison::of_equal_images(self.manifest_differences(manifest))),
+                Some(unreadable) => return Ok(ImageComparison::of_unexplained(unreadable)),
+                None => return Ok(ImageComparison::of_equal_images(self.compare_manifests(manifest))),
             }
         }
         let mut diagnosis = DifferenceDiagnosis::new([self.as_built(), theirs.as_built()], comparisons);
@@ -99,7 +99,7 @@ impl ComparedImage {
                 Ok(found) => found,
                 Err(error) if Some(number) == first_other => return Err(error),
                 // The images differ in any case. The error is not shown: an image JSON can name any file as a layer.
-                Err(_) => vec![unknown(&self.name_layers(pair), "cannot be read".to_owned())],
+                Err(_) => vec![unknown_difference(&self.name_layers(pair), "cannot be read".to_owned())],
             };
             if let [unread] = &found[..] {
                 diagnosis.add_unexplained(unread.into());
@@ -107,12 +107,14 @@ impl ComparedImage {
             differences.extend(found);
         }
         if pairs.len() > MAX_COMPARED_LAYERS {
-            let unread =
-                unknown("layers", format!("only {MAX_COMPARED_LAYERS} of {} were compared", pairs.len()));
+            let unread = unknown_difference(
+                "layers",
+                format!("only {MAX_COMPARED_LAYERS} of {} were compared", pairs.len()),
+            );
             diagnosis.add_unexplained((&unread).into());
             differences.push(unread);
         }
-        Ok(Comparison { differences, causes: diagnosis.finish() })
+        Ok(ImageComparison { differences, causes: diagnosis.finish() })
     }
 
     /// Other blobs for the same configuration may have another compression, or forged content.
@@ -138,7 +140,7 @@ impl ComparedImage {
     }
 
     fn field_differences(&self, theirs: &Self) -> Vec<BuildDifference> {
-        let mut found = diff_json_fields("config", &self.document, &theirs.document);
+        let mut found = diff_json_fields("config", &self.config_json, &theirs.config_json);
         found.retain(|difference| !difference.at.starts_with("config/rootfs/"));
         let [ours, theirs] = [self, theirs].map(|image| image.config.diff_ids.len().to_string());
         if ours != theirs {
@@ -157,7 +159,7 @@ impl ComparedImage {
         &self,
         registry: &Registry,
     ) -> Result<Option<(DifferenceCauseCode, String)>, Error> {
-        let (Layers::Store(store), Some(mut manifest)) = (&self.layers, self.manifest.clone()) else {
+        let (LayerLocation::Store(store), Some(mut manifest)) = (&self.layers, self.manifest.clone()) else {
             return Ok(None);
         };
         // Only the content is compared, so annotations for lazy pullers are no mismatch.
@@ -187,9 +189,9 @@ impl ComparedImage {
     }
 
     /// The digest of a layer as it is stored. Without a manifest, the layer is looked up uncompressed.
-    fn stored_digest(&self, at: usize) -> Option<Digest> {
-        let named = self.manifest.as_ref().and_then(|manifest| manifest.layers.get(at));
-        named.map(|layer| layer.digest).or_else(|| self.config.diff_ids.get(at).copied())
+    fn stored_layer_digest(&self, layer_index: usize) -> Option<Digest> {
+        let named = self.manifest.as_ref().and_then(|manifest| manifest.layers.get(layer_index));
+        named.map(|layer| layer.digest).or_else(|| self.config.diff_ids.get(layer_index).copied())
     }
 
     /// The selected entries of some layers, merged. `None` if the store lacks one of them.
@@ -201,14 +203,14 @@ impl ComparedImage {
     ) -> Result<Option<LayerListing>, Error> {
         let mut merged = LayerListing::new(layers.start, selection);
         for at in layers {
-            let listing = match (&self.layers, self.stored_digest(at)) {
-                (Layers::Built(outgoing), _) => {
+            let listing = match (&self.layers, self.stored_layer_digest(at)) {
+                (LayerLocation::Built(outgoing), _) => {
                     Some(list_built_layer(outgoing.clone(), at, merged.selection()).await?)
                 }
-                (Layers::Store(store), Some(digest)) => {
+                (LayerLocation::Store(store), Some(digest)) => {
                     list_stored_layer(registry, store, digest, at, merged.selection()).await?
                 }
-                (Layers::Store(_), None) => None,
+                (LayerLocation::Store(_), None) => None,
             };
             let Some(listing) = listing else { return Ok(None) };
             merged.merge_upper(listing);
@@ -217,20 +219,20 @@ impl ComparedImage {
     }
 
     /// The differences between two manifests with the same configuration.
-    pub(super) fn manifest_differences(&self, theirs: &Manifest) -> Vec<BuildDifference> {
+    pub(super) fn compare_manifests(&self, theirs: &Manifest) -> Vec<BuildDifference> {
         let Some(manifest) = &self.manifest else { return Vec::new() };
         let pairs = manifest.layers.iter().zip(&theirs.layers).enumerate();
         let layers =
             pairs.filter(|(_, (one, other))| one.digest != other.digest).map(|(at, (one, other))| {
-                let shown = |layer: &Descriptor| {
+                let describe_layer = |layer: &Descriptor| {
                     format!("{}, {} bytes, {}", layer.digest, layer.size, layer.media_type)
                 };
                 let at = format!("layer {} of {}", at + 1, manifest.layers.len());
                 BuildDifference {
                     cause: DifferenceCauseCode::Compression,
                     at,
-                    ours: shown(one),
-                    theirs: shown(other),
+                    ours: describe_layer(one),
+                    theirs: describe_layer(other),
                 }
             });
         let found: Vec<BuildDifference> = layers.collect();
@@ -253,7 +255,7 @@ async fn compare_layers(
 ) -> Result<Vec<BuildDifference>, Error> {
     let name = images[0].name_layers(pair);
     let [ours, theirs] = [0, 1].map(|side| {
-        let top = pair.layers[side].clone().next_back().and_then(|at| images[side].stored_digest(at));
+        let top = pair.layers[side].clone().next_back().and_then(|at| images[side].stored_layer_digest(at));
         top.map_or_else(|| "no layer".to_owned(), |digest| digest.to_string())
     });
     let mut comparison = diagnosis.compare_layers(pair);
@@ -280,10 +282,10 @@ async fn compare_layers(
     Ok(vec![BuildDifference { cause: entry.cause, at: name, ours, theirs }, BuildDifference { at, ..entry }])
 }
 
-pub(super) fn unknown(what: &str, why: String) -> BuildDifference {
+pub(super) fn unknown_difference(location: &str, why: String) -> BuildDifference {
     BuildDifference {
         cause: DifferenceCauseCode::Unknown,
-        at: what.to_owned(),
+        at: location.to_owned(),
         ours: "read".to_owned(),
         theirs: why,
     }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::difference::{ComparedImage, Comparison, Layers, unknown};
+use super::difference::{ComparedImage, ImageComparison, LayerLocation, unknown_difference};
 use crate::attestation::StatementClaim;
 use crate::error::Error;
 use crate::image::contents;
@@ -19,14 +19,14 @@ const MAX_COMPARED_PER_PLATFORM: usize = 8;
 
 /// The result of a builder that did not get the image in the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct OtherResult {
+struct DifferingBuildResult {
     config: Digest,
     /// The manifest that the builder approved, if any.
     manifest: Option<Digest>,
 }
 
 /// Compares the images of disagreeing builders, as far as the registry has them.
-pub(super) async fn explain(
+pub(super) async fn explain_disagreements(
     registry: &Registry,
     repository: &Repository,
     policy: &Policy,
@@ -37,16 +37,19 @@ pub(super) async fn explain(
     let mut splits = Vec::new();
     let store = ImageStore::Repository(repository.clone());
     for row in &verdict.platforms {
-        let ours = row.digest.and_then(|digest| judged_image(parts, digest, &store));
+        let ours = row.digest.and_then(|digest| parse_judged_image(parts, digest, &store));
         let Some(ours) = ours else { continue };
         let config = ours.config.digest;
-        let others = other_results(policy, evidence, verdict, row, config);
+        let others = collect_differing_results(policy, evidence, verdict, row, config);
         let comparisons = verdict.platforms.len() * others.len().min(MAX_COMPARED_PER_PLATFORM);
         for (other, builders) in others.into_iter().take(MAX_COMPARED_PER_PLATFORM) {
-            let compared = compare(registry, repository, &ours, other, comparisons).await;
-            let Comparison { differences, causes } = compared.unwrap_or_else(|error| {
+            let compared = compare_with_other_result(registry, repository, &ours, other, comparisons).await;
+            let ImageComparison { differences, causes } = compared.unwrap_or_else(|error| {
                 let why = error.causes().into_iter().next_back().unwrap_or_default();
-                Comparison::of_unexplained(unknown("the other image", format!("{error}: {why}")))
+                ImageComparison::of_unexplained(unknown_difference(
+                    "the other image",
+                    format!("{error}: {why}"),
+                ))
             });
             let platform = row.platform.clone();
             let builders = builders.into_iter().map(str::to_owned).collect();
@@ -63,21 +66,21 @@ pub(super) async fn explain(
     splits
 }
 
-fn judged_image(parts: &ImageParts, digest: Digest, store: &ImageStore) -> Option<ComparedImage> {
+fn parse_judged_image(parts: &ImageParts, digest: Digest, store: &ImageStore) -> Option<ComparedImage> {
     let manifest = Manifest::parse(parts.child_bytes(digest)?.to_vec()).ok()?;
     let config = parts.child_bytes(manifest.config.digest)?;
-    ComparedImage::new(Some(manifest.clone()), config, Layers::Store(store.clone()))
+    ComparedImage::new(Some(manifest.clone()), config, LayerLocation::Store(store.clone()))
 }
 
 /// The differing results for one platform, each with its builders.
-fn other_results<'a>(
+fn collect_differing_results<'a>(
     policy: &'a Policy,
     evidence: &ImageEvidence,
     verdict: &Verdict,
     row: &PlatformRow,
     config: Digest,
-) -> BTreeMap<OtherResult, BTreeSet<&'a str>> {
-    let mut results: BTreeMap<OtherResult, BTreeSet<&str>> = BTreeMap::new();
+) -> BTreeMap<DifferingBuildResult, BTreeSet<&'a str>> {
+    let mut results: BTreeMap<DifferingBuildResult, BTreeSet<&str>> = BTreeMap::new();
     for attestation in &evidence.attestations {
         let statement = attestation.statement();
         let is_same_release = verdict.group.as_ref().is_some_and(|group| group.contains_statement(statement));
@@ -91,32 +94,35 @@ fn other_results<'a>(
         let approved = (statement.claim == StatementClaim::Build).then_some(statement.subject);
         let manifest = approved.filter(|manifest| Some(*manifest) != row.digest);
         let agreed = row.cells.iter().find(|cell| cell.status == crate::policy::VoteStatus::Counted);
-        let is_other_path = agreed
+        let has_other_nar_hash = agreed
             .and_then(|cell| cell.content)
             .is_some_and(|content| content.nar_hash != statement.build.content.nar_hash);
-        if theirs != config || manifest.is_some() || is_other_path {
-            results.entry(OtherResult { config: theirs, manifest }).or_default().insert(&builder.name);
+        if theirs != config || manifest.is_some() || has_other_nar_hash {
+            results
+                .entry(DifferingBuildResult { config: theirs, manifest })
+                .or_default()
+                .insert(&builder.name);
         }
     }
     results
 }
 
-async fn compare(
+async fn compare_with_other_result(
     registry: &Registry,
     repository: &Repository,
     ours: &ComparedImage,
-    other: OtherResult,
+    other: DifferingBuildResult,
     comparisons: usize,
-) -> Result<Comparison, Error> {
+) -> Result<ImageComparison, Error> {
     let manifest = match other.manifest {
         Some(digest) => registry.fetch_manifest(&repository.at_digest(digest)).await?,
         None => None,
     };
     let manifest = manifest.and_then(|raw| Manifest::parse(raw.bytes).ok());
     if other.config == ours.config.digest {
-        return Ok(Comparison::of_equal_images(match &manifest {
-            Some(theirs) => ours.manifest_differences(theirs),
-            None if other.manifest.is_some() => vec![absent("manifest", other.manifest)],
+        return Ok(ImageComparison::of_equal_images(match &manifest {
+            Some(theirs) => ours.compare_manifests(theirs),
+            None if other.manifest.is_some() => vec![not_in_registry_difference("manifest", other.manifest)],
             None => vec![BuildDifference {
                 cause: DifferenceCauseCode::StorePath,
                 at: "narHash".to_owned(),
@@ -127,18 +133,22 @@ async fn compare(
     }
     let store = ImageStore::Repository(repository.clone());
     let Some(config) = contents::config(registry, &store, other.config).await? else {
-        return Ok(Comparison::of_unexplained(absent("configuration", Some(other.config))));
+        return Ok(ImageComparison::of_unexplained(not_in_registry_difference(
+            "configuration",
+            Some(other.config),
+        )));
     };
-    match ComparedImage::new(manifest, &config, Layers::Store(store)) {
+    match ComparedImage::new(manifest, &config, LayerLocation::Store(store)) {
         Some(theirs) => ours.compare_with(registry, &theirs, comparisons).await,
-        None => {
-            Ok(Comparison::of_unexplained(unknown("the other configuration", "it is malformed".to_owned())))
-        }
+        None => Ok(ImageComparison::of_unexplained(unknown_difference(
+            "the other configuration",
+            "it is malformed".to_owned(),
+        ))),
     }
 }
 
-fn absent(what: &str, digest: Option<Digest>) -> BuildDifference {
+fn not_in_registry_difference(what: &str, digest: Option<Digest>) -> BuildDifference {
     let named = digest.map(|digest| digest.to_string()).unwrap_or_default();
-    let next = "let the builder push its image there, with `quorate push --compress none`";
-    unknown(what, format!("{named} is not in the registry: {next}"))
+    let hint = "let the builder push its image there, with `quorate push --compress none`";
+    unknown_difference(what, format!("{named} is not in the registry: {hint}"))
 }

@@ -5,8 +5,11 @@ use std::collections::BTreeSet;
 use futures_util::future::{try_join, try_join_all, try_join3};
 use tokio::sync::OnceCell;
 
-use super::gather::{PREDICATE_TYPES, predicate_types, resolve, verify_any_bundle};
+use super::image_parts::{
+    VOTE_PREDICATE_TYPES, accepted_predicate_types, fetch_required_manifest, verify_any_bundle,
+};
 use crate::attestation::{Bundle, BundleRejection, NamedTrusts};
+pub use crate::compat::renamed::ops::inspect::*;
 use crate::error::Error;
 use crate::limits::MAX_INDEX_MANIFESTS;
 use crate::oci::attachment::list_cosign_tags;
@@ -19,11 +22,11 @@ use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry};
 use crate::report::inspect::{Image, Inspected, Node, Seen, Standing, TAG_ANNOTATION};
 
 /// The annotation in which image tools write the commit.
-const REVISION: &str = "org.opencontainers.image.revision";
+const REVISION_ANNOTATION: &str = "org.opencontainers.image.revision";
 
 /// An image to inspect.
 #[derive(Debug)]
-pub struct Request {
+pub struct InspectRequest {
     /// The image. A tag is resolved once.
     pub image: Reference,
     /// Names the builders. It also names the slots of their votes in registries without the referrers API.
@@ -36,16 +39,17 @@ pub struct Request {
 ///
 /// # Errors
 /// If a part could not be read.
-pub async fn run(registry: &Registry, request: &Request) -> Result<Inspected, Error> {
+pub async fn inspect_image(registry: &Registry, request: &InspectRequest) -> Result<Inspected, Error> {
     let repository = &request.image.repository;
-    let judge = request.policy.as_ref().zip(request.trusts.as_ref());
+    let policy_and_trusts = request.policy.as_ref().zip(request.trusts.as_ref());
     let slots = request.policy.as_ref().map(Policy::slots);
-    let inspection = Inspection { registry, repository, judge, slots: OnceCell::new_with(slots) };
-    let resolved = async { resolve(registry, &request.image).await };
+    let inspector =
+        ImageInspector { registry, repository, policy_and_trusts, slots: OnceCell::new_with(slots) };
+    let resolved = async { fetch_required_manifest(registry, &request.image).await };
     // If the digest is known, the attached artifacts are listed while the image is read.
     let (raw, listed) = match request.image.target {
         TagOrDigest::Digest(digest) => {
-            let (raw, listed) = try_join(resolved, inspection.listed(digest)).await?;
+            let (raw, listed) = try_join(resolved, inspector.list_referrers(digest)).await?;
             (raw, Some(listed))
         }
         TagOrDigest::Tag(_) => (resolved.await?, None),
@@ -55,36 +59,47 @@ pub async fn run(registry: &Registry, request: &Request) -> Result<Inspected, Er
     let collected = async {
         let listed = match listed {
             Some(listed) => listed,
-            None => inspection.listed(digest).await?,
+            None => inspector.list_referrers(digest).await?,
         };
-        inspection.collect(digest, listed).await
+        inspector.collect_attachments(digest, listed).await
     };
     let root = if media_type::is_index(&raw.media_type) {
         let (mut root, evidence) = match ImageIndex::parse(raw.bytes) {
-            Err(error) => (Node { problem: Some(error.to_string()), ..bare(descriptor) }, Vec::new()),
+            Err(error) => {
+                (Node { problem: Some(error.to_string()), ..empty_manifest_node(descriptor) }, Vec::new())
+            }
             Ok(index) => {
-                let children =
-                    index.manifests.iter().take(MAX_INDEX_MANIFESTS).map(|child| inspection.child(child));
+                let children = index
+                    .manifests
+                    .iter()
+                    .take(MAX_INDEX_MANIFESTS)
+                    .map(|child| inspector.inspect_child(child));
                 let (children, collected) = try_join(try_join_all(children), collected).await?;
-                let left = index.manifests.len().saturating_sub(MAX_INDEX_MANIFESTS);
-                let problem = (left > 0).then(|| format!("{left} more manifests are not shown"));
-                let root = Node { children, others: collected.others.clone(), problem, ..bare(descriptor) };
-                (root, inspection.evidence(collected))
+                let hidden_count = index.manifests.len().saturating_sub(MAX_INDEX_MANIFESTS);
+                let problem =
+                    (hidden_count > 0).then(|| format!("{hidden_count} more manifests are not shown"));
+                let root = Node {
+                    children,
+                    others: collected.others.clone(),
+                    problem,
+                    ..empty_manifest_node(descriptor)
+                };
+                (root, inspector.check_bundles(collected))
             }
         };
         root.evidence = evidence;
         root
     } else {
-        let (read, collected) = try_join(inspection.image(raw), collected).await?;
-        inspection.node(descriptor, read, collected)
+        let (read, collected) = try_join(inspector.read_manifest_content(raw), collected).await?;
+        inspector.build_node(descriptor, read, collected)
     };
     Ok(Inspected { repository: repository.clone(), root })
 }
 
-struct Inspection<'a> {
+struct ImageInspector<'a> {
     registry: &'a Registry,
     repository: &'a Repository,
-    judge: Option<(&'a Policy, &'a NamedTrusts)>,
+    policy_and_trusts: Option<(&'a Policy, &'a NamedTrusts)>,
     /// The slots of votes, if the registry has no referrers API.
     slots: OnceCell<Vec<Slot>>,
 }
@@ -97,7 +112,7 @@ enum ManifestContent {
     Unreadable(String),
 }
 
-fn bare(descriptor: Descriptor) -> Node {
+fn empty_manifest_node(descriptor: Descriptor) -> Node {
     Node {
         descriptor,
         image: None,
@@ -108,9 +123,10 @@ fn bare(descriptor: Descriptor) -> Node {
     }
 }
 
-impl Inspection<'_> {
-    async fn child(&self, child: &Descriptor) -> Result<Node, Error> {
-        let problem = |what: &str| Ok(Node { problem: Some(what.to_owned()), ..bare(child.clone()) });
+impl ImageInspector<'_> {
+    async fn inspect_child(&self, child: &Descriptor) -> Result<Node, Error> {
+        let problem =
+            |what: &str| Ok(Node { problem: Some(what.to_owned()), ..empty_manifest_node(child.clone()) });
         if media_type::is_index(&child.media_type) {
             return problem("an index inside an index is not inspected");
         }
@@ -122,7 +138,7 @@ impl Inspection<'_> {
                 Some(raw) => {
                     let manifest = Manifest::parse(raw.bytes.clone()).ok();
                     let artifact_type = manifest.and_then(|manifest| manifest.artifact_type);
-                    Ok((self.image(raw).await?, artifact_type))
+                    Ok((self.read_manifest_content(raw).await?, artifact_type))
                 }
                 None => Ok::<_, Error>((
                     ManifestContent::Unreadable("the registry does not have it".to_owned()),
@@ -130,42 +146,58 @@ impl Inspection<'_> {
                 )),
             }
         };
-        let collected = async { self.collect(child.digest, self.listed(child.digest).await?).await };
+        let collected =
+            async { self.collect_attachments(child.digest, self.list_referrers(child.digest).await?).await };
         let ((read, artifact_type), collected) = try_join(read, collected).await?;
         let artifact_type = child.artifact_type.clone().or(artifact_type);
-        Ok(self.node(Descriptor { artifact_type, ..child.clone() }, read, collected))
+        Ok(self.build_node(Descriptor { artifact_type, ..child.clone() }, read, collected))
     }
 
-    fn node(&self, descriptor: Descriptor, read: ManifestContent, collected: CollectedBundles) -> Node {
+    fn build_node(&self, descriptor: Descriptor, read: ManifestContent, collected: CollectedBundles) -> Node {
         let (image, problem) = match read {
             ManifestContent::Image(image) => (Some(image), None),
             ManifestContent::OtherArtifact => (None, None),
             ManifestContent::Unreadable(problem) => (None, Some(problem)),
         };
         let others = collected.others.clone();
-        Node { image, problem, others, evidence: self.evidence(collected), ..bare(descriptor) }
+        Node {
+            image,
+            problem,
+            others,
+            evidence: self.check_bundles(collected),
+            ..empty_manifest_node(descriptor)
+        }
     }
 
     /// Reads the configuration of an image.
-    async fn image(&self, raw: RawManifest) -> Result<ManifestContent, Error> {
+    async fn read_manifest_content(&self, raw: RawManifest) -> Result<ManifestContent, Error> {
         let manifest = match Manifest::parse(raw.bytes) {
             Ok(manifest) => manifest,
             Err(error) => return Ok(ManifestContent::Unreadable(error.to_string())),
         };
-        let named = &manifest.config;
-        if !media_type::is_config(&named.media_type) {
+        let config_descriptor = &manifest.config;
+        if !media_type::is_config(&config_descriptor.media_type) {
             return Ok(ManifestContent::OtherArtifact);
         }
-        if named.size > ImageConfig::MAX_BYTES {
-            let problem = format!("the configuration {} has {} bytes", named.digest, named.size);
+        if config_descriptor.size > ImageConfig::MAX_BYTES {
+            let problem = format!(
+                "the configuration {} has {} bytes",
+                config_descriptor.digest, config_descriptor.size
+            );
             return Ok(ManifestContent::Unreadable(problem));
         }
         let found = self
             .registry
-            .fetch_blob(self.repository, named.digest, Some(named.size), ImageConfig::MAX_BYTES)
+            .fetch_blob(
+                self.repository,
+                config_descriptor.digest,
+                Some(config_descriptor.size),
+                ImageConfig::MAX_BYTES,
+            )
             .await?;
         let Some(bytes) = found else {
-            let problem = format!("the registry does not have the configuration {}", named.digest);
+            let problem =
+                format!("the registry does not have the configuration {}", config_descriptor.digest);
             return Ok(ManifestContent::Unreadable(problem));
         };
         Ok(match ImageConfig::parse(&bytes) {
@@ -173,23 +205,31 @@ impl Inspection<'_> {
             Ok(config) => ManifestContent::Image(Image {
                 config: config.digest,
                 platform: config.platform.to_string(),
-                revision: config.labels.get(REVISION).or(manifest.annotations.get(REVISION)).cloned(),
+                revision: config
+                    .labels
+                    .get(REVISION_ANNOTATION)
+                    .or(manifest.annotations.get(REVISION_ANNOTATION))
+                    .cloned(),
                 layers: manifest.layers.len(),
                 size: manifest.layers.iter().map(|layer| layer.size).fold(0, u64::saturating_add),
             }),
         })
     }
 
-    async fn listed(&self, digest: Digest) -> Result<Referrers, Error> {
+    async fn list_referrers(&self, digest: Digest) -> Result<Referrers, Error> {
         Ok(self.registry.fetch_referrers(self.repository, digest).await?)
     }
 
     /// Reads the votes on a manifest, and lists its other attachments.
-    async fn collect(&self, digest: Digest, listed: Referrers) -> Result<CollectedBundles, Error> {
-        let by_api = matches!(listed, Referrers::Listed(_));
+    async fn collect_attachments(
+        &self,
+        digest: Digest,
+        listed: Referrers,
+    ) -> Result<CollectedBundles, Error> {
+        let has_referrers_api = matches!(listed, Referrers::Listed(_));
         let tagged_referrers = async {
             // Without the referrers API, the search for votes reads this tag.
-            if !by_api {
+            if !has_referrers_api {
                 return Ok(Vec::new());
             }
             Ok(self.registry.list_tagged_referrers(self.repository, digest).await?)
@@ -223,9 +263,9 @@ impl Inspection<'_> {
     }
 
     async fn collect_votes(&self, digest: Digest, listed: Referrers) -> Result<CollectedBundles, Error> {
-        let types = match self.judge {
-            Some((policy, _)) => predicate_types(policy, self.repository),
-            None => PREDICATE_TYPES.to_vec(),
+        let types = match self.policy_and_trusts {
+            Some((policy, _)) => accepted_predicate_types(policy, self.repository),
+            None => VOTE_PREDICATE_TYPES.to_vec(),
         };
         let slots = match listed {
             Referrers::Listed(_) => &[],
@@ -237,20 +277,20 @@ impl Inspection<'_> {
         Ok(self.registry.collect_listed_bundles(self.repository, digest, listed, slots, &types).await?)
     }
 
-    fn evidence(&self, collected: CollectedBundles) -> Vec<Seen> {
+    fn check_bundles(&self, collected: CollectedBundles) -> Vec<Seen> {
         let rejected = |rejection: BundleRejection, statement| Seen {
             bundle: rejection.bundle,
             statement,
             standing: Standing::Rejected { reason: rejection.reason, detail: rejection.detail },
         };
-        let mut seen: Vec<Seen> = collected
+        let mut inspected: Vec<Seen> = collected
             .bundles
             .iter()
             .map(|bytes| {
-                let read = Bundle::parse(bytes);
-                let statement = read.as_ref().ok().map(|bundle| bundle.statement().clone());
+                let parsed = Bundle::parse(bytes);
+                let statement = parsed.as_ref().ok().map(|bundle| bundle.statement().clone());
                 let bundle = Digest::of(bytes);
-                match (self.judge, read) {
+                match (self.policy_and_trusts, parsed) {
                     (None, Err(why)) => rejected(BundleRejection::from_unreadable_bytes(bytes, why), None),
                     (None, Ok(_)) => Seen { bundle, statement, standing: Standing::Unverified },
                     (Some((policy, trusts)), _) => match verify_any_bundle(bytes, policy, trusts) {
@@ -265,11 +305,11 @@ impl Inspection<'_> {
                 }
             })
             .collect();
-        seen.extend(collected.skipped.into_iter().map(|skipped| Seen {
+        inspected.extend(collected.skipped.into_iter().map(|skipped| Seen {
             bundle: skipped.digest,
             statement: None,
             standing: Standing::Rejected { reason: skipped.reason, detail: skipped.detail },
         }));
-        seen
+        inspected
     }
 }

@@ -7,7 +7,7 @@ use futures_util::future::{join_all, try_join_all};
 pub(crate) use quorate_core::offline::{ReleaseLogCheck, collect_log_proofs, parse_log_proof};
 use tokio::sync::OnceCell;
 
-use super::context::Context;
+use super::context::JudgingContext;
 use crate::anchor::check::{MAX_NEWER_RELEASES_JUDGED, ReleaseLogQuery, TagToConfirm, can_pass_without_log};
 pub(crate) use crate::anchor::check::{ReleaseLogProblem, collect_repository_names};
 use crate::anchor::log::{ReleaseLog, ReleaseLogEntry, ReleaseLogError};
@@ -22,7 +22,7 @@ use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::tlog::InclusionProof;
 
-const MAX_LAYER_BYTES: u64 = 4 << 20;
+const MAX_LOG_LAYER_BYTES: u64 = 4 << 20;
 
 /// Whether a contract has counted the votes of a release.
 #[cfg(feature = "anchor-evm")]
@@ -37,15 +37,18 @@ pub(crate) enum ContractAnswer {
 pub(crate) trait ReleaseLogSource: Sync {
     /// The release log of an anchor. `lacks_release`: the log that was returned before lacks a
     /// release, so a newer copy is needed.
-    fn log(
+    fn fetch_log(
         &self,
         anchor: &ReleaseLogRule,
         lacks_release: bool,
     ) -> impl Future<Output = Result<Arc<ReleaseLog>, ReleaseLogProblem>> + Send;
     /// The log proofs that are attached to an image.
-    fn proofs(&self, image: &Reference) -> impl Future<Output = Result<Vec<InclusionProof>, Error>> + Send;
+    fn fetch_proofs(
+        &self,
+        image: &Reference,
+    ) -> impl Future<Output = Result<Vec<InclusionProof>, Error>> + Send;
     /// Judges an image as the release that `tag` is to leave. `None` if the registry does not have the image.
-    fn verdict_on_leaving(
+    fn judge_previous_release(
         &self,
         image: &Reference,
         tag: &Tag,
@@ -53,7 +56,7 @@ pub(crate) trait ReleaseLogSource: Sync {
     /// Whether a contract has counted the votes of a release. Fails if the registry must
     /// be read for that, and cannot be.
     #[cfg(feature = "anchor-evm")]
-    fn has_counted(
+    fn ask_contract(
         &self,
         policy: &Policy,
         contract: &ContractRule,
@@ -66,20 +69,20 @@ pub(crate) trait ReleaseLogSource: Sync {
 ///
 /// # Errors
 /// If a log or a contract could not be read.
-pub(crate) async fn check_logs(
+pub(crate) async fn check_release_logs(
     source: &impl ReleaseLogSource,
     policy: &Policy,
     tag: Option<&Tag>,
     mut verdict: Verdict,
 ) -> Result<ReleaseLogCheck, Error> {
-    let (mut held, mut unavailable) = (Vec::new(), Vec::new());
+    let (mut entries, mut unreachable_logs) = (Vec::new(), Vec::new());
     for anchor in policy.release_logs_for(&verdict.repository.clone()) {
         if verdict.approval().is_none() {
             break;
         }
-        match check_log(source, policy, anchor, tag, &verdict).await {
-            Ok(Some(entry)) => held.push(entry),
-            Ok(None) => unavailable.push(anchor.key().name().to_owned()),
+        match check_release_log(source, policy, anchor, tag, &verdict).await {
+            Ok(Some(entry)) => entries.push(entry),
+            Ok(None) => unreachable_logs.push(anchor.key().name().to_owned()),
             Err(ReleaseLogProblem::Refused(refusal)) => verdict = verdict.with_refusal(refusal),
             Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
         }
@@ -88,9 +91,9 @@ pub(crate) async fn check_logs(
     {
         let counted = check_contracts(source, policy, verdict).await?;
         verdict = counted.verdict;
-        unavailable.extend(counted.unreachable_logs);
+        unreachable_logs.extend(counted.unreachable_logs);
     }
-    Ok(ReleaseLogCheck { verdict, entries: held, unreachable_logs: unavailable })
+    Ok(ReleaseLogCheck { verdict, entries, unreachable_logs })
 }
 
 /// Checks an approved release against the contracts of the policy, but not against its logs.
@@ -103,13 +106,13 @@ pub(crate) async fn check_contracts(
     policy: &Policy,
     mut verdict: Verdict,
 ) -> Result<ReleaseLogCheck, Error> {
-    let mut unavailable = Vec::new();
+    let mut unreachable_logs = Vec::new();
     for contract in policy.contracts_for(&verdict.repository.clone()) {
         if verdict.approval().is_none() {
             break;
         }
         let address = format!("0x{}", data_encoding::HEXLOWER.encode(&contract.address));
-        match source.has_counted(policy, contract, &verdict).await? {
+        match source.ask_contract(policy, contract, &verdict).await? {
             ContractAnswer::Counted => {}
             ContractAnswer::NotCounted => {
                 let detail = format!("the contract {address} has not counted the votes of this release");
@@ -122,15 +125,15 @@ pub(crate) async fn check_contracts(
                 if !can_pass_without_log(contract.may_be_missed, &error) {
                     return Err(error);
                 }
-                unavailable.push(address);
+                unreachable_logs.push(address);
             }
         }
     }
-    Ok(ReleaseLogCheck { verdict, entries: Vec::new(), unreachable_logs: unavailable })
+    Ok(ReleaseLogCheck { verdict, entries: Vec::new(), unreachable_logs })
 }
 
 /// The entry of an approved release in one log. `None` if the log is down, and the policy accepts that.
-async fn check_log(
+async fn check_release_log(
     source: &impl ReleaseLogSource,
     policy: &Policy,
     anchor: &ReleaseLogRule,
@@ -140,11 +143,11 @@ async fn check_log(
     let query = &ReleaseLogQuery::new(policy, anchor, verdict);
     let image = &verdict.repository.at_digest(verdict.digest);
     let tag = tag.and_then(|tag| query.tag_to_confirm(tag));
-    let mut log = match source.log(anchor, false).await {
+    let mut log = match source.fetch_log(anchor, false).await {
         Ok(log) => log,
         Err(problem) => {
             let proofs =
-                if tag.is_none() { source.proofs(image).await.unwrap_or_default() } else { Vec::new() };
+                if tag.is_none() { source.fetch_proofs(image).await.unwrap_or_default() } else { Vec::new() };
             return match (query.find_in_proofs(&proofs), problem) {
                 (Some(entry), _) => Ok(Some(entry)),
                 (None, ReleaseLogProblem::Unavailable(error))
@@ -159,12 +162,12 @@ async fn check_log(
     let mut entry = query.find_in_log(&log)?;
     if entry.is_none() {
         // Witnesses signed the proof, so it counts even if the registry returned an old log.
-        entry = query.find_in_proofs(&source.proofs(image).await?);
+        entry = query.find_in_proofs(&source.fetch_proofs(image).await?);
     }
     // The copy of the log may be old, and lack this release or the first release of this repository.
     let lacks_repository = matches!(tag, Some(TagToConfirm::Mutable(_))) && query.is_mirror(&log);
     if (entry.is_none() || lacks_repository)
-        && let Ok(newer_copy) = source.log(anchor, true).await
+        && let Ok(newer_copy) = source.fetch_log(anchor, true).await
     {
         log = newer_copy;
         entry = entry.map_or_else(|| query.find_in_log(&log), |entry| Ok(Some(entry)))?;
@@ -179,14 +182,14 @@ async fn check_log(
         }
         Some(TagToConfirm::Mutable(tag)) => {
             query.check_checkpoint_age(&log, tag, clock::now())?;
-            check_newest(source, query, &log, tag, verdict).await?;
+            check_tag_names_newest(source, query, &log, tag, verdict).await?;
         }
     }
     Ok(Some(entry))
 }
 
 /// Refuses a tag if it should have moved to a newer release in the log.
-async fn check_newest(
+async fn check_tag_names_newest(
     source: &impl ReleaseLogSource,
     query: &ReleaseLogQuery<'_>,
     log: &ReleaseLog,
@@ -198,15 +201,17 @@ async fn check_newest(
         return Ok(());
     }
     // A verdict on one platform does not tell how new the whole release is.
-    let current =
-        source.verdict_on_leaving(&repository.at_digest(verdict.digest), tag).await?.ok_or_else(|| {
+    let current = source
+        .judge_previous_release(&repository.at_digest(verdict.digest), tag)
+        .await?
+        .ok_or_else(|| {
             Error::undecided(format!("the image that `{tag}` named was deleted during the check"))
                 .hint("run the same command again")
         })?;
     let entries = query.find_newer_entries(log, tag, &current, now);
     for entry in entries.iter().take(MAX_NEWER_RELEASES_JUDGED) {
         let newer =
-            source.verdict_on_leaving(&repository.at_digest(entry.release.index_digest()), tag).await?;
+            source.judge_previous_release(&repository.at_digest(entry.release.index_digest()), tag).await?;
         if let Some(refusal) = query.refuse_if_outdated(tag, entry, &current, newer.as_ref())? {
             return Err(refusal.into());
         }
@@ -219,30 +224,33 @@ async fn check_newest(
 
 /// The release logs of a run, each read once.
 #[derive(Default)]
-pub(crate) struct Logs(Mutex<HashMap<String, Arc<OnceCell<Arc<ReleaseLog>>>>>);
+pub(crate) struct RunLogCache(Mutex<HashMap<String, Arc<OnceCell<Arc<ReleaseLog>>>>>);
 
 /// Reads release logs and proofs from registries.
-pub(crate) struct Online<'a> {
-    pub(crate) context: &'a Context<'a>,
-    pub(crate) logs: &'a Logs,
+pub(crate) struct RegistryLogSource<'a> {
+    pub(crate) context: &'a JudgingContext<'a>,
+    pub(crate) logs: &'a RunLogCache,
 }
 
-impl Online<'_> {
+impl RegistryLogSource<'_> {
     /// Log proofs that let a release be verified offline: new ones from the current logs, or
     /// else those attached to the image.
-    pub(crate) async fn proofs_for_offline(
+    pub(crate) async fn collect_offline_proofs(
         &self,
         policy: &Policy,
         verdict: &Verdict,
     ) -> Result<Vec<InclusionProof>, Error> {
         let mut proofs = Vec::new();
         for anchor in policy.release_logs_for(&verdict.repository) {
-            let log = self.log(anchor, false).await.ok();
+            let log = self.fetch_log(anchor, false).await.ok();
             let names = collect_repository_names(policy, verdict);
-            let now = log.and_then(|log| log.inclusion_proof(log.find_index(verdict.digest, &names)? as u64));
-            match now {
+            let fresh_proof =
+                log.and_then(|log| log.inclusion_proof(log.find_index(verdict.digest, &names)? as u64));
+            match fresh_proof {
                 Some(proof) => proofs.push(proof),
-                None => proofs.extend(self.proofs(&verdict.repository.at_digest(verdict.digest)).await?),
+                None => {
+                    proofs.extend(self.fetch_proofs(&verdict.repository.at_digest(verdict.digest)).await?)
+                }
             }
         }
         Ok(proofs)
@@ -250,98 +258,109 @@ impl Online<'_> {
 
     /// Reads the logs in advance, while other data is fetched. A read that fails is
     /// repeated when the log is needed.
-    pub(crate) async fn prefetch(&self, policy: &Policy, repository: &Repository) {
-        join_all(policy.release_logs_for(repository).into_iter().map(|anchor| self.log(anchor, false))).await;
+    pub(crate) async fn prefetch_logs(&self, policy: &Policy, repository: &Repository) {
+        join_all(policy.release_logs_for(repository).into_iter().map(|anchor| self.fetch_log(anchor, false)))
+            .await;
     }
 }
 
-impl ReleaseLogSource for Online<'_> {
-    async fn log(&self, anchor: &ReleaseLogRule, _: bool) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
+impl ReleaseLogSource for RegistryLogSource<'_> {
+    async fn fetch_log(
+        &self,
+        anchor: &ReleaseLogRule,
+        _: bool,
+    ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
         let cell = {
             let mut logs = self.logs.0.lock().unwrap_or_else(PoisonError::into_inner);
             logs.entry(anchor.key().to_verifier_key()).or_default().clone()
         };
         // The rest of the time is for the proofs that are attached to the image.
-        let time = self.context.registry.time_left() / 2;
+        let timeout = self.context.registry.time_left() / 2;
         let reading = async {
-            let late = || format!("the log `{}` could not be read in time", anchor.key());
-            let read = tokio::time::timeout(time, read(&self.context.registry, anchor)).await;
-            read.unwrap_or_else(|_| Err(ReleaseLogProblem::Unavailable(Error::outage(late())))).map(Arc::new)
+            let timeout_message = || format!("the log `{}` could not be read in time", anchor.key());
+            let read = tokio::time::timeout(timeout, fetch_release_log(&self.context.registry, anchor)).await;
+            read.unwrap_or_else(|_| Err(ReleaseLogProblem::Unavailable(Error::outage(timeout_message()))))
+                .map(Arc::new)
         };
         cell.get_or_try_init(|| reading).await.cloned()
     }
 
-    async fn proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
+    async fn fetch_proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
         let crate::oci::TagOrDigest::Digest(digest) = &image.target else { return Ok(Vec::new()) };
         let found = self.context.registry.fetch_proofs(&image.repository, *digest).await?;
-        Ok(found.map(proofs_in).unwrap_or_default())
+        Ok(found.map(parse_log_proofs).unwrap_or_default())
     }
 
-    async fn verdict_on_leaving(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
+    async fn judge_previous_release(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
         let context = self.context.with_own_memory();
         let Some(raw) = context.registry.fetch_manifest(image).await? else { return Ok(None) };
         Ok(Some(
             context
-                .judge((&image.repository).into(), raw, &ReleaseExpectations::for_tagged_release(tag))
+                .fetch_and_judge(
+                    (&image.repository).into(),
+                    raw,
+                    &ReleaseExpectations::for_tagged_release(tag),
+                )
                 .await?
                 .verdict,
         ))
     }
 
     #[cfg(feature = "anchor-evm")]
-    async fn has_counted(
+    async fn ask_contract(
         &self,
         policy: &Policy,
         contract: &ContractRule,
         verdict: &Verdict,
     ) -> Result<ContractAnswer, Error> {
-        super::contract_votes::has(&self.context.registry, policy, contract, verdict).await
+        super::contract_votes::query_contract(&self.context.registry, policy, contract, verdict).await
     }
 }
 
 /// The log proofs in a manifest that is attached to an image. Invalid ones are left out.
-pub(crate) fn proofs_in(manifest: Vec<u8>) -> Vec<InclusionProof> {
+pub(crate) fn parse_log_proofs(manifest: Vec<u8>) -> Vec<InclusionProof> {
     let layers = Manifest::parse(manifest).map(|manifest| manifest.layers).unwrap_or_default();
     let proofs = layers.into_iter().filter(|layer| layer.media_type == LOG_PROOF);
     proofs.filter_map(|layer| parse_log_proof(&layer.data?)).collect()
 }
 
-pub(crate) async fn read(
+pub(crate) async fn fetch_release_log(
     registry: &Registry,
     anchor: &ReleaseLogRule,
 ) -> Result<ReleaseLog, ReleaseLogProblem> {
-    read_at(registry, anchor, anchor.reference()).await
+    fetch_release_log_at(registry, anchor, anchor.reference()).await
 }
 
 /// Reads a release log that may be under another tag than the policy names.
-pub(crate) async fn read_at(
+pub(crate) async fn fetch_release_log_at(
     registry: &Registry,
     anchor: &ReleaseLogRule,
-    place: &Reference,
+    location: &Reference,
 ) -> Result<ReleaseLog, ReleaseLogProblem> {
     let key = anchor.key();
-    let unknown = |error: Error| {
+    let unavailable = |error: Error| {
         let why = format!("the log `{key}`, which the policy requires, could not be read");
         ReleaseLogProblem::Unavailable(Error::undecided(why).caused_by(error))
     };
-    let wrong = |error: ReleaseLogError| {
-        let detail = format!("the log `{key}` at `{place}`: {error}");
+    let invalid = |error: ReleaseLogError| {
+        let detail = format!("the log `{key}` at `{location}`: {error}");
         ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorInvalid, detail })
     };
     // A log may be as large as all votes on an image, so it gets a memory limit of its own.
     let registry = &registry.with_memory_share(1);
-    let found = registry.fetch_tagged_artifact(place).await.map_err(|error| unknown(error.into()))?;
+    let found = registry.fetch_tagged_artifact(location).await.map_err(|error| unavailable(error.into()))?;
     let Some(bytes) = found else {
-        let detail = format!("there is no log `{key}` at `{place}`");
+        let detail = format!("there is no log `{key}` at `{location}`");
         return Err(ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorMissing, detail }));
     };
-    let manifest = Manifest::parse(bytes).map_err(|error| wrong(error.into()))?;
-    let parts = ReleaseLog::layers_to_fetch(&manifest).map_err(wrong)?.into_iter().map(async |layer| {
-        let found =
-            registry.fetch_blob(&place.repository, layer.digest, Some(layer.size), MAX_LAYER_BYTES).await?;
+    let manifest = Manifest::parse(bytes).map_err(|error| invalid(error.into()))?;
+    let parts = ReleaseLog::layers_to_fetch(&manifest).map_err(invalid)?.into_iter().map(async |layer| {
+        let found = registry
+            .fetch_blob(&location.repository, layer.digest, Some(layer.size), MAX_LOG_LAYER_BYTES)
+            .await?;
         Ok::<_, Error>(found.map(|bytes| (layer.digest, bytes)))
     });
-    let parts = try_join_all(parts).await.map_err(unknown)?;
+    let parts = try_join_all(parts).await.map_err(unavailable)?;
     let parts: BTreeMap<Digest, Vec<u8>> = parts.into_iter().flatten().collect();
-    ReleaseLog::parse(&manifest, &parts, &anchor.log).map_err(wrong)
+    ReleaseLog::parse(&manifest, &parts, &anchor.log).map_err(invalid)
 }

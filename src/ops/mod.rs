@@ -18,9 +18,9 @@ pub(crate) mod context;
 pub mod contract_votes;
 mod copy;
 mod difference;
-pub(crate) mod expected;
+mod early_stop;
 mod explain;
-pub(crate) mod gather;
+pub(crate) mod image_parts;
 pub mod init;
 pub mod inspect;
 pub(crate) mod log_check;
@@ -33,12 +33,12 @@ pub mod promote;
 pub mod push;
 pub(crate) mod rebuild;
 pub mod record;
+pub(crate) mod requirements;
 pub mod sign;
-mod stop;
 pub mod verify;
 pub mod withdraw;
 
-pub(crate) use answer::failed;
-pub(crate) use gather::resolve;
+pub(crate) use answer::answer_from_error;
+pub(crate) use image_parts::fetch_required_manifest;
 
 pub use crate::compat::ops::root::*;

@@ -13,11 +13,12 @@ use sigstore_types::Sha256Hash;
 use url::Url;
 
 use super::audit_signatures;
-use super::context::Context;
-use super::log_search::search;
+use super::context::JudgingContext;
+use super::log_search::search_rekor_index;
 use crate::attestation::observed::is_frozen_checkpoint;
 use crate::attestation::{AcceptedSigner, MonitoredLog, NamedTrusts, TreeHead};
 use crate::clock;
+pub use crate::compat::renamed::ops::monitor::*;
 use crate::error::Error;
 use crate::files;
 use crate::http::service::{ServiceClient, ServiceFailureKind};
@@ -44,16 +45,16 @@ const NEW_LOG_PERIOD: SignedDuration = SignedDuration::from_hours(31 * 24);
 /// The time between searches for a signature that was not found. Each search reads all images.
 const SEARCH_AGAIN_AFTER: SignedDuration = SignedDuration::from_hours(1);
 /// A log that does not respond is an error until this time after the end of its key. Later, it counts as switched off.
-const GONE_AFTER: SignedDuration = SignedDuration::from_hours(7 * 24);
+const LOG_SWITCHED_OFF_AFTER: SignedDuration = SignedDuration::from_hours(7 * 24);
 /// The number of entries of a Rekor v1 or v2 after which the state is saved.
 const SAVE_AFTER_ENTRIES_V1: u64 = 5_000;
 const SAVE_AFTER_ENTRIES_V2: u64 = 1 << 16;
 /// If a Rekor v1 has more new entries, its index is searched instead. Each response has only ten entries, and the public
 /// instance allowed 500 requests a minute.
-const MAX_NEW_V1: u64 = 20_000;
+const MAX_NEW_ENTRIES_V1: u64 = 20_000;
 
 /// The inputs of `monitor`.
-pub struct Request {
+pub struct MonitorRequest {
     /// The state of the last run.
     pub state: Option<MonitorState>,
     /// The first entry to read in a log that is not in the state. The default is the end of the log.
@@ -78,46 +79,57 @@ pub struct Request {
 }
 
 /// Reads the new entries of every log, and accounts for the signatures of builders.
-pub async fn run(
+pub async fn monitor_logs(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    also: &[Repository],
-    request: &Request,
+    evidence_from: &[Repository],
+    request: &MonitorRequest,
 ) -> (MonitorState, Round) {
-    let context = &Context::new(registry, policy, trusts, also);
-    let (observed, unknown) = context.trusts.monitored_logs();
+    let context = &JudgingContext::new(registry, policy, trusts, evidence_from);
+    let (observed, unsupported_logs) = context.trusts.monitored_logs();
     let service = ServiceClient::with_client(registry.http());
     let watch = Arc::new(BuilderWatchList::new(context.policy));
-    let before = request.state.clone().unwrap_or_default();
-    let mut state = before.clone();
-    let begun = clock::now();
-    let last = request.state.as_ref().map_or(begun, |state| state.time);
+    let previous_state = request.state.clone().unwrap_or_default();
+    let mut state = previous_state.clone();
+    let start = clock::now();
+    let last_run = request.state.as_ref().map_or(start, |state| state.time);
     // The remaining time is for reading images.
     let read_until = Instant::now() + registry.time_left() / 4 * 3;
-    let recently = last.max(begun - GONE_AFTER);
-    let mut logs: Vec<Log> = unknown
+    let recently = last_run.max(start - LOG_SWITCHED_OFF_AFTER);
+    let mut logs: Vec<Log> = unsupported_logs
         .into_iter()
-        .filter(|name| context.trusts.is_log_valid_between(name, recently, begun))
+        .filter(|name| context.trusts.is_log_valid_between(name, recently, start))
         .map(|name| Log::unread(name, &Error::undecided("the type of its key is not supported")))
         .collect();
     let mut skipped_as_v1 = Vec::new();
     for log in &observed {
-        let is_over = log.valid_until().is_some_and(|until| until < begun);
+        let is_key_expired = log.valid_until().is_some_and(|until| until < start);
         // Entries after the key's expiry do not count, and earlier entries were already read.
-        if log.valid_until().is_some_and(|until| until < last) || is_done(log, &state) {
+        if log.valid_until().is_some_and(|until| until < last_run) || is_frozen_and_fully_read(log, &state) {
             continue;
         }
         let shares_key = observed.iter().any(|other| other.id() == log.id() && other.name() != log.name());
-        let scan =
-            LogScan { log, watch: &watch, context, request, since: last, read_until, is_over, shares_key };
-        match scan.run(&service, &mut state).await {
+        let scan = TransparencyLogScan {
+            log,
+            watch: &watch,
+            context,
+            request,
+            last_run,
+            read_until,
+            is_key_expired,
+            shares_key,
+        };
+        match scan.scan_all_trees(&service, &mut state).await {
             Ok(Some(read)) => logs.extend(read),
             Ok(None) => skipped_as_v1.push(log.name()),
             // The key of a new log is published before the log starts (rekor-tiles, `SHARDING.md`).
-            Err(_) if log.valid_from().is_some_and(|since| since > begun) => {}
+            Err(_) if log.valid_from().is_some_and(|since| since > start) => {}
             // The log was switched off.
-            Err(_) if log.valid_until().is_some_and(|until| begun.duration_since(until) > GONE_AFTER) => {}
+            Err(_)
+                if log
+                    .valid_until()
+                    .is_some_and(|until| start.duration_since(until) > LOG_SWITCHED_OFF_AFTER) => {}
             Err(error) => logs.push(Log::unread(log.name(), &error)),
         }
     }
@@ -126,24 +138,26 @@ pub async fn run(
             .hint("check the address of the log, or set it with `--log-url NAME=URL`");
         logs.extend(skipped_as_v1.into_iter().map(|name| Log::unread(name, &error)));
     }
-    let (accounted, mut trouble) = account(context, request, &mut state.open).await;
+    let (accounted, mut errors) = account_for_signatures(context, request, &mut state.open).await;
     let now = clock::now();
     // The time only advances if every log was read completely and is consistent.
-    let ended = |log: &Log| matches!(log.progress, Progress::Read | Progress::Searched | Progress::Begun);
-    if request.state.is_none() || logs.iter().all(ended) {
-        state.time = begun;
+    let is_complete =
+        |log: &Log| matches!(log.progress, Progress::Read | Progress::Searched | Progress::Begun);
+    if request.state.is_none() || logs.iter().all(is_complete) {
+        state.time = start;
     }
-    let mut new = Vec::new();
+    let mut new_signatures = Vec::new();
     if state.open.len() > MAX_OPEN_SIGNATURES {
         // Restore the earlier position, so that the next run reads the dropped signatures again.
-        let known: BTreeSet<_> = before.open.iter().map(|open| (open.log.clone(), open.index)).collect();
+        let known: BTreeSet<_> =
+            previous_state.open.iter().map(|open| (open.log.clone(), open.index)).collect();
         let is_known = |open: &OpenSignature| known.contains(&(open.log.clone(), open.index));
-        (state.open, new) = state.open.into_iter().partition(is_known);
-        new.truncate(MAX_OPEN_SIGNATURES);
-        state.trees.clone_from(&before.trees);
-        state.searched.clone_from(&before.searched);
-        state.time = last;
-        trouble.push(
+        (state.open, new_signatures) = state.open.into_iter().partition(is_known);
+        new_signatures.truncate(MAX_OPEN_SIGNATURES);
+        state.trees.clone_from(&previous_state.trees);
+        state.searched.clone_from(&previous_state.searched);
+        state.time = last_run;
+        errors.push(
             Error::undecided(format!("more than {MAX_OPEN_SIGNATURES} signatures are not accounted for")).hint(
                 "the next run reads the new entries again; `--record` accounts for many signatures at once",
             ),
@@ -156,20 +170,20 @@ pub async fn run(
         open: state
             .open
             .iter()
-            .chain(&new)
+            .chain(&new_signatures)
             .map(|open| (open.status(now, request.patience), open.clone()))
             .collect(),
         operators: context.policy.builders().iter().map(|b| (b.name.clone(), b.operator.clone())).collect(),
         left_out: state.left_out,
         first: request.first,
         accounted,
-        trouble,
+        trouble: errors,
     };
     (state, round)
 }
 
 /// Whether a log is frozen and read to its end.
-fn is_done(log: &MonitoredLog<'_>, state: &MonitorState) -> bool {
+fn is_frozen_and_fully_read(log: &MonitoredLog<'_>, state: &MonitorState) -> bool {
     let id = log.id();
     let mut known =
         state.trees.iter().filter(|tree| tree.log == id && log.is_possible_origin(&tree.origin)).peekable();
@@ -179,71 +193,80 @@ fn is_done(log: &MonitoredLog<'_>, state: &MonitorState) -> bool {
     known.peek().is_some() && known.all(|tree| is_frozen_checkpoint(&tree.checkpoint) && is_read(tree))
 }
 
-/// Removes the signatures that are accounted for from `open`. Returns their number, and the errors of the
+/// Removes the signatures that are accounted for from `signatures`. Returns their number, and the errors of the
 /// search.
-async fn account(
-    context: &Context<'_>,
-    request: &Request,
-    open: &mut Vec<OpenSignature>,
+async fn account_for_signatures(
+    context: &JudgingContext<'_>,
+    request: &MonitorRequest,
+    signatures: &mut Vec<OpenSignature>,
 ) -> (usize, Vec<Error>) {
-    let before = open.len();
-    open.retain(|open| !request.record.contains(open.signed) && !is_revoked(context.policy, open));
+    let open_count = signatures.len();
+    signatures
+        .retain(|open| !request.record.contains(open.signed) && !is_signer_revoked(context.policy, open));
     let now = clock::now();
-    let due = |open: &OpenSignature| {
+    let is_due = |open: &OpenSignature| {
         open.looked.is_none_or(|looked| now.duration_since(looked) >= SEARCH_AGAIN_AFTER)
     };
-    let mut trouble = audit_signatures::remove_corroborated(context, &request.places, open, &due).await;
-    let new = |open: &OpenSignature| open.image.is_none() && open.looked.is_some_and(|looked| looked >= now);
-    if trouble.is_empty() && open.iter().any(new) {
+    let mut errors =
+        audit_signatures::remove_corroborated_signatures(context, &request.places, signatures, &is_due).await;
+    let is_newly_missing =
+        |open: &OpenSignature| open.image.is_none() && open.looked.is_some_and(|looked| looked >= now);
+    if errors.is_empty() && signatures.iter().any(is_newly_missing) {
         tokio::time::sleep(request.settle).await;
-        trouble = audit_signatures::remove_corroborated(context, &request.places, open, &new).await;
-        if !trouble.is_empty() {
+        errors = audit_signatures::remove_corroborated_signatures(
+            context,
+            &request.places,
+            signatures,
+            &is_newly_missing,
+        )
+        .await;
+        if !errors.is_empty() {
             // A signature only counts as missing after two complete searches.
-            open.iter_mut().filter(|open| new(open)).for_each(|open| open.looked = None);
+            signatures.iter_mut().filter(|open| is_newly_missing(open)).for_each(|open| open.looked = None);
         }
     }
-    (before - open.len(), trouble)
+    (open_count - signatures.len(), errors)
 }
 
 /// Whether a revocation prevents the signature from counting. The signing time of a key is unknown here, so a
 /// key must be revoked as `compromised`.
-fn is_revoked(policy: &Policy, open: &OpenSignature) -> bool {
-    let of = policy.builders().iter().filter(|builder| builder.name == open.builder);
-    let mut credentials = of.flat_map(|builder| &builder.credentials);
-    credentials.any(|known| {
-        let revoked = match known.may_sign {
-            AcceptedSigner::Key(_) => known.revoked == Revocation::Compromised,
-            AcceptedSigner::Certificate(_) => known.revoked.is_revoked_at(open.since),
+fn is_signer_revoked(policy: &Policy, open: &OpenSignature) -> bool {
+    let builders = policy.builders().iter().filter(|builder| builder.name == open.builder);
+    let mut credentials = builders.flat_map(|builder| &builder.credentials);
+    credentials.any(|credential| {
+        let is_revoked = match credential.may_sign {
+            AcceptedSigner::Key(_) => credential.revoked == Revocation::Compromised,
+            AcceptedSigner::Certificate(_) => credential.revoked.is_revoked_at(open.since),
         };
-        revoked && known.may_sign.to_string() == open.signer
+        is_revoked && credential.may_sign.to_string() == open.signer
     })
 }
 
-struct LogScan<'a> {
+struct TransparencyLogScan<'a> {
     log: &'a MonitoredLog<'a>,
     watch: &'a Arc<BuilderWatchList>,
-    context: &'a Context<'a>,
-    request: &'a Request,
+    context: &'a JudgingContext<'a>,
+    request: &'a MonitorRequest,
     /// When the last run was.
-    since: Timestamp,
+    last_run: Timestamp,
     /// When to stop reading the log.
     read_until: Instant,
     /// Whether the validity period of the log's key has ended.
-    is_over: bool,
+    is_key_expired: bool,
     /// Whether another log has the same key.
     shares_key: bool,
 }
 
 /// The leaf hashes of a batch of entries, and the signatures of builders in it.
-struct Part {
+struct ScannedBatch {
     leaves: Vec<Digest>,
-    found: Vec<(u64, BuilderSignature)>,
+    signatures: Vec<(u64, BuilderSignature)>,
 }
 
-impl LogScan<'_> {
+impl TransparencyLogScan<'_> {
     /// Reads each tree of the log that is new or not yet read to its end. `None` if the log is taken for a Rekor v1,
     /// and the policy accepts only a Rekor v2.
-    async fn run(
+    async fn scan_all_trees(
         &self,
         service: &ServiceClient,
         state: &mut MonitorState,
@@ -276,21 +299,21 @@ impl LogScan<'_> {
         let mut tries = 0;
         loop {
             tries += 1;
-            let (mut logs, mut origins, mut last) = (Vec::new(), Vec::new(), String::new());
-            for shown in reader.trees().await? {
+            let (mut logs, mut origins, mut last_checkpoint) = (Vec::new(), Vec::new(), String::new());
+            for shard in reader.trees().await? {
                 // Witnesses do not cosign the last checkpoint of a frozen log. It is accepted if it has no new entries, or
                 // if the key of the log has ended.
                 let is_last = |head: &TreeHead| {
                     let known = state
                         .find_tree(&self.log.id(), &head.origin)
                         .and_then(TreeProgress::checkpoint_size_and_root);
-                    is_frozen_checkpoint(&shown.checkpoint)
-                        && (self.is_over || known == Some((head.size, head.root)))
+                    is_frozen_checkpoint(&shard.checkpoint)
+                        && (self.is_key_expired || known == Some((head.size, head.root)))
                 };
-                let head = match self.log.verify_checkpoint_with_known_heads(&shown.checkpoint, is_last) {
+                let head = match self.log.verify_checkpoint_with_known_heads(&shard.checkpoint, is_last) {
                     Ok(head) => head,
                     // Trees that ended may have had another key.
-                    Err(_) if !shown.grows => continue,
+                    Err(_) if !shard.grows => continue,
                     Err(why) => {
                         let why = format!("the checkpoint of `{name}` cannot be verified: {why}");
                         return Err(Error::undecided(why)
@@ -298,10 +321,10 @@ impl LogScan<'_> {
                     }
                 };
                 origins.push(head.origin.clone());
-                last.clone_from(&shown.checkpoint);
+                last_checkpoint.clone_from(&shard.checkpoint);
                 // Skip shards that were already inactive when the log was first read.
-                if shown.grows || state.find_tree(&self.log.id(), &head.origin).is_some() {
-                    logs.push(self.tree(&reader, &shown, head, state).await?);
+                if shard.grows || state.find_tree(&self.log.id(), &head.origin).is_some() {
+                    logs.push(self.scan_tree(&reader, &shard, head, state).await?);
                 }
             }
             // A log must keep listing its inactive shards.
@@ -315,57 +338,57 @@ impl LogScan<'_> {
                 origin: Some(tree.origin.clone()),
                 from: tree.frontier.size(),
                 to: 0,
-                checkpoint: last.clone(),
+                checkpoint: last_checkpoint.clone(),
                 progress: Progress::Broken(Broken::Shrunk, tree.checkpoint.clone()),
             }));
-            let broken = logs.iter().any(|log| matches!(log.progress, Progress::Broken(..)));
-            if !broken || tries == MAX_CONSISTENCY_TRIES {
+            let is_broken = logs.iter().any(|log| matches!(log.progress, Progress::Broken(..)));
+            if !is_broken || tries == MAX_CONSISTENCY_TRIES {
                 return Ok(Some(logs));
             }
             tokio::time::sleep(CONSISTENCY_RETRY_AFTER).await;
         }
     }
 
-    async fn tree(
+    async fn scan_tree(
         &self,
         reader: &Reader,
-        shown: &Shown,
+        shard: &Shown,
         head: TreeHead,
         state: &mut MonitorState,
     ) -> Result<Log, Error> {
-        let untouched = state.clone();
-        let before = untouched.find_tree(&self.log.id(), &head.origin);
-        let is_new = self.is_new(state);
-        let start = match before {
+        let original_state = state.clone();
+        let known_tree = original_state.find_tree(&self.log.id(), &head.origin);
+        let is_new = self.is_new_tree(state);
+        let start = match known_tree {
             Some(tree) => tree.frontier.clone(),
             None if is_new => MerkleFrontier::default(),
-            None => reader.edge(shown, self.request.from.unwrap_or(head.size).min(head.size)).await?,
+            None => reader.edge(shard, self.request.from.unwrap_or(head.size).min(head.size)).await?,
         };
-        let (from, last) = (start.size(), before.and_then(TreeProgress::checkpoint_size_and_root));
-        let log = |to, progress| Log {
+        let (from, known_head) = (start.size(), known_tree.and_then(TreeProgress::checkpoint_size_and_root));
+        let to_report = |to, progress| Log {
             log: self.log.name().to_owned(),
             origin: Some(head.origin.clone()),
-            from: shown.before + from,
-            to: shown.before + to,
-            checkpoint: shown.checkpoint.clone(),
+            from: shard.before + from,
+            to: shard.before + to,
+            checkpoint: shard.checkpoint.clone(),
             progress,
         };
-        let broken = |broken, before: &str| log(head.size, Progress::Broken(broken, before.to_owned()));
-        if let (Some(before), Some((size, _))) = (before, last)
+        let broken = |broken, before: &str| to_report(head.size, Progress::Broken(broken, before.to_owned()));
+        if let (Some(before), Some((size, _))) = (known_tree, known_head)
             && head.size < size
         {
-            return Ok(Log { from: shown.before + size, ..broken(Broken::Shrunk, &before.checkpoint) });
+            return Ok(Log { from: shard.before + size, ..broken(Broken::Shrunk, &before.checkpoint) });
         }
         for given in &self.request.checkpoints {
             let Ok(other) = self.log.verify_checkpoint(given) else { continue };
-            if other.origin == head.origin && !self.is_consistent(reader, shown, &other, &head).await? {
-                let how = if other.size > head.size { Broken::Shrunk } else { Broken::Split };
-                return Ok(Log { from: shown.before + other.size, ..broken(how, given) });
+            if other.origin == head.origin && !self.is_consistent(reader, shard, &other, &head).await? {
+                let inconsistency = if other.size > head.size { Broken::Shrunk } else { Broken::Split };
+                return Ok(Log { from: shard.before + other.size, ..broken(inconsistency, given) });
             }
         }
-        let split = |state: &mut MonitorState| {
-            state.clone_from(&untouched);
-            match before {
+        let report_split_view = |state: &mut MonitorState| {
+            state.clone_from(&original_state);
+            match known_tree {
                 Some(before) => Ok(broken(Broken::Split, &before.checkpoint)),
                 // Without an earlier checkpoint, a mismatch does not prove a split view.
                 None => {
@@ -373,50 +396,56 @@ impl LogScan<'_> {
                 }
             }
         };
-        if !reader.is_v2() && head.size - from > MAX_NEW_V1 {
-            let last = last.map(|(size, root)| TreeHead { origin: head.origin.clone(), size, root });
+        if !reader.is_v2() && head.size - from > MAX_NEW_ENTRIES_V1 {
+            let last = known_head.map(|(size, root)| TreeHead { origin: head.origin.clone(), size, root });
             if let Some(earlier_head) = last
-                && !self.grew(reader, &earlier_head, &head).await?
+                && !self.has_consistency_proof(reader, &earlier_head, &head).await?
             {
-                return split(state);
+                return report_split_view(state);
             }
-            self.search(reader, shown, &head, shown.before + from, state).await?;
-            return Ok(log(head.size, if before.is_some() { Progress::Searched } else { Progress::Begun }));
+            self.search_index(reader, shard, &head, shard.before + from, state).await?;
+            return Ok(to_report(
+                head.size,
+                if known_tree.is_some() { Progress::Searched } else { Progress::Begun },
+            ));
         }
         let mut tree = start;
         loop {
-            let stretch = if reader.is_v2() { SAVE_AFTER_ENTRIES_V2 } else { SAVE_AFTER_ENTRIES_V1 };
-            let next = last.map(|(size, _)| size).filter(|size| tree.size() < *size).unwrap_or(head.size);
-            let to = next.min(head.size).min(tree.size() + stretch);
+            let save_interval = if reader.is_v2() { SAVE_AFTER_ENTRIES_V2 } else { SAVE_AFTER_ENTRIES_V1 };
+            let next =
+                known_head.map(|(size, _)| size).filter(|size| tree.size() < *size).unwrap_or(head.size);
+            let to = next.min(head.size).min(tree.size() + save_interval);
             let read = async {
-                let (grown, found) = self.read(reader, shown, tree.clone(), to, head.size).await?;
-                let is_right = match last {
+                let (grown, found) = self.read_entries(reader, shard, tree.clone(), to, head.size).await?;
+                let is_right = match known_head {
                     _ if to == head.size => grown.root() == head.root,
                     Some((size, root)) if size == to => grown.root() == root,
-                    _ => self.is_part(reader, shown, &head, &grown).await?,
+                    _ => self.is_prefix_of_tree(reader, shard, &head, &grown).await?,
                 };
                 Ok::<_, Error>((grown, found, is_right))
             };
-            let (grown, found, is_right) = match read.await {
+            let (grown, found, is_consistent) = match read.await {
                 Ok(read) => read,
-                Err(error) if tree.size() > from => return Ok(read_in_part(log, &tree, &head, Some(error))),
+                Err(error) if tree.size() > from => {
+                    return Ok(report_partial_read(to_report, &tree, &head, Some(error)));
+                }
                 Err(error) => return Err(error),
             };
-            if !is_right {
-                return split(state);
+            if !is_consistent {
+                return report_split_view(state);
             }
-            self.keep(state, shown.before, found);
+            self.add_open_signatures(state, shard.before, found);
             // Keep the earlier checkpoint until this size is reached: the current tree must contain it.
-            let checkpoint = match before.zip(last) {
+            let checkpoint = match known_tree.zip(known_head) {
                 Some((before, (size, _))) if to < size => &before.checkpoint,
-                _ => &shown.checkpoint,
+                _ => &shard.checkpoint,
             };
-            self.read_to(state, &head, grown.clone(), checkpoint);
+            self.save_position(state, &head, grown.clone(), checkpoint);
             tree = grown;
             if to == head.size {
-                return Ok(log(
+                return Ok(to_report(
                     to,
-                    if before.is_some() || is_new { Progress::Read } else { Progress::Begun },
+                    if known_tree.is_some() || is_new { Progress::Read } else { Progress::Begun },
                 ));
             }
             if let Some(file) = &self.request.progress {
@@ -424,58 +453,65 @@ impl LogScan<'_> {
                 let _ = files::write(file, &state.to_bytes());
             }
             if Instant::now() >= self.read_until {
-                return Ok(read_in_part(log, &tree, &head, None));
+                return Ok(report_partial_read(to_report, &tree, &head, None));
             }
         }
     }
 
     /// Searches a Rekor v1 from the entry `from` on instead of reading it.
-    async fn search(
+    async fn search_index(
         &self,
         reader: &Reader,
-        shown: &Shown,
+        shard: &Shown,
         head: &TreeHead,
         from: u64,
         state: &mut MonitorState,
     ) -> Result<(), Error> {
-        let tree = reader.edge(shown, head.size).await?;
+        let tree = reader.edge(shard, head.size).await?;
         if tree.root() != head.root {
             return Err(
                 ServiceFailureKind::Malformed.to_error("its last entry does not lead to its checkpoint")
             );
         }
-        let mut found = search(reader, shown, self.context.policy, self.watch, from, state).await?;
+        let mut found =
+            search_rekor_index(reader, shard, self.context.policy, self.watch, from, state).await?;
         found.retain(|(index, _)| {
             !state.open.iter().any(|open| open.index == *index && open.log == self.log.name())
         });
-        self.keep(state, 0, found);
-        self.read_to(state, head, tree, &shown.checkpoint);
+        self.add_open_signatures(state, 0, found);
+        self.save_position(state, head, tree, &shard.checkpoint);
         Ok(())
     }
 
     /// Updates the position in a tree.
-    fn read_to(&self, state: &mut MonitorState, head: &TreeHead, frontier: MerkleFrontier, checkpoint: &str) {
+    fn save_position(
+        &self,
+        state: &mut MonitorState,
+        head: &TreeHead,
+        frontier: MerkleFrontier,
+        checkpoint: &str,
+    ) {
         let (log, origin) = (self.log.id(), head.origin.clone());
         state.trees.retain(|old| (&old.log, &old.origin) != (&log, &origin));
         state.trees.push(TreeProgress { log, origin, frontier, checkpoint: checkpoint.to_owned() });
     }
 
-    /// Whether the signed tree begins with the entries of `part`.
-    async fn is_part(
+    /// Whether the signed tree begins with the entries of `prefix`.
+    async fn is_prefix_of_tree(
         &self,
         reader: &Reader,
-        shown: &Shown,
+        shard: &Shown,
         head: &TreeHead,
-        part: &MerkleFrontier,
+        prefix: &MerkleFrontier,
     ) -> Result<bool, Error> {
-        let Some(last) = part.size().checked_sub(1) else { return Ok(true) };
-        let found = reader.included(shown, last, head.size).await?;
-        let root = match &found.checkpoint {
+        let Some(last) = prefix.size().checked_sub(1) else { return Ok(true) };
+        let inclusion = reader.included(shard, last, head.size).await?;
+        let root = match &inclusion.checkpoint {
             None => head.root,
             Some(checkpoint) => {
                 let signed = self.log.verify_checkpoint(checkpoint).ok();
                 let signed =
-                    signed.filter(|signed| (&signed.origin, signed.size) == (&head.origin, found.size));
+                    signed.filter(|signed| (&signed.origin, signed.size) == (&head.origin, inclusion.size));
                 signed
                     .ok_or_else(|| {
                         ServiceFailureKind::Malformed
@@ -484,17 +520,23 @@ impl LogScan<'_> {
                     .root
             }
         };
-        let leaf = merkle::hash_leaf(&found.entry);
-        let edge = merkle::frontier_before(last, found.size, &found.hashes).map(|mut edge| {
+        let leaf = merkle::hash_leaf(&inclusion.entry);
+        let edge = merkle::frontier_before(last, inclusion.size, &inclusion.hashes).map(|mut edge| {
             edge.push(leaf);
             edge
         });
-        let is_there = merkle::root_from_inclusion_proof(leaf, last, found.size, &found.hashes) == Some(root);
-        Ok(is_there && edge.as_ref() == Some(part))
+        let is_included =
+            merkle::root_from_inclusion_proof(leaf, last, inclusion.size, &inclusion.hashes) == Some(root);
+        Ok(is_included && edge.as_ref() == Some(prefix))
     }
 
     /// Whether the log proves that its tree `to` contains all entries of `from`. Only for a Rekor v1.
-    async fn grew(&self, reader: &Reader, from: &TreeHead, to: &TreeHead) -> Result<bool, Error> {
+    async fn has_consistency_proof(
+        &self,
+        reader: &Reader,
+        from: &TreeHead,
+        to: &TreeHead,
+    ) -> Result<bool, Error> {
         if from.size == 0 || from.size == to.size {
             return Ok(from.size == 0 || from.root == to.root);
         }
@@ -506,17 +548,17 @@ impl LogScan<'_> {
     }
 
     /// Whether an unknown tree was created after the last run, and must be read from its start.
-    fn is_new(&self, state: &MonitorState) -> bool {
-        let grew = state.trees.iter().any(|tree| tree.log == self.log.id());
-        let is_recent = |since: Timestamp| self.since.duration_since(since) < NEW_LOG_PERIOD;
-        grew || self.request.state.is_some() && self.log.valid_from().is_some_and(is_recent)
+    fn is_new_tree(&self, state: &MonitorState) -> bool {
+        let is_known_log = state.trees.iter().any(|tree| tree.log == self.log.id());
+        let is_recent = |since: Timestamp| self.last_run.duration_since(since) < NEW_LOG_PERIOD;
+        is_known_log || self.request.state.is_some() && self.log.valid_from().is_some_and(is_recent)
     }
 
     /// Whether the tree `head` is consistent with the tree `other`, which another monitor received.
     async fn is_consistent(
         &self,
         reader: &Reader,
-        shown: &Shown,
+        shard: &Shown,
         other: &TreeHead,
         head: &TreeHead,
     ) -> Result<bool, Error> {
@@ -524,25 +566,25 @@ impl LogScan<'_> {
             return Ok(false);
         }
         if !reader.is_v2() {
-            return self.grew(reader, other, head).await;
+            return self.has_consistency_proof(reader, other, head).await;
         }
-        let edge = reader.edge(shown, other.size).await?;
+        let edge = reader.edge(shard, other.size).await?;
         Ok(edge.root() == other.root
-            && self.read(reader, shown, edge, head.size, head.size).await?.0.root() == head.root)
+            && self.read_entries(reader, shard, edge, head.size, head.size).await?.0.root() == head.root)
     }
 
     /// Reads the entries up to `to` of a tree of `size`. The caller must check that the signed tree contains them.
-    async fn read(
+    async fn read_entries(
         &self,
         reader: &Reader,
-        shown: &Shown,
+        shard: &Shown,
         mut tree: MerkleFrontier,
         to: u64,
         size: u64,
     ) -> Result<(MerkleFrontier, Vec<(u64, BuilderSignature)>), Error> {
         let from = tree.size();
         let parts = reader.parts_of(from, to, size).map(|part| {
-            let (reader, shown, watch) = (reader.clone(), shown.clone(), self.watch.clone());
+            let (reader, shown, watch) = (reader.clone(), shard.clone(), self.watch.clone());
             async move {
                 let entries = reader.entries(&shown, part).await?;
                 let read =
@@ -551,21 +593,26 @@ impl LogScan<'_> {
             }
         });
         let mut parts = stream::iter(parts).buffered(MAX_CONCURRENT_READS);
-        let mut all = Vec::new();
+        let mut signatures = Vec::new();
         while let Some(part) = parts.next().await {
-            let Part { leaves, found } = part?;
+            let ScannedBatch { leaves, signatures: batch_signatures } = part?;
             for leaf in leaves {
                 tree.push(leaf);
             }
-            all.extend(found);
+            signatures.extend(batch_signatures);
         }
-        Ok((tree, all))
+        Ok((tree, signatures))
     }
 
     /// Adds signatures to the open ones. Skips certificates that no trusted authority issued.
-    fn keep(&self, state: &mut MonitorState, before: u64, found: Vec<(u64, BuilderSignature)>) {
+    fn add_open_signatures(
+        &self,
+        state: &mut MonitorState,
+        index_offset: u64,
+        found: Vec<(u64, BuilderSignature)>,
+    ) {
         for (index, found) in found {
-            let index = before + index;
+            let index = index_offset + index;
             let since = match &found.certificate {
                 None => clock::now(),
                 Some(certificate) => match self.context.trusts.verify_certificate_start(certificate) {
@@ -588,8 +635,8 @@ impl LogScan<'_> {
 }
 
 /// The result for a log that was read only in part.
-fn read_in_part(
-    log: impl Fn(u64, Progress) -> Log,
+fn report_partial_read(
+    to_report: impl Fn(u64, Progress) -> Log,
     tree: &MerkleFrontier,
     head: &TreeHead,
     cause: Option<Error>,
@@ -601,14 +648,14 @@ fn read_in_part(
     };
     let error =
         error.hint("run the command again to read the remaining entries, or use a longer `--timeout`");
-    log(tree.size(), Progress::Unread(Box::new(error)))
+    to_report(tree.size(), Progress::Unread(Box::new(error)))
 }
 
-fn scan_entries(first: u64, entries: &[Vec<u8>], from: u64, watch: &BuilderWatchList) -> Part {
-    let (mut leaves, mut found) = (Vec::new(), Vec::new());
-    for (index, entry) in (first..).zip(entries).filter(|(index, _)| *index >= from) {
+fn scan_entries(first_index: u64, entries: &[Vec<u8>], from: u64, watch: &BuilderWatchList) -> ScannedBatch {
+    let (mut leaves, mut signatures) = (Vec::new(), Vec::new());
+    for (index, entry) in (first_index..).zip(entries).filter(|(index, _)| *index >= from) {
         leaves.push(merkle::hash_leaf(entry));
-        found.extend(watch.find_builder_signature(entry).map(|found| (index, found)));
+        signatures.extend(watch.find_builder_signature(entry).map(|found| (index, found)));
     }
-    Part { leaves, found }
+    ScannedBatch { leaves, signatures }
 }

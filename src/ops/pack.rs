@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::context::Context;
-use super::expected::{expected, not_lowered};
-use super::gather::{resolve, verify_any_bundle};
-use super::log_check::{Logs, Online, ReleaseLogCheck, check_logs};
+use super::context::JudgingContext;
+use super::image_parts::{fetch_required_manifest, verify_any_bundle};
+use super::log_check::{RegistryLogSource, ReleaseLogCheck, RunLogCache, check_release_logs};
+use super::requirements::{build_requirements, check_quorum_not_lowered};
 use crate::attestation::{CommitHash, NamedTrusts};
 pub use crate::compat::ops::pack::*;
+pub use crate::compat::renamed::ops::pack::*;
 use crate::error::Error;
 use crate::oci::media_type::LOG_PROOF;
 use crate::oci::pack::ImagePart;
@@ -21,7 +22,7 @@ use crate::report::verdict::VerdictNoteCode;
 
 /// An offline bundle to make.
 #[derive(Debug)]
-pub struct Request {
+pub struct PackRequest {
     /// The image. A tag is resolved once.
     pub image: Reference,
     /// Further repositories from which votes are read.
@@ -34,7 +35,7 @@ pub struct Request {
     pub attach: bool,
 }
 
-/// Makes an offline bundle, if the votes in it meet the quorum. `keep` gets its content before anything is written to the
+/// Makes an offline bundle, if the votes in it meet the quorum. `write_bundle` gets its content before anything is written to the
 /// registry. `note` receives the limits of the check.
 ///
 /// # Errors
@@ -43,12 +44,12 @@ pub(crate) async fn pack_image(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    request: &Request,
-    keep: impl FnOnce(&[u8]) -> Result<(), Error>,
+    request: &PackRequest,
+    write_bundle: impl FnOnce(&[u8]) -> Result<(), Error>,
     note: impl FnOnce(VerdictNoteCode),
 ) -> Result<Report, Error> {
     let repository = &request.image.repository;
-    let expected = expected(
+    let expected = build_requirements(
         policy,
         &request.image.repository,
         request.raised.as_ref(),
@@ -61,9 +62,10 @@ pub(crate) async fn pack_image(
         TagOrDigest::Digest(_) => None,
     };
     let expected = ReleaseExpectations { tag: tag.cloned(), ..expected };
-    let context = &Context::new(registry, policy, trusts, &request.evidence_from).with_unlisted_votes();
-    let image = resolve(registry, &request.image).await?;
-    let (mut parts, mut skipped) = context.fetch(repository.into(), image).await?;
+    let context =
+        &JudgingContext::new(registry, policy, trusts, &request.evidence_from).with_unlisted_votes();
+    let image = fetch_required_manifest(registry, &request.image).await?;
+    let (mut parts, mut skipped) = context.fetch_image_parts(repository.into(), image).await?;
     // Bundles of unknown signers decide nothing, and could fill the file.
     let is_from_known_signer =
         |_: &Digest, bytes: &mut Arc<[u8]>| match verify_any_bundle(bytes, policy, trusts) {
@@ -75,22 +77,22 @@ pub(crate) async fn pack_image(
     skipped.retain(|one| one.reason == Reason::BundleWithheld);
     let judged =
         context.judge_parts(repository.into(), &mut parts, &skipped, BTreeMap::new(), &expected).await?;
-    if judged.is_without_origin() {
+    if judged.is_approved_without_origin() {
         note(VerdictNoteCode::OriginUnread);
     }
     let verdict = judged.verdict;
-    not_lowered(policy, repository, &expected, &verdict)?;
+    check_quorum_not_lowered(policy, repository, &expected, &verdict)?;
     parts.bundles.retain(is_from_known_signer);
     if !matches!(verdict.outcome, VerdictOutcome::Met(_)) {
         return Ok(Report { verdict, packed: None });
     }
-    let logs = Logs::default();
-    let source = Online { context, logs: &logs };
-    let ReleaseLogCheck { verdict, .. } = check_logs(&source, policy, tag, verdict).await?;
+    let logs = RunLogCache::default();
+    let source = RegistryLogSource { context, logs: &logs };
+    let ReleaseLogCheck { verdict, .. } = check_release_logs(&source, policy, tag, verdict).await?;
     if verdict.approval().is_none() {
         return Ok(Report { verdict, packed: None });
     }
-    for proof in source.proofs_for_offline(policy, &verdict).await? {
+    for proof in source.collect_offline_proofs(policy, &verdict).await? {
         parts
             .add_child(ImagePart { media_type: LOG_PROOF.to_owned(), bytes: proof.to_string().into_bytes() });
     }
@@ -103,7 +105,7 @@ pub(crate) async fn pack_image(
         .caused_by(error)
         .hint("verify the image in its registry")
     })?;
-    keep(pack.bytes())?;
+    write_bundle(pack.bytes())?;
     let tag = if request.attach {
         Some(registry.attach_pack(repository, verdict.digest, &pack).await?)
     } else {

@@ -14,45 +14,45 @@ use crate::registry::tag_writer::is_attachment_tag;
 use crate::report::verdict::Verified;
 
 /// The most tags of a repository that are read.
-const MAX_TAGS: usize = 200;
+const MAX_TAGS_SEARCHED: usize = 200;
 /// The most indexes for one image. Anyone with push access can create one.
-const MAX_INDEXES: usize = 8;
+const MAX_PARENT_INDEXES: usize = 8;
 /// Tags that are read at the same time.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_TAGS: usize = 8;
 
 /// Whether an image was refused because it is the image of one platform, and for nothing else.
-pub(crate) fn is_part(verified: &Verified) -> bool {
+pub(crate) fn is_refused_as_platform_image(verified: &Verified) -> bool {
     let refusals = &verified.verdict.refusals;
     matches!(verified.verdict.outcome, VerdictOutcome::Refused)
         && refusals.iter().all(|refusal| refusal.reason == Reason::NotAnIndex)
 }
 
-/// For each of `parts`, the indexes that contain it and that a tag of the repository names. Those of the newest versions
+/// For each of `platform_images`, the indexes that contain it and that a tag of the repository names. Those of the newest versions
 /// come first. Nothing in an index is verified.
-pub(crate) async fn parent_indexes(
+pub(crate) async fn find_parent_indexes(
     registry: &Registry,
     repository: &Repository,
-    parts: &BTreeSet<Digest>,
+    platform_images: &BTreeSet<Digest>,
 ) -> BTreeMap<Digest, Vec<Digest>> {
-    let mut found: BTreeMap<Digest, Vec<Digest>> = BTreeMap::new();
-    let Ok(Some(tags)) = registry.list_tags(repository).await else { return found };
+    let mut parents_by_image: BTreeMap<Digest, Vec<Digest>> = BTreeMap::new();
+    let Ok(Some(tags)) = registry.list_tags(repository).await else { return parents_by_image };
     let tags = tags.into_iter().filter(|tag| !is_attachment_tag(tag));
     let mut tags: Vec<_> = tags.map(|tag| (ReleaseVersion::from_tag(&tag), tag)).collect();
     tags.sort_by(|one, other| other.cmp(one));
-    tags.truncate(MAX_TAGS);
-    let read = tags.into_iter().map(|(_, tag)| async move {
+    tags.truncate(MAX_TAGS_SEARCHED);
+    let reads = tags.into_iter().map(|(_, tag)| async move {
         let manifest = registry.fetch_manifest(&repository.at_tag(tag)).await.ok().flatten()?;
         ImageIndex::parse(manifest.bytes).ok()
     });
-    let mut indexes = stream::iter(read).buffered(AT_ONCE);
+    let mut indexes = stream::iter(reads).buffered(MAX_CONCURRENT_TAGS);
     while let Some(index) = indexes.next().await {
         let Some(index) = index else { continue };
-        for child in index.manifests.iter().filter(|child| parts.contains(&child.digest)) {
-            let parents = found.entry(child.digest).or_default();
-            if parents.len() < MAX_INDEXES && !parents.contains(&index.digest()) {
+        for child in index.manifests.iter().filter(|child| platform_images.contains(&child.digest)) {
+            let parents = parents_by_image.entry(child.digest).or_default();
+            if parents.len() < MAX_PARENT_INDEXES && !parents.contains(&index.digest()) {
                 parents.push(index.digest());
             }
         }
     }
-    found
+    parents_by_image
 }

@@ -4,11 +4,12 @@ mod destination;
 mod form;
 mod request;
 
-use destination::{Destination, Form};
-use form::choose_form;
-pub use request::{Request, Suffix};
+use destination::{ImageToPush, PushDestination};
+use form::choose_compressed_form;
+pub use request::{PlatformTagSuffix, PushRequest};
 
-use super::stop::Stop;
+use super::early_stop::RefusalOrError;
+pub use crate::compat::renamed::ops::push::*;
 use crate::error::Error;
 use crate::image::outgoing::{How, Outgoing, not_compressible};
 use crate::oci::reference::ReferenceError;
@@ -22,15 +23,18 @@ use crate::report::push::{Pushed, Report, Target};
 ///
 /// # Errors
 /// When there is no image, or a tag is not for candidates.
-pub async fn run(registry: &Registry, request: &Request) -> Result<Report, Error> {
-    match push(registry, request).await {
+pub async fn push_image(registry: &Registry, request: &PushRequest) -> Result<Report, Error> {
+    match prepare_and_send_image(registry, request).await {
         Ok(pushed) => Ok(Report::Pushed(Box::new(pushed))),
-        Err(Stop::Refused(refusal)) => Ok(Report::Refused(refusal)),
-        Err(Stop::Failed(error)) => Err(error),
+        Err(RefusalOrError::Refused(refusal)) => Ok(Report::Refused(refusal)),
+        Err(RefusalOrError::Failed(error)) => Err(error),
     }
 }
 
-async fn push(registry: &Registry, request: &Request) -> Result<Pushed, Stop> {
+async fn prepare_and_send_image(
+    registry: &Registry,
+    request: &PushRequest,
+) -> Result<Pushed, RefusalOrError> {
     let outgoing =
         Outgoing::of(registry, &request.source, &How { gzip: false, ..request.how.clone() }).await?;
     let must_compress = request.how.gzip || request.zstd;
@@ -38,32 +42,38 @@ async fn push(registry: &Registry, request: &Request) -> Result<Pushed, Stop> {
         return Err(not_compressible(&request.source).into());
     }
     let config = outgoing.config.clone();
-    let system = system(&config, request.system)?;
+    let system = resolve_image_system(&config, request.system)?;
     let mut destinations = Vec::new();
     for (repository, tags) in &request.targets {
         let rules =
             request.policy.as_ref().map(|policy| policy.rules_for_repository(repository)).unwrap_or_default();
         let mut candidates = Vec::new();
         for tag in tags {
-            candidates
-                .push(CandidateTag::new(suffixed(tag, request.suffix, system, &config)?, rules.clone())?);
+            candidates.push(CandidateTag::new(
+                add_platform_suffix(tag, request.suffix, system, &config)?,
+                rules.clone(),
+            )?);
         }
-        destinations.push(Destination::new(repository, candidates));
+        destinations.push(PushDestination::new(repository, candidates));
     }
     let image = if outgoing.made && (request.usual || must_compress) {
-        choose_form(registry, request, outgoing, if request.dry_run { &[] } else { &destinations }).await?
+        choose_compressed_form(registry, request, outgoing, if request.dry_run { &[] } else { &destinations })
+            .await?
     } else {
-        Form::Built(outgoing)
+        ImageToPush::Built(outgoing)
     };
     let mut targets: Vec<Target> = Vec::new();
     for destination in &destinations {
-        let held: Vec<Repository> = targets
+        let mount_sources: Vec<Repository> = targets
             .iter()
             .filter(|target| target.sent.is_ok())
             .map(|target| target.repository.clone())
             .collect();
-        let sent =
-            if request.dry_run { Ok(Vec::new()) } else { destination.send(registry, &image, &held).await };
+        let sent = if request.dry_run {
+            Ok(Vec::new())
+        } else {
+            destination.send_image(registry, &image, &mount_sources).await
+        };
         let tags = destination.tags.iter().map(|tag| tag.tag().clone()).collect();
         let (sent, new_versions) = sent.map_or_else(|error| (Err(error), Vec::new()), |new| (Ok(()), new));
         targets.push(Target { repository: destination.repository.clone(), tags, sent, new_versions });
@@ -73,7 +83,10 @@ async fn push(registry: &Registry, request: &Request) -> Result<Pushed, Stop> {
 }
 
 /// The system of the image. `stated` decides if the configuration matches several systems.
-fn system(config: &ImageConfig, stated: Option<NixSystem>) -> Result<Option<NixSystem>, AssemblyRefusal> {
+fn resolve_image_system(
+    config: &ImageConfig,
+    stated: Option<NixSystem>,
+) -> Result<Option<NixSystem>, AssemblyRefusal> {
     match stated {
         Some(system) if config.matches_platform(&system.platform()) => Ok(Some(system)),
         Some(system) => Err(AssemblyRefusal {
@@ -89,21 +102,21 @@ fn system(config: &ImageConfig, stated: Option<NixSystem>) -> Result<Option<NixS
 }
 
 /// The tag with its suffix, unless it ends in that already.
-fn suffixed(
+fn add_platform_suffix(
     tag: &Tag,
-    suffix: Option<Suffix>,
+    suffix: Option<PlatformTagSuffix>,
     system: Option<NixSystem>,
     config: &ImageConfig,
-) -> Result<Tag, Stop> {
-    let in_tag = NixSystem::from_tag_suffix(tag.as_str());
-    if let Some(in_tag) = in_tag
+) -> Result<Tag, RefusalOrError> {
+    let system_in_tag = NixSystem::from_tag_suffix(tag.as_str());
+    if let Some(in_tag) = system_in_tag
         && !system.map_or_else(|| config.matches_platform(&in_tag.platform()), |system| system == in_tag)
     {
         let detail =
             format!("the tag `{tag}` is for {}, and the image for {}", in_tag.platform(), config.platform);
         return Err(AssemblyRefusal { fault: ImageFaultCode::SuffixMismatch, detail }.into());
     }
-    let Some(suffix) = suffix.filter(|_| in_tag.is_none()) else { return Ok(tag.clone()) };
+    let Some(suffix) = suffix.filter(|_| system_in_tag.is_none()) else { return Ok(tag.clone()) };
     let Some(system) = system else {
         let detail = format!(
             "the platform `{}` of the image matches no single system; add `--system`",
@@ -111,12 +124,12 @@ fn suffixed(
         );
         return Err(AssemblyRefusal { fault: ImageFaultCode::PlatformUnknown, detail }.into());
     };
-    let end = match suffix {
-        Suffix::Architecture => system.tag_suffix(),
-        Suffix::System => system.as_str(),
+    let suffix_text = match suffix {
+        PlatformTagSuffix::Architecture => system.tag_suffix(),
+        PlatformTagSuffix::System => system.as_str(),
     };
-    let named = format!("{tag}-{end}").parse().map_err(|error: ReferenceError| {
+    let suffixed_tag = format!("{tag}-{suffix_text}").parse().map_err(|error: ReferenceError| {
         Error::invalid_request(format!("`{tag}` and its suffix make no tag")).caused_by(error)
     })?;
-    Ok(named)
+    Ok(suffixed_tag)
 }

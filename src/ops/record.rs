@@ -4,13 +4,14 @@
 
 use jiff::Timestamp;
 
-use super::attest::slot_of;
-use super::context::Context;
-use super::sign::{BundleTarget, Signing, attach, legacy};
+use super::attest::slot_for_builder;
+use super::context::JudgingContext;
+use super::sign::{BundleTarget, SigningSetup, attach_bundle, warn_of_legacy_signatures};
 use crate::attestation::summary::SUMMARY_V1;
 use crate::attestation::verify::verify_signature;
 use crate::attestation::{AcceptedSigner, RawBundle, SigstoreTrust, VerificationSummary, VerifierId};
 use crate::clock;
+pub use crate::compat::renamed::ops::record::*;
 use crate::error::{Error, ErrorKind};
 use crate::oci::{Descriptor, Digest};
 use crate::policy::{Approval, Builder, Candidate, Policy};
@@ -23,9 +24,9 @@ use crate::sigstore::pending::Pending;
 const RECORD_SLOT: &str = "record";
 
 /// How to sign the record of a promotion.
-pub struct Recording<'a> {
+pub struct PromotionRecordSigner<'a> {
     /// The signer, and the services that log and timestamp the signature.
-    pub signing: Signing<'a>,
+    pub signing: SigningSetup<'a>,
     /// The verifier that the record names.
     pub verifier: VerifierId,
 }
@@ -34,15 +35,15 @@ pub struct Recording<'a> {
 ///
 /// # Errors
 /// If the record could not be signed, logged or attached.
-pub(super) async fn record(
-    Context { registry, policy, .. }: &Context<'_>,
+pub(super) async fn sign_and_attach_record(
+    JudgingContext { registry, policy, .. }: &JudgingContext<'_>,
     approval: &Approval,
     release: &Candidate,
-    recording: &Recording<'_>,
+    recording: &PromotionRecordSigner<'_>,
     dry_run: bool,
     warn: impl Fn(&str),
 ) -> Result<Record, Error> {
-    let failed = |error: Error| {
+    let record_error = |error: Error| {
         if error.kind() == ErrorKind::Request {
             return error;
         }
@@ -54,25 +55,25 @@ pub(super) async fn record(
     let recorded = async {
         let summary = approval.to_verification_summary(&recording.verifier, clock::now());
         let subject = Descriptor::from_content(release.media_type(), release.bytes());
-        let slot = slot_of(RECORD_SLOT)?;
+        let slot = slot_for_builder(RECORD_SLOT)?;
         let repository = approval.repository();
         let collected = registry
             .collect_bundles(repository, subject.digest, std::slice::from_ref(&slot), &[SUMMARY_V1])
             .await?;
         let signing = &recording.signing;
-        let signer = signing.signing_key(None).await?.may_sign();
-        gate(policy, &signer)?;
-        let equal_record = |found: &CollectedBundles| {
-            let mut read = found
+        let signer = signing.signing_key(None).await?.to_signer_matcher();
+        check_signer_is_not_builder(policy, &signer)?;
+        let find_equal_record = |found: &CollectedBundles| {
+            let mut records = found
                 .bundles
                 .iter()
-                .filter_map(|bytes| VerifiedRecord::read(bytes, &signer, signing.trust).ok());
-            read.find(|record| record.summary.equals_ignoring_time(&summary))
+                .filter_map(|bytes| VerifiedPromotionRecord::verify(bytes, &signer, signing.trust).ok());
+            records.find(|record| record.summary.equals_ignoring_time(&summary))
         };
-        let before = match equal_record(&collected) {
+        let existing = match find_equal_record(&collected) {
             None => {
                 let slot = std::slice::from_ref(&slot);
-                equal_record(
+                find_equal_record(
                     &registry
                         .collect_unlisted_bundles(repository, subject.digest, slot, &[SUMMARY_V1])
                         .await?,
@@ -80,24 +81,25 @@ pub(super) async fn record(
             }
             listed => listed,
         };
-        if let Some(record) = before {
+        if let Some(record) = existing {
             return Ok(Record::Already { bundle: record.bundle, time: record.time });
         }
         if dry_run {
             return Ok(Record::Planned);
         }
         if collected.bundles.is_empty() && collected.others.is_empty() {
-            legacy(registry, repository, subject.digest, &warn).await?;
+            warn_of_legacy_signatures(registry, repository, subject.digest, &warn).await?;
         }
-        let (record, bundle) =
-            signing.sign(summary.to_payload(), &Pending::default(), None, VerifiedRecord::read).await?;
+        let (record, bundle) = signing
+            .sign_and_log(summary.to_payload(), &Pending::default(), None, VerifiedPromotionRecord::verify)
+            .await?;
         let target =
             BundleTarget { repository, subject: &subject, slot: &slot, has_referrers_api: collected.by_api };
-        let attached = attach(registry, target, &bundle, SUMMARY_V1, record.time).await?;
-        let VerifiedRecord { bundle, time, log_index, .. } = record;
+        let attached = attach_bundle(registry, target, &bundle, SUMMARY_V1, record.time).await?;
+        let VerifiedPromotionRecord { bundle, time, log_index, .. } = record;
         Ok(Record::Attached { bundle, time, log_index, attached })
     };
-    recorded.await.map_err(failed)
+    recorded.await.map_err(record_error)
 }
 
 /// Refuses to sign a record as a builder.
@@ -107,9 +109,11 @@ pub(super) async fn record(
 ///
 /// # Errors
 /// If the signer can be a builder of the policy.
-pub fn gate(policy: &Policy, signer: &AcceptedSigner) -> Result<(), Error> {
-    let is = |builder: &&Builder| builder.credentials.iter().any(|own| own.may_sign.overlaps(signer));
-    match policy.builders().iter().find(is) {
+pub fn check_signer_is_not_builder(policy: &Policy, signer: &AcceptedSigner) -> Result<(), Error> {
+    let matches_signer = |builder: &&Builder| {
+        builder.credentials.iter().any(|credential| credential.may_sign.overlaps(signer))
+    };
+    match policy.builders().iter().find(matches_signer) {
         None => Ok(()),
         Some(builder) => Err(Error::invalid_request(format!(
             "the record would be signed as the builder `{}`",
@@ -120,7 +124,7 @@ pub fn gate(policy: &Policy, signer: &AcceptedSigner) -> Result<(), Error> {
 }
 
 /// A verified record.
-struct VerifiedRecord {
+struct VerifiedPromotionRecord {
     summary: VerificationSummary,
     bundle: Digest,
     /// The earliest verified time, if the trust settings require one.
@@ -128,11 +132,16 @@ struct VerifiedRecord {
     log_index: Option<u64>,
 }
 
-impl VerifiedRecord {
-    fn read(bundle: &[u8], signer: &AcceptedSigner, trust: &SigstoreTrust) -> Result<Self, (Reason, String)> {
+impl VerifiedPromotionRecord {
+    fn verify(
+        bundle: &[u8],
+        signer: &AcceptedSigner,
+        trust: &SigstoreTrust,
+    ) -> Result<Self, (Reason, String)> {
         let sealed = RawBundle::parse(bundle)?;
         let summary = VerificationSummary::parse(sealed.payload())?;
-        let proven = verify_signature(&sealed, [(signer, trust)]).map_err(|r| (r.reason, r.detail))?;
+        let proven = verify_signature(&sealed, [(signer, trust)])
+            .map_err(|rejection| (rejection.reason, rejection.detail))?;
         let time = proven.times().first().copied();
         Ok(Self { summary, bundle: sealed.digest(), time, log_index: sealed.log_index() })
     }

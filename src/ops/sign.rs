@@ -12,6 +12,7 @@ use crate::attestation::envelope::{build_envelope, pre_auth_encoding};
 use crate::attestation::verify::check_before_logging;
 use crate::attestation::{AcceptedSigner, PublicKey, Signer, SigstoreTrust};
 use crate::clock;
+pub use crate::compat::renamed::ops::sign::*;
 use crate::error::Error;
 use crate::http::service::ServiceClient;
 use crate::oci::{Descriptor, Digest, Repository, Slot, Tag};
@@ -32,9 +33,9 @@ const MAX_SIGNING_ATTEMPTS: usize = 3;
 const MAX_CLOCK_WAIT: SignedDuration = SignedDuration::from_mins(1);
 
 /// The signer, the services and the trusted root for new signatures.
-pub struct Signing<'a> {
+pub struct SigningSetup<'a> {
     /// The signer.
-    pub hand: Hand,
+    pub hand: SigningMethod,
     /// Logs and timestamp authorities.
     pub services: &'a Services,
     /// The HTTP client for the services.
@@ -44,7 +45,7 @@ pub struct Signing<'a> {
 }
 
 /// The signing method.
-pub enum Hand {
+pub enum SigningMethod {
     /// A private key.
     Key(KeyPair),
     /// An external signing program.
@@ -60,9 +61,9 @@ pub(super) enum SigningKey<'a> {
     Certified(Arc<Certified>),
 }
 
-impl Hand {
+impl SigningMethod {
     /// The public key; `None` for keyless signing.
-    pub fn key(&self) -> Option<&PublicKey> {
+    pub fn public_key(&self) -> Option<&PublicKey> {
         match self {
             Self::Key(pair) => Some(pair.public()),
             Self::Program(program) => Some(program.public()),
@@ -71,14 +72,17 @@ impl Hand {
     }
 }
 
-impl Signing<'_> {
-    /// The key for the next signature. The expired certificate `spent` is not used again.
-    pub(super) async fn signing_key(&self, spent: Option<&Arc<Certified>>) -> Result<SigningKey<'_>, Error> {
+impl SigningSetup<'_> {
+    /// The key for the next signature. The expired certificate `expired` is not used again.
+    pub(super) async fn signing_key(
+        &self,
+        expired: Option<&Arc<Certified>>,
+    ) -> Result<SigningKey<'_>, Error> {
         match &self.hand {
-            Hand::Key(pair) => Ok(SigningKey::Key(pair)),
-            Hand::Program(program) => Ok(SigningKey::Program(program)),
-            Hand::Keyless(keyless) => {
-                let certified = keyless.certified(self.service, spent).await?;
+            SigningMethod::Key(pair) => Ok(SigningKey::Key(pair)),
+            SigningMethod::Program(program) => Ok(SigningKey::Program(program)),
+            SigningMethod::Keyless(keyless) => {
+                let certified = keyless.certified(self.service, expired).await?;
                 if self.trust.requires_sct() && !certified.is_logged {
                     return Err(Error::undecided(
                         "the Fulcio does not log its certificates, but the trusted root requires it",
@@ -90,65 +94,72 @@ impl Signing<'_> {
         }
     }
 
-    /// Signs a payload, and has it timestamped and logged. `read` verifies the finished
+    /// Signs a payload, and has it timestamped and logged. `verify_bundle` verifies the finished
     /// bundle. Returns its result, and the bundle.
     ///
-    /// `pending` stores the bundle until it is attached. If an earlier run has signed a bundle (`began`), this completes it
+    /// `pending` stores the bundle until it is attached. If an earlier run has signed a bundle (`earlier_bundle`), this completes it
     /// instead of signing again.
-    pub(super) async fn sign<T>(
+    pub(super) async fn sign_and_log<T>(
         &self,
         payload: Result<Vec<u8>, serde_json::Error>,
         pending: &Pending,
-        mut began: Option<sigstore_types::Bundle>,
-        read: impl Fn(&[u8], &AcceptedSigner, &SigstoreTrust) -> Result<T, (Reason, String)>,
+        mut earlier_bundle: Option<sigstore_types::Bundle>,
+        verify_bundle: impl Fn(&[u8], &AcceptedSigner, &SigstoreTrust) -> Result<T, (Reason, String)>,
     ) -> Result<(T, Vec<u8>), Error> {
         let payload =
             payload.map_err(|error| Error::undecided("cannot write the statement").caused_by(error))?;
         let message = pre_auth_encoding(&payload);
-        let (mut spent, mut why) = (None, String::new());
+        let (mut expired, mut last_failure) = (None, String::new());
         for _ in 0..MAX_SIGNING_ATTEMPTS {
-            let key = self.signing_key(spent.as_ref()).await?;
-            let is_old = began.is_some();
-            let bundle = match began.take() {
+            let key = self.signing_key(expired.as_ref()).await?;
+            let is_from_earlier_run = earlier_bundle.is_some();
+            let bundle = match earlier_bundle.take() {
                 Some(bundle) => bundle,
                 None => {
-                    self.stamped(&key, build_envelope(payload.clone(), key.sign(&message).await?)).await?
+                    self.build_timestamped_bundle(
+                        &key,
+                        build_envelope(payload.clone(), key.sign(&message).await?),
+                    )
+                    .await?
                 }
             };
             // Do not log a bundle that verifiers would refuse anyway.
             let verified = if let Err(why) =
-                check_before_logging(&written(&bundle)?, &key.may_sign(), self.trust)
+                check_before_logging(&serialize_bundle(&bundle)?, &key.to_signer_matcher(), self.trust)
             {
                 Err(why)
             } else {
-                let Some(bundle) = self.logged(&key, bundle, pending).await? else {
-                    "a log already has this signature, but does not return the entry".clone_into(&mut why);
+                let Some(bundle) = self.add_log_entries(&key, bundle, pending).await? else {
+                    "a log already has this signature, but does not return the entry"
+                        .clone_into(&mut last_failure);
                     continue;
                 };
-                self.wait_for(&bundle).await;
-                let json = written(&bundle)?;
+                self.wait_for_log_times(&bundle).await;
+                let json = serialize_bundle(&bundle)?;
                 // The responses of the services are not checked one by one: this verifies the complete bundle.
-                read(&json, &key.may_sign(), self.trust).map(|read| (read, json))
+                verify_bundle(&json, &key.to_signer_matcher(), self.trust).map(|read| (read, json))
             };
             match (verified, key) {
                 (Ok(signed), _) => return Ok(signed),
                 // The bundle of an earlier run may have expired: sign its statement again. The record of this
                 // statement then covers both log entries for `monitor`.
-                (Err((reason, detail)), _) if is_old => why = unverified(reason, &detail),
+                (Err((reason, detail)), _) if is_from_earlier_run => {
+                    last_failure = describe_failed_verification(reason, &detail)
+                }
                 // The certificate expired before the services responded.
                 (Err((Reason::CertificateTime, detail)), SigningKey::Certified(certified)) => {
-                    why = unverified(Reason::CertificateTime, &detail);
-                    spent = Some(certified);
+                    last_failure = describe_failed_verification(Reason::CertificateTime, &detail);
+                    expired = Some(certified);
                 }
-                (Err((reason, detail)), _) => return Err(unusable(reason, &detail)),
+                (Err((reason, detail)), _) => return Err(unusable_bundle_error(reason, &detail)),
             }
         }
-        Err(Error::undecided(why)
+        Err(Error::undecided(last_failure)
             .hint("ask the operator of the signing services; then run the same command again"))
     }
 
     /// The bundle around an envelope, with timestamps and without log entries.
-    async fn stamped(
+    async fn build_timestamped_bundle(
         &self,
         key: &SigningKey<'_>,
         envelope: DsseEnvelope,
@@ -174,50 +185,56 @@ impl Signing<'_> {
 
     /// Adds an entry of each log to the bundle. `None` if a log needs another signature. The logs come after the timestamps,
     /// because `monitor` reports each entry that belongs to no vote.
-    async fn logged(
+    async fn add_log_entries(
         &self,
         key: &SigningKey<'_>,
         mut bundle: sigstore_types::Bundle,
         pending: &Pending,
     ) -> Result<Option<sigstore_types::Bundle>, Error> {
         let SignatureContent::DsseEnvelope(envelope) = bundle.content.clone() else { return Ok(None) };
-        pending.write(&written(&bundle)?);
-        let known = std::mem::take(&mut bundle.verification_material.tlog_entries);
+        pending.write(&serialize_bundle(&bundle)?);
+        let earlier_entries = std::mem::take(&mut bundle.verification_material.tlog_entries);
         let certificate = bundle.signing_certificate().cloned();
-        let by = certificate.as_ref().map_or_else(|| key.by(), |one| log::By::Certificate(one.as_bytes()));
-        let logs = self.services.logs.iter().map(|log| self.entry(log, by, &envelope, &known));
+        let verifier = certificate
+            .as_ref()
+            .map_or_else(|| key.to_log_verifier(), |one| log::By::Certificate(one.as_bytes()));
+        let logs = self
+            .services
+            .logs
+            .iter()
+            .map(|log| self.submit_to_log(log, verifier, &envelope, &earlier_entries));
         // Complete all requests: a cancelled request may still create an entry.
-        let (mut entries, mut failed, mut is_spent) = (Vec::new(), None, false);
+        let (mut entries, mut first_error, mut needs_new_signature) = (Vec::new(), None, false);
         for answer in join_all(logs).await {
             match answer {
                 Ok(Some(entry)) => entries.push(entry),
-                Ok(None) => is_spent = true,
-                Err(error) => failed = failed.or(Some(error)),
+                Ok(None) => needs_new_signature = true,
+                Err(error) => first_error = first_error.or(Some(error)),
             }
         }
         bundle.verification_material.tlog_entries = entries;
-        pending.write(&written(&bundle)?);
-        match failed {
+        pending.write(&serialize_bundle(&bundle)?);
+        match first_error {
             Some(error) => Err(error),
-            None => Ok((!is_spent).then_some(bundle)),
+            None => Ok((!needs_new_signature).then_some(bundle)),
         }
     }
 
-    /// The entry of a log. `None` if the log already has the signature, but does not return the entry. `known` has the
+    /// The entry of a log. `None` if the log already has the signature, but does not return the entry. `earlier_entries` has the
     /// entries from earlier runs.
-    async fn entry(
+    async fn submit_to_log(
         &self,
         log: &Log,
-        by: log::By<'_>,
+        verifier: log::By<'_>,
         envelope: &DsseEnvelope,
-        known: &[TransparencyLogEntry],
+        earlier_entries: &[TransparencyLogEntry],
     ) -> Result<Option<TransparencyLogEntry>, Error> {
-        let index = match log::log_envelope(self.service, log, by, envelope).await? {
+        let index = match log::log_envelope(self.service, log, verifier, envelope).await? {
             Logged::Entry(entry) => return Ok(Some(*entry)),
             Logged::Known(None) => return Ok(None),
             Logged::Known(Some(index)) => index,
         };
-        if let Some(entry) = known.iter().find(|entry| entry.log_index.get() == index) {
+        if let Some(entry) = earlier_entries.iter().find(|entry| entry.log_index.get() == index) {
             return Ok(Some(entry.clone()));
         }
         // Some logs cannot be read at the URL for new entries.
@@ -228,7 +245,7 @@ impl Signing<'_> {
 
     /// Waits until the clock of this machine reaches the times of the log entries, if it is less than a minute behind. The
     /// verifier refuses entries from the future.
-    async fn wait_for(&self, bundle: &sigstore_types::Bundle) {
+    async fn wait_for_log_times(&self, bundle: &sigstore_types::Bundle) {
         let times =
             bundle.verification_material.tlog_entries.iter().filter_map(|entry| entry.integrated_time);
         let Some(ahead) = times.max().map(|time| time.duration_since(clock::now())) else { return };
@@ -239,18 +256,18 @@ impl Signing<'_> {
     }
 }
 
-fn written(bundle: &sigstore_types::Bundle) -> Result<Vec<u8>, Error> {
+fn serialize_bundle(bundle: &sigstore_types::Bundle) -> Result<Vec<u8>, Error> {
     let json = bundle.to_json();
     json.map(String::into_bytes).map_err(|error| Error::undecided("cannot write the bundle").caused_by(error))
 }
 
-fn unverified(reason: Reason, detail: &str) -> String {
+fn describe_failed_verification(reason: Reason, detail: &str) -> String {
     format!("the new attestation does not verify ({reason}): {detail}")
 }
 
 /// The error for a bundle that every verifier would refuse.
-fn unusable(reason: Reason, detail: &str) -> Error {
-    Error::undecided(unverified(reason, detail)).hint(match reason {
+fn unusable_bundle_error(reason: Reason, detail: &str) -> Error {
+    Error::undecided(describe_failed_verification(reason, detail)).hint(match reason {
         Reason::TimeInFuture => "set the clock of this machine; then run the same command again",
         Reason::TimestampInvalid => {
             "the trusted root must name the timestamp authority, which must sign with ECDSA P-256 or P-384"
@@ -271,7 +288,7 @@ impl SigningKey<'_> {
         }
     }
 
-    fn by(&self) -> log::By<'_> {
+    fn to_log_verifier(&self) -> log::By<'_> {
         match self {
             Self::Key(pair) => log::By::Key(pair.public()),
             Self::Program(program) => log::By::Key(program.public()),
@@ -280,7 +297,7 @@ impl SigningKey<'_> {
     }
 
     /// A matcher for this signer, which also matches its certificates from other runs.
-    pub(super) fn may_sign(&self) -> AcceptedSigner {
+    pub(super) fn to_signer_matcher(&self) -> AcceptedSigner {
         match self {
             Self::Key(pair) => pair.public().clone().into(),
             Self::Program(program) => program.public().clone().into(),
@@ -300,7 +317,7 @@ pub(super) struct BundleTarget<'a> {
 }
 
 /// Attaches a bundle to its image.
-pub(super) async fn attach(
+pub(super) async fn attach_bundle(
     registry: &Registry,
     BundleTarget { repository, subject, slot, has_referrers_api }: BundleTarget<'_>,
     bundle: &[u8],
@@ -330,7 +347,7 @@ pub(super) async fn attach(
 }
 
 /// Warns of signatures in cosign's older format. Verifiers ignore them as soon as the image has a bundle.
-pub(super) async fn legacy(
+pub(super) async fn warn_of_legacy_signatures(
     registry: &Registry,
     repository: &Repository,
     subject: Digest,

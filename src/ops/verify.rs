@@ -8,14 +8,15 @@ use futures_util::future::join;
 use futures_util::stream::{self, StreamExt as _};
 use quorate_core::offline;
 
-use super::context::Context;
-use super::expected::{expected, not_lowered};
-use super::explain::explain;
-use super::gather::{fetch_content, resolve, verify_image_parts};
-use super::log_check::{Logs, Online, check_logs};
+use super::context::JudgingContext;
+use super::explain::explain_disagreements;
+use super::image_parts::{fetch_required_manifest, read_parts_without_votes, verify_image_parts};
+use super::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
+use super::requirements::{build_requirements, check_quorum_not_lowered};
 use crate::attestation::{CommitHash, NamedTrusts};
 use crate::clock;
 pub use crate::compat::ops::verify::*;
+pub use crate::compat::renamed::ops::verify::*;
 use crate::error::Error;
 use crate::files::Bundles;
 use crate::image::images::{self, absent};
@@ -29,11 +30,11 @@ use crate::report::verdict::{VerdictNoteCode, Verified};
 
 /// An image to verify.
 #[derive(Debug)]
-pub struct Request {
+pub struct VerifyRequest {
     /// The image. A tag is resolved once.
     pub image: Reference,
     /// Where the image and its votes are read.
-    pub source: Source,
+    pub source: VerifySource,
     /// Further repositories with votes, used only if the source is the registry.
     pub evidence_from: Vec<Repository>,
     /// Bundles from files, judged in addition to those of the source.
@@ -50,7 +51,7 @@ pub struct Request {
 
 /// Where an image and its votes are read.
 #[derive(Debug, Clone)]
-pub enum Source {
+pub enum VerifySource {
     /// The registry, with everything that is attached to the image.
     Registry,
     /// Only the offline bundle that is attached to the image.
@@ -67,41 +68,43 @@ const MAX_CONCURRENT_IMAGES: usize = 8;
 enum SharedMemoryAttempt {
     Done(Result<Verified, Error>),
     /// The image needs more than its share of the memory, so it is judged again on its own.
-    OverMemoryShare(Request),
+    OverMemoryShare(VerifyRequest),
 }
 
-/// Judges several images, each for no longer than `patience`. The results are in the order of the requests,
+/// Judges several images, each for no longer than `image_timeout`. The results are in the order of the requests,
 /// and a failed request returns its own error.
-pub async fn several(
+pub async fn verify_images(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    requests: Vec<Result<Request, Error>>,
-    patience: Duration,
+    requests: Vec<Result<VerifyRequest, Error>>,
+    image_timeout: Duration,
 ) -> Vec<Result<Verified, Error>> {
     let concurrent = MAX_CONCURRENT_IMAGES.min(requests.len());
-    let logs = Logs::default();
-    let part = |parts| registry.with_deadline(patience.min(registry.time_left())).with_memory_share(parts);
-    let judged = requests.into_iter().map(|request| async {
+    let logs = RunLogCache::default();
+    let client_with_share = |share_count| {
+        registry.with_deadline(image_timeout.min(registry.time_left())).with_memory_share(share_count)
+    };
+    let attempts = requests.into_iter().map(|request| async {
         let request = match request {
             Ok(request) => request,
             Err(error) => return SharedMemoryAttempt::Done(Err(error)),
         };
-        let part = part(concurrent);
-        let result = verify_current(&part, policy, trusts, &request, &logs).await;
-        if part.is_over_memory_limit() && concurrent > 1 {
+        let client = client_with_share(concurrent);
+        let result = verify_image(&client, policy, trusts, &request, &logs).await;
+        if client.is_over_memory_limit() && concurrent > 1 {
             SharedMemoryAttempt::OverMemoryShare(request)
         } else {
             SharedMemoryAttempt::Done(result)
         }
     });
-    let judged: Vec<_> = stream::iter(judged).buffered(MAX_CONCURRENT_IMAGES).collect().await;
-    let mut results = Vec::with_capacity(judged.len());
-    for result in judged {
+    let attempts: Vec<_> = stream::iter(attempts).buffered(MAX_CONCURRENT_IMAGES).collect().await;
+    let mut results = Vec::with_capacity(attempts.len());
+    for result in attempts {
         results.push(match result {
             SharedMemoryAttempt::Done(result) => result,
             SharedMemoryAttempt::OverMemoryShare(request) => {
-                verify_current(&part(1), policy, trusts, &request, &logs).await
+                verify_image(&client_with_share(1), policy, trusts, &request, &logs).await
             }
         });
     }
@@ -110,31 +113,31 @@ pub async fn several(
 
 /// Judges an image with release logs that may have been read already. If the tag has moved in the
 /// meantime, the image is judged again.
-pub(crate) async fn verify_current(
+pub(crate) async fn verify_image(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    request: &Request,
-    logs: &Logs,
+    request: &VerifyRequest,
+    logs: &RunLogCache,
 ) -> Result<Verified, Error> {
-    let found = verify_once(registry, policy, trusts, request, logs).await?;
-    let is_outdated = found.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagOutdated);
-    if is_outdated && registry.fetch_current_digest(&request.image).await? != Some(found.verdict.digest) {
+    let verified = verify_once(registry, policy, trusts, request, logs).await?;
+    let is_outdated = verified.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagOutdated);
+    if is_outdated && registry.fetch_current_digest(&request.image).await? != Some(verified.verdict.digest) {
         return verify_once(registry, policy, trusts, request, logs).await;
     }
-    Ok(found)
+    Ok(verified)
 }
 
 async fn verify_once(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    request: &Request,
-    logs: &Logs,
+    request: &VerifyRequest,
+    logs: &RunLogCache,
 ) -> Result<Verified, Error> {
-    let Request { image, platforms, .. } = request;
+    let VerifyRequest { image, platforms, .. } = request;
     let repository = &image.repository;
-    let expected = expected(
+    let expected = build_requirements(
         policy,
         repository,
         request.raised.as_ref(),
@@ -146,25 +149,27 @@ async fn verify_once(
         TagOrDigest::Digest(_) => None,
     };
     let expected = ReleaseExpectations { platforms: platforms.clone(), tag, ..expected };
-    let context = &Context::new(registry, policy, trusts, &request.evidence_from);
-    let online = Online { context, logs };
+    let context = &JudgingContext::new(registry, policy, trusts, &request.evidence_from);
+    let log_source = RegistryLogSource { context, logs };
     let (mut parts, mut skipped, mut notes) = match &request.source {
-        Source::Registry => {
+        VerifySource::Registry => {
             let fetched = async {
-                let raw = resolve(registry, image).await?;
-                context.fetch(repository.into(), raw).await
+                let raw = fetch_required_manifest(registry, image).await?;
+                context.fetch_image_parts(repository.into(), raw).await
             };
-            let (fetched, ()) = join(fetched, online.prefetch(policy, repository)).await;
+            let (fetched, ()) = join(fetched, log_source.prefetch_logs(policy, repository)).await;
             let (parts, skipped) = fetched?;
             (parts, skipped, Vec::new())
         }
-        Source::AttachedPack => {
-            (attached_bundle(registry, image).await?, Vec::new(), vec![VerdictNoteCode::PackAlone])
+        VerifySource::AttachedPack => (
+            fetch_attached_offline_bundle(registry, image).await?,
+            Vec::new(),
+            vec![VerdictNoteCode::PackAlone],
+        ),
+        VerifySource::Pack(parts) => {
+            (check_offline_bundle_image(parts.clone(), image)?, Vec::new(), vec![VerdictNoteCode::PackAlone])
         }
-        Source::Pack(parts) => {
-            (check_image(parts.clone(), image)?, Vec::new(), vec![VerdictNoteCode::PackAlone])
-        }
-        Source::Layout(path) => {
+        VerifySource::Layout(path) => {
             let place = |entry| ImageLocation::Layout(LayoutReference { path: path.clone(), entry });
             let raw = match &image.target {
                 TagOrDigest::Digest(digest) => {
@@ -178,8 +183,14 @@ async fn verify_once(
                     }
                 }
             };
-            let parts =
-                fetch_content(registry, &ImageStore::Layout(path.clone()), repository, raw, policy).await?;
+            let parts = read_parts_without_votes(
+                registry,
+                &ImageStore::Layout(path.clone()),
+                repository,
+                raw,
+                policy,
+            )
+            .await?;
             (parts, Vec::new(), vec![VerdictNoteCode::FilesAlone])
         }
     };
@@ -191,7 +202,7 @@ async fn verify_once(
     }
     skipped.extend(request.bundles.skipped.iter().cloned());
     let tag = expected.tag.clone();
-    let (gathered, logs) = if matches!(request.source, Source::Pack(_) | Source::Layout(_)) {
+    let (gathered, log_check) = if matches!(request.source, VerifySource::Pack(_) | VerifySource::Layout(_)) {
         let (gathered, logs) = offline::judge_offline(offline::OfflineRequest {
             repository,
             parts: &parts,
@@ -201,33 +212,43 @@ async fn verify_once(
             expected: &expected,
             now: clock::now(),
         })?;
-        not_lowered(policy, repository, &expected, &logs.verdict)?;
+        check_quorum_not_lowered(policy, repository, &expected, &logs.verdict)?;
         (gathered, logs)
     } else {
-        let (gathered, verdict) = if matches!(request.source, Source::Registry) {
+        let (gathered, verdict) = if matches!(request.source, VerifySource::Registry) {
             let judged = context
                 .judge_parts(repository.into(), &mut parts, &skipped, BTreeMap::new(), &expected)
                 .await?;
-            notes.extend(judged.is_without_origin().then_some(VerdictNoteCode::OriginUnread));
+            notes.extend(judged.is_approved_without_origin().then_some(VerdictNoteCode::OriginUnread));
             (judged.gathered, judged.verdict)
         } else {
             let gathered = verify_image_parts(repository, &parts, skipped, policy, trusts);
             let verdict = decide(policy, &gathered.candidate, &gathered.evidence, clock::now(), &expected);
             (gathered, verdict)
         };
-        not_lowered(policy, repository, &expected, &verdict)?;
-        (gathered, Box::pin(check_logs(&online, policy, tag.as_ref(), verdict)).await?)
+        check_quorum_not_lowered(policy, repository, &expected, &verdict)?;
+        (gathered, Box::pin(check_release_logs(&log_source, policy, tag.as_ref(), verdict)).await?)
     };
     let split = if request.explain {
-        Some(explain(registry, repository, policy, &parts, &gathered.evidence, &logs.verdict).await)
+        Some(
+            explain_disagreements(
+                registry,
+                repository,
+                policy,
+                &parts,
+                &gathered.evidence,
+                &log_check.verdict,
+            )
+            .await,
+        )
     } else {
         None
     };
-    Ok(Verified { tag, split, ..Verified::new(&gathered.candidate, logs, notes) })
+    Ok(Verified { tag, split, ..Verified::new(&gathered.candidate, log_check, notes) })
 }
 
 /// The offline bundle that is attached to an image.
-async fn attached_bundle(registry: &Registry, image: &Reference) -> Result<ImageParts, Error> {
+async fn fetch_attached_offline_bundle(registry: &Registry, image: &Reference) -> Result<ImageParts, Error> {
     let digest = match &image.target {
         TagOrDigest::Digest(digest) => *digest,
         TagOrDigest::Tag(_) => registry.fetch_manifest(image).await?.ok_or_else(|| absent(image))?.digest,
@@ -244,23 +265,23 @@ async fn attached_bundle(registry: &Registry, image: &Reference) -> Result<Image
             .hint("attach a new one with `quorate pack --attach`, or verify without `--evidence pack`")
     };
     let parts = ImageParts::from_offline_bundle(bytes).map_err(unusable)?;
-    let found = parts.digest();
-    if found == digest { Ok(parts) } else { Err(unusable(PackError::OtherImage(found))) }
+    let bundle_digest = parts.digest();
+    if bundle_digest == digest { Ok(parts) } else { Err(unusable(PackError::OtherImage(bundle_digest))) }
 }
 
 /// Checks that an offline bundle is of the requested image.
-fn check_image(parts: ImageParts, image: &Reference) -> Result<ImageParts, Error> {
-    let found: Digest = parts.digest();
-    let whole = image.repository.at_digest(found);
+fn check_offline_bundle_image(parts: ImageParts, image: &Reference) -> Result<ImageParts, Error> {
+    let bundle_digest: Digest = parts.digest();
+    let bundle_image = image.repository.at_digest(bundle_digest);
     match &image.target {
-        TagOrDigest::Digest(digest) if *digest == found => Ok(parts),
-        TagOrDigest::Digest(_) => {
-            Err(Error::invalid_request(format!("the offline bundle is of `{whole}`, not of `{image}`"))
-                .hint("name the image of the offline bundle, or use the offline bundle of the image"))
-        }
+        TagOrDigest::Digest(digest) if *digest == bundle_digest => Ok(parts),
+        TagOrDigest::Digest(_) => Err(Error::invalid_request(format!(
+            "the offline bundle is of `{bundle_image}`, not of `{image}`"
+        ))
+        .hint("name the image of the offline bundle, or use the offline bundle of the image")),
         TagOrDigest::Tag(tag) => {
             Err(Error::invalid_request(format!("the tag `{tag}` cannot be resolved without a network"))
-                .hint(format!("use the digest: the offline bundle is of `{whole}`")))
+                .hint(format!("use the digest: the offline bundle is of `{bundle_image}`")))
         }
     }
 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 
-use super::gather::resolve;
+use super::image_parts::fetch_required_manifest;
+pub use crate::compat::renamed::ops::withdraw::*;
 use crate::error::Error;
 use crate::image::images;
 use crate::limits::MAX_INDEX_MANIFESTS;
@@ -24,34 +25,35 @@ const VERSION_TAGS_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// If the registry could not be read, or the reference is not an image.
-pub async fn run(
+pub async fn fetch_config_digests(
     registry: &Registry,
     image: &Reference,
 ) -> Result<(Digest, Vec<(Option<Platform>, Digest)>), Error> {
-    let found = resolve(registry, image).await?;
+    let raw_manifest = fetch_required_manifest(registry, image).await?;
     let malformed =
         |what: Digest| Error::invalid_request(format!("`{}@{what}` is not an image", image.repository));
-    let digest = found.digest;
-    if !media_type::is_index(&found.media_type) {
-        let manifest = Manifest::parse(found.bytes).map_err(|error| malformed(digest).caused_by(error))?;
+    let digest = raw_manifest.digest;
+    if !media_type::is_index(&raw_manifest.media_type) {
+        let manifest =
+            Manifest::parse(raw_manifest.bytes).map_err(|error| malformed(digest).caused_by(error))?;
         return Ok((digest, vec![(None, manifest.config.digest)]));
     }
-    let index = ImageIndex::parse(found.bytes).map_err(|error| malformed(digest).caused_by(error))?;
+    let index = ImageIndex::parse(raw_manifest.bytes).map_err(|error| malformed(digest).caused_by(error))?;
     let store = ImageStore::Repository(image.repository.clone());
     // A manifest without a platform is not an image of a release.
     let images = index.manifests.iter().filter(|child| child.platform.is_some()).take(MAX_INDEX_MANIFESTS);
-    let read = images.map(async |child: &Descriptor| {
+    let reads = images.map(async |child: &Descriptor| {
         let raw = images::manifest(registry, &store, child.digest).await?;
         let raw = raw.ok_or_else(|| images::absent(&image.repository.at_digest(child.digest)))?;
         let manifest =
             Manifest::parse(raw.bytes).map_err(|error| malformed(child.digest).caused_by(error))?;
         Ok::<_, Error>((child.platform.clone(), manifest.config.digest))
     });
-    Ok((digest, try_join_all(read).await?))
+    Ok((digest, try_join_all(reads).await?))
 }
 
 /// The highest version tags in `tags` that name one of the `withdrawn` images. Tags that cannot be read are left out.
-pub(super) async fn remaining_tags(
+pub(super) async fn find_tags_on_withdrawn_images(
     registry: &Registry,
     repository: &Repository,
     tags: &BTreeSet<Tag>,
@@ -62,13 +64,13 @@ pub(super) async fn remaining_tags(
     versions.sort();
     let registry = &registry.with_deadline(VERSION_TAGS_TIMEOUT);
     let highest = versions.split_off(versions.len().saturating_sub(MAX_VERSION_TAGS));
-    let mut read = Vec::new();
+    let mut reads = Vec::new();
     for (_, tag) in highest {
-        read.push(async move {
+        reads.push(async move {
             let digest = registry.fetch_current_digest(&repository.at_tag(tag.clone())).await.ok()??;
             withdrawn.contains(&digest).then(|| tag.clone())
         });
     }
-    let found: BTreeSet<Tag> = join_all(read).await.into_iter().flatten().collect();
+    let found: BTreeSet<Tag> = join_all(reads).await.into_iter().flatten().collect();
     found.into_iter().collect()
 }

@@ -287,9 +287,11 @@ async fn no_builder_crowds_out_the_vote_of_another() {
     let AdmissionRules { policy, trusts, .. } = &*rules.rules;
     let (registry, repository) =
         (Registry::new(RegistryClientOptions::default()).unwrap(), &fixture.image.repository);
-    let raw = resolve(&registry, &fixture.image).await.unwrap();
-    let (mut parts, _) =
-        Context::new(&registry, policy, trusts, &[]).fetch(repository.into(), raw).await.unwrap();
+    let raw = fetch_required_manifest(&registry, &fixture.image).await.unwrap();
+    let (mut parts, _) = JudgingContext::new(&registry, policy, trusts, &[])
+        .fetch_image_parts(repository.into(), raw)
+        .await
+        .unwrap();
     let dissent = fixture.sign_vote(2, 2, 1);
     parts.add_bundle(dissent.clone());
     let keep = |parts: &ImageParts| {

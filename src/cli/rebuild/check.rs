@@ -53,7 +53,7 @@ impl RebuildArgs {
             builds: folder.path(),
             registry: &session.registry_client(timeouts::TRANSFER_SECONDS)?,
             timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
-            tell: &tell,
+            progress: &tell,
         };
         // The first signal ends the build.
         let report = session.interrupt.within(Duration::ZERO, check.run()).await;

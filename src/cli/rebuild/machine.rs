@@ -14,7 +14,7 @@ use crate::cli::value_parsers::{
 use crate::credentials::pull_login::PullLogin;
 use crate::credentials::{Credentials, Login};
 use crate::error::Error;
-use crate::ops::rebuild::Project;
+use crate::ops::rebuild::RebuildProject;
 use crate::rebuild::id_mapping::IdMapping;
 use crate::rebuild::machine::{Machine, Recipe};
 use crate::rebuild::nix::{NIXOS_CACHE, NIXOS_CACHE_KEY, Nix};
@@ -119,7 +119,10 @@ impl BuildMachineArgs {
     }
 
     /// A machine without a sandbox. It must have no identity, key or login that `quorate` can find.
-    pub(super) async fn to_machine_without_secrets(&self, projects: &[Project]) -> Result<Machine, Error> {
+    pub(super) async fn to_machine_without_secrets(
+        &self,
+        projects: &[RebuildProject],
+    ) -> Result<Machine, Error> {
         let mut secret = find_signing_secret();
         for project in projects {
             let found = Credentials::from_environment().find_login(&project.repository, true).await;

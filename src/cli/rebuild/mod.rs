@@ -26,10 +26,10 @@ use crate::attestation::{BuildRemarks, PublicKey, SigstoreTrust};
 use crate::error::Error;
 use crate::http::service::ServiceClient;
 use crate::oci::{Repository, Slot};
-use crate::ops::attest::{self, slot_of};
-use crate::ops::context::Context;
-use crate::ops::rebuild::{Project, Rebuild, Sign, Voter};
-use crate::ops::sign::{Hand, Signing};
+use crate::ops::attest::{self, slot_for_builder};
+use crate::ops::context::JudgingContext;
+use crate::ops::rebuild::{RebuildProject, RebuildRun, SignVoteCallback, VoterSettings};
+use crate::ops::sign::{SigningMethod, SigningSetup};
 use crate::policy::{Builder, Policy};
 use crate::process::hide_open_files_from_children;
 use crate::rebuild::job::Job;
@@ -212,7 +212,7 @@ impl RebuildArgs {
         let registry = &session.registry_client(timeouts::TRANSFER_SECONDS)?;
         let is_signing = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
         let key = if is_signing {
-            self.load_signer(policy, registry, session).await?.0.key().cloned()
+            self.load_signer(policy, registry, session).await?.0.public_key().cloned()
         } else {
             None
         };
@@ -238,22 +238,22 @@ impl RebuildArgs {
         for project in &scope.projects {
             registry.announce_access(&project.repository, Access::Pull)?;
         }
-        let sign: Sign<'_> = &|request| self.sign_vote(request, policy, session).boxed_local();
+        let sign: SignVoteCallback<'_> = &|request| self.sign_vote(request, policy, session).boxed_local();
         let builds = self.handover_folder().cloned().unwrap_or_else(|| folder.path().join("builds"));
-        let rebuild = Rebuild {
+        let rebuild = RebuildRun {
             registry,
-            timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
+            step_timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
             context: policy
                 .zip(trusts.as_ref())
-                .map(|(policy, trusts)| Context::new(registry, policy, trusts, &vote_repositories)),
+                .map(|(policy, trusts)| JudgingContext::new(registry, policy, trusts, &vote_repositories)),
             scope,
             voter: self.to_voter(builder, key)?,
             machine,
             sign: is_signing.then_some(sign),
-            builds: std::fs::create_dir_all(&builds)
+            builds_folder: std::fs::create_dir_all(&builds)
                 .and_then(|()| builds.canonicalize())
                 .map_err(unwritable(&builds))?,
-            published: folder.path().join("published"),
+            published_folder: folder.path().join("published"),
             given_jobs: self
                 .work
                 .as_deref()
@@ -262,7 +262,7 @@ impl RebuildArgs {
                 .transpose()?,
             dry_run: self.dry_run,
             retry,
-            tell: &|text| session.printer.talk(&crate::text::to_printable_line(text)),
+            progress: &|text| session.printer.talk(&crate::text::to_printable_line(text)),
         };
         let (report, jobs) = rebuild.run(folder).await?;
         if let Some((path, builds)) = self.work.as_ref().zip(self.sign_only.as_ref()) {
@@ -282,7 +282,7 @@ impl RebuildArgs {
     async fn check_logins(
         &self,
         machine: &Machine,
-        projects: &[Project],
+        projects: &[RebuildProject],
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<(), Error> {
@@ -344,7 +344,7 @@ impl RebuildArgs {
         })
     }
 
-    fn to_voter(&self, builder: Option<&Builder>, key: Option<PublicKey>) -> Result<Voter, Error> {
+    fn to_voter(&self, builder: Option<&Builder>, key: Option<PublicKey>) -> Result<VoterSettings, Error> {
         let name = builder
             .map(|builder| &builder.name)
             .or(self.builder.as_ref())
@@ -352,10 +352,10 @@ impl RebuildArgs {
         let slot = self.slot.as_ref().or(builder.and_then(|builder| builder.slots.first()));
         // The signing half does not know which caches the other half used.
         let substituters = self.machine.binary_caches().filter(|_| self.sign_only.is_none());
-        Ok(Voter {
+        Ok(VoterSettings {
             name: name.clone(),
             key,
-            slot: slot.cloned().map_or_else(|| slot_of(name), Ok)?,
+            slot: slot.cloned().map_or_else(|| slot_for_builder(name), Ok)?,
             attach_to: self.attach_to.clone(),
             sequence: self.sequence,
             remarks: BuildRemarks {
@@ -392,7 +392,7 @@ impl RebuildArgs {
         policy: Option<&Policy>,
         registry: &Registry,
         session: &CommandSession,
-    ) -> Result<(Hand, SigstoreTrust, Services), Error> {
+    ) -> Result<(SigningMethod, SigstoreTrust, Services), Error> {
         let trust = self.rules.trust.for_signing_under(policy);
         let (trust, services) = trust.load_trust_and_services(&self.signing, registry, session).await?;
         let hand = self
@@ -405,7 +405,7 @@ impl RebuildArgs {
     /// Signs one vote. Logins and certificates are read again, because they may expire during a build.
     async fn sign_vote(
         &self,
-        request: attest::Request,
+        request: attest::AttestRequest,
         policy: Option<&Policy>,
         session: &CommandSession,
     ) -> Result<Vec<report::attest::Report>, Error> {
@@ -413,13 +413,13 @@ impl RebuildArgs {
         registry.announce_access(&request.image.repository, Access::Pull)?;
         registry.announce_access(&request.store, Access::Push)?;
         let (hand, trust, services) = self.load_signer(policy, &registry, session).await?;
-        let signing = Signing {
+        let signing = SigningSetup {
             hand,
             services: &services,
             service: &ServiceClient::with_client(registry.http()),
             trust: &trust,
         };
-        attest::run(&registry, &signing, &request, |text| session.warn(text)).await
+        attest::attest_builds(&registry, &signing, &request, |text| session.warn(text)).await
     }
 }
 

@@ -13,7 +13,7 @@ use crate::cli::value_parsers::{
 use crate::error::Error;
 use crate::oci::reference::ReferenceError;
 use crate::oci::{NixSystem, Reference, Repository};
-use crate::ops::rebuild::{Project, Scope};
+use crate::ops::rebuild::{RebuildProject, RebuildScope};
 use crate::policy::{Builder, Glob, Policy};
 use crate::reason::Reason;
 
@@ -85,7 +85,7 @@ impl RebuildScopeArgs {
         &self,
         policy: Option<(&Policy, &Builder)>,
         has_fixed_recipe: bool,
-    ) -> Result<Scope, Error> {
+    ) -> Result<RebuildScope, Error> {
         let (policy, builder) = policy.unzip();
         let mut projects = Vec::new();
         let mut images = BTreeSet::new();
@@ -110,7 +110,7 @@ impl RebuildScopeArgs {
             for (url, source_uri) in
                 self.list_git_sources(&repository, &rules.iter().flat_map(|rule| &rule.sources).collect())?
             {
-                projects.push(Project {
+                projects.push(RebuildProject {
                     repository: repository.clone(),
                     candidate: candidate.clone(),
                     url,
@@ -125,14 +125,14 @@ impl RebuildScopeArgs {
             )
             .hint("name one IMAGE and one `--target`, and run the command once for each"));
         }
-        Ok(Scope {
+        Ok(RebuildScope {
             projects,
             systems: self.select_systems(builder)?,
             target: self.target.clone(),
             refs: flatten_lists(&self.refs).iter().map(|pattern| Glob::new(pattern)).collect(),
-            since: self.since,
-            newest: self.newest,
-            share: self.share,
+            max_tag_age: self.since,
+            max_refs: self.newest,
+            machine_share: self.share,
             commit_prefix: self.commit_prefix.clone(),
             commit_length: self.commit_length.unwrap_or(u8::MAX).into(),
         })

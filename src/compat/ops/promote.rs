@@ -8,9 +8,9 @@ use crate::attestation::{CommitHash, NamedTrusts};
 use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Reference, Repository, Tag};
-use crate::ops::anchor::Anchoring;
-use crate::ops::promote::{PromoteRequest, promote};
-use crate::ops::record::Recording;
+use crate::ops::anchor::ReleaseLogKeys;
+use crate::ops::promote::{PromoteRequest, promote_release};
+use crate::ops::record::PromotionRecordSigner;
 use crate::policy::moves::{ExpectedTagTarget, MoveAllowances};
 use crate::policy::{Policy, RequiredQuorum};
 use crate::registry::Registry;
@@ -44,9 +44,9 @@ pub struct Request<'a> {
     /// The time limit for copying the release.
     pub copying: Duration,
     /// The settings for signing a record of the promotion.
-    pub recording: Option<Recording<'a>>,
+    pub recording: Option<PromotionRecordSigner<'a>>,
     /// The settings for adding the release to the release logs of the policy.
-    pub anchoring: Option<Anchoring>,
+    pub anchoring: Option<ReleaseLogKeys>,
     /// The file that records each step.
     pub journal: Option<PathBuf>,
     /// Tags of single platforms to remove after a successful promotion.
@@ -67,15 +67,15 @@ impl<'a> From<&'a Request<'a>> for PromoteRequest<'a> {
             tags: request.tags.clone(),
             raised_quorum: request.raised.clone(),
             commit: request.commit.clone(),
-            checkout: None,
+            checked_out_commit: None,
             expect_old: request.old.clone(),
             allow_rollback: request.allow.rollback,
             adopt: request.adopt.iter().copied().chain(request.allow.adopt).collect(),
             wait: request.wait,
             step_timeout: request.look,
             copy_timeout: request.copying,
-            recording: request.recording.as_ref(),
-            anchoring: request.anchoring.as_ref(),
+            record_signer: request.recording.as_ref(),
+            log_keys: request.anchoring.as_ref(),
             journal: request.journal.clone(),
             untag: request.untag.clone(),
             dry_run: request.dry_run,
@@ -95,5 +95,5 @@ pub async fn run(
     request: &Request<'_>,
     tell: &(dyn Fn(&str) + Sync),
 ) -> Result<Report, Error> {
-    promote(registry, policy, trusts, &request.into(), tell).await
+    promote_release(registry, policy, trusts, &request.into(), tell).await
 }

@@ -10,16 +10,16 @@ use crate::project::ForgeRepository;
 use crate::sigstore::signer::{KeyPair, KeySource};
 
 /// A private key, and its file. The file is outside the checkout, so that no commit and no image can contain it.
-pub(crate) struct BuilderKey {
+pub(crate) struct CiBuilderKey {
     pub(crate) file: PathBuf,
     pub(crate) public: PublicKey,
     /// The key as PEM.
     pub(crate) private: Secret,
 }
 
-impl BuilderKey {
+impl CiBuilderKey {
     /// The file for the key of a project. `None` without a home folder.
-    pub(crate) fn locate(home: &ForgeRepository) -> Option<PathBuf> {
+    pub(crate) fn default_path(home: &ForgeRepository) -> Option<PathBuf> {
         Some(files::state("keys")?.join(home.host()).join(home.path()).join("builder.key"))
     }
 

@@ -22,9 +22,9 @@ const MAX_SECRET_PAGES: usize = 20;
 pub(crate) struct ForgeApi {
     service: ServiceClient,
     /// The address of `api/v1`.
-    base: Url,
+    base_url: Url,
     owner: String,
-    name: String,
+    repository_name: String,
     user: String,
     authorization: Secret,
     /// The names of the repository's secrets.
@@ -44,13 +44,21 @@ impl ForgeApi {
         })?;
         // A forge can be below a path of its host.
         let mut parts = home.url().rsplitn(3, '/').map(str::to_owned);
-        let [name, owner, forge] = [(); 3].map(|()| parts.next().unwrap_or_default());
-        let base = Url::parse(&format!("{forge}/api/v1")).map_err(|error| {
+        let [repository_name, owner, forge] = [(); 3].map(|()| parts.next().unwrap_or_default());
+        let base_url = Url::parse(&format!("{forge}/api/v1")).map_err(|error| {
             Error::invalid_request(format!("`{forge}` is not the address of a forge")).caused_by(error)
         })?;
         let authorization = Secret::new(format!("Basic {}", STANDARD.encode(login.expose().trim())));
         let user = user.trim().to_owned();
-        let mut api = Self { service, base, owner, name, user, authorization, existing_secrets: Vec::new() };
+        let mut api = Self {
+            service,
+            base_url,
+            owner,
+            repository_name,
+            user,
+            authorization,
+            existing_secrets: Vec::new(),
+        };
         api.existing_secrets = api.list_secrets().await.map_err(|error| {
             let message = format!("cannot read the settings of {}; nothing was written", home.url());
             let hint = error.hint_text().filter(|_| error.is_outage()).unwrap_or(
@@ -62,7 +70,11 @@ impl ForgeApi {
     }
 
     /// Makes the settings that the project needs. A setting that fails stays a step for the user.
-    pub(crate) async fn configure(&self, project: &ProjectSettings, key: Option<&Secret>) -> ForgeChanges {
+    pub(crate) async fn configure_repository(
+        &self,
+        project: &ProjectSettings,
+        key: Option<&Secret>,
+    ) -> ForgeChanges {
         let mut changes = ForgeChanges::default();
         let mut results = Vec::new();
         if let Some(key) = key {
@@ -99,9 +111,9 @@ impl ForgeApi {
     async fn list_secrets(&self) -> Result<Vec<String>, Error> {
         let mut names = Vec::new();
         for page in 1..=MAX_SECRET_PAGES {
-            let mut url = self.locate_in_repository(&["actions", "secrets"]);
+            let mut url = self.repository_api_url(&["actions", "secrets"]);
             url.set_query(Some(&format!("page={page}&limit=50")));
-            let listed = self.list_field(&url, "name").await?;
+            let listed = self.fetch_field_of_list(&url, "name").await?;
             if listed.is_empty() {
                 return Ok(names);
             }
@@ -120,7 +132,7 @@ impl ForgeApi {
             return Err(Error::invalid_request("the secret exists already"));
         }
         let body = json!({ "data": value.await?.expose() });
-        self.call(Method::PUT, &self.locate_in_repository(&["actions", "secrets", name]), Some(&body))
+        self.send_request(Method::PUT, &self.repository_api_url(&["actions", "secrets", name]), Some(&body))
             .await
             .map(drop)
     }
@@ -128,10 +140,11 @@ impl ForgeApi {
     /// Creates an access token of the user that can only write packages.
     async fn create_registry_token(&self) -> Result<Secret, Error> {
         // The names of a user's tokens must differ.
-        let name = format!("quorate {}/{} {}", self.owner, self.name, clock::now().as_second());
+        let name = format!("quorate {}/{} {}", self.owner, self.repository_name, clock::now().as_second());
         let body = json!({ "name": name, "scopes": ["write:package"] });
-        let created =
-            self.call(Method::POST, &self.locate(&["users", &self.user, "tokens"]), Some(&body)).await?;
+        let created = self
+            .send_request(Method::POST, &self.api_url(&["users", &self.user, "tokens"]), Some(&body))
+            .await?;
         let token = created["sha1"]
             .as_str()
             .ok_or_else(|| ServiceFailureKind::Malformed.to_error("the forge returned no token"))?;
@@ -140,42 +153,42 @@ impl ForgeApi {
 
     /// Lets only the user push these git tags, unless they have a rule already.
     async fn protect_tags(&self, pattern: &str) -> Result<(), Error> {
-        let url = self.locate_in_repository(&["tag_protections"]);
-        if self.list_field(&url, "name_pattern").await?.iter().any(|existing| existing == pattern) {
+        let url = self.repository_api_url(&["tag_protections"]);
+        if self.fetch_field_of_list(&url, "name_pattern").await?.iter().any(|existing| existing == pattern) {
             return Ok(());
         }
         let rule = json!({ "name_pattern": pattern, "whitelist_usernames": [self.user] });
-        self.call(Method::POST, &url, Some(&rule)).await.map(drop)
+        self.send_request(Method::POST, &url, Some(&rule)).await.map(drop)
     }
 
     /// One field of each object in a list.
-    async fn list_field(&self, url: &Url, field: &str) -> Result<Vec<String>, Error> {
-        let Value::Array(objects) = self.call(Method::GET, url, None).await? else {
+    async fn fetch_field_of_list(&self, url: &Url, field: &str) -> Result<Vec<String>, Error> {
+        let Value::Array(objects) = self.send_request(Method::GET, url, None).await? else {
             return Err(ServiceFailureKind::Malformed.to_error(format!("{url} returned no list")));
         };
         Ok(objects.iter().map(|object| object[field].as_str().unwrap_or_default().to_owned()).collect())
     }
 
     /// Sends a request. A response without JSON is `null`.
-    async fn call(&self, method: Method, url: &Url, body: Option<&Value>) -> Result<Value, Error> {
+    async fn send_request(&self, method: Method, url: &Url, body: Option<&Value>) -> Result<Value, Error> {
         let answer = self.service.send_with_login(method, url, &self.authorization, body).await?;
         match answer.status {
             200..=299 => Ok(serde_json::from_slice(&answer.bytes).unwrap_or_default()),
             401 | 403 => Err(Error::invalid_request(format!(
                 "{} refused the login with status {}",
-                self.base, answer.status
+                self.base_url, answer.status
             ))),
             // The response could repeat a secret.
             status => Err(unexpected_response_error(url, status, &[])),
         }
     }
 
-    fn locate_in_repository(&self, path: &[&str]) -> Url {
-        self.locate(&[&["repos", &self.owner, &self.name], path].concat())
+    fn repository_api_url(&self, path: &[&str]) -> Url {
+        self.api_url(&[&["repos", &self.owner, &self.repository_name], path].concat())
     }
 
-    fn locate(&self, path: &[&str]) -> Url {
-        let mut url = self.base.clone();
+    fn api_url(&self, path: &[&str]) -> Url {
+        let mut url = self.base_url.clone();
         if let Ok(mut segments) = url.path_segments_mut() {
             segments.extend(path);
         }

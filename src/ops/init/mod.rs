@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-pub(crate) use self::builder_key::BuilderKey;
+pub(crate) use self::builder_key::CiBuilderKey;
 pub(crate) use self::forge_settings::ForgeApi;
 pub(crate) use self::search::{detect_forge, find_image_packages, find_old_jobs, read_checkout_file};
 use crate::ci::git;
 use crate::clock;
+pub use crate::compat::renamed::ops::init::*;
 use crate::error::Error;
 use crate::files;
 use crate::files::new_files;
@@ -27,7 +28,7 @@ use crate::sigstore::signing_config::Services;
 
 /// A git checkout that the files are written for.
 #[derive(Debug, Clone)]
-pub struct Checkout {
+pub struct ProjectCheckout {
     /// The top folder.
     pub top: PathBuf,
     /// The package of the flake that builds the image, if that is clear.
@@ -40,7 +41,7 @@ pub struct Checkout {
 ///
 /// # Errors
 /// If there is none, or git fails.
-pub async fn checkout() -> Result<Checkout, Error> {
+pub async fn find_checkout() -> Result<ProjectCheckout, Error> {
     let top = git::top()
         .await
         .map_err(|why| Error::undecided("git could not look for a checkout").caused_by(why))?;
@@ -51,14 +52,18 @@ pub async fn checkout() -> Result<Checkout, Error> {
     let flake = files::read(&top.join("flake.nix")).unwrap_or_default();
     let package = find_image_package(&String::from_utf8_lossy(&flake));
     let tags = git::tags().await;
-    Ok(Checkout { top, package, tags: GitTagFormat::from_existing_tags(tags.iter().map(String::as_str)) })
+    Ok(ProjectCheckout {
+        top,
+        package,
+        tags: GitTagFormat::from_existing_tags(tags.iter().map(String::as_str)),
+    })
 }
 
 /// The repository of the project, from the remote `origin`.
 ///
 /// # Errors
 /// If there is no such remote, or its web address is unknown.
-pub async fn home() -> Result<ForgeRepository, Error> {
+pub async fn detect_project_home() -> Result<ForgeRepository, Error> {
     const HINT: &str = "name the repository: `--source-uri https://github.com/acme/app`";
     let origin = git::origin().await;
     let origin = origin.map_err(|why| {
@@ -82,7 +87,7 @@ pub async fn home() -> Result<ForgeRepository, Error> {
 ///
 /// # Errors
 /// If the policy is not valid, for example because a platform was given twice.
-pub fn plan(project: &ProjectSettings) -> Result<[GeneratedFile; 2], Error> {
+pub fn plan_project_files(project: &ProjectSettings) -> Result<[GeneratedFile; 2], Error> {
     let files = project.generate_files();
     let [policy, _] = &files;
     Policy::parse(&policy.text, |file| Err(format!("`{file}` is not expected"))).map_err(|error| {
@@ -95,12 +100,12 @@ pub fn plan(project: &ProjectSettings) -> Result<[GeneratedFile; 2], Error> {
 ///
 /// # Errors
 /// If one of them exists.
-pub fn free(top: &Path, paths: &[&str]) -> Result<(), Error> {
+pub fn require_files_absent(top: &Path, paths: &[&str]) -> Result<(), Error> {
     paths.iter().try_for_each(|path| new_files::free(top, Path::new(path)))
 }
 
 /// The image that the tag `latest` names, and its platforms if it is an index.
-pub(crate) async fn read_latest(
+pub(crate) async fn fetch_latest_tag(
     registry: &Registry,
     repository: &Repository,
 ) -> (LatestTagState, Vec<Platform>) {
@@ -133,7 +138,7 @@ pub(crate) struct PrivateSigstore {
 }
 
 impl PrivateSigstore {
-    pub(crate) fn has(&self, path: &str) -> bool {
+    pub(crate) fn has_file(&self, path: &str) -> bool {
         self.files.iter().any(|file| file.path == path)
     }
 
@@ -141,18 +146,21 @@ impl PrivateSigstore {
     ///
     /// # Errors
     /// If a file cannot be read.
-    pub(crate) fn find(variable: impl Fn(&str) -> Option<String>) -> Result<Option<Self>, Error> {
-        let read = |name: &str| -> Result<Option<String>, Error> {
-            let Some(path) = variable(name) else { return Ok(None) };
+    pub(crate) fn from_variables(
+        read_variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<Option<Self>, Error> {
+        let read_file = |name: &str| -> Result<Option<String>, Error> {
+            let Some(path) = read_variable(name) else { return Ok(None) };
             let bytes = files::read(Path::new(&path)).map_err(|why| {
                 Error::invalid_request(format!("cannot read `{path}`, the file in {name}")).caused_by(why)
             })?;
             Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
         };
-        let (root, mut services) = (read("QUORATE_TRUSTED_ROOT")?, read("QUORATE_SIGNING_CONFIG")?);
-        let addresses = ["QUORATE_FULCIO_URL", "QUORATE_REKOR_URL", "QUORATE_TSA_URL"].map(&variable);
+        let (root, mut services) = (read_file("QUORATE_TRUSTED_ROOT")?, read_file("QUORATE_SIGNING_CONFIG")?);
+        let addresses = ["QUORATE_FULCIO_URL", "QUORATE_REKOR_URL", "QUORATE_TSA_URL"].map(&read_variable);
         if services.is_none() && addresses.iter().any(Option::is_some) {
-            services = Some(signing_config(&addresses, variable("QUORATE_REKOR_VERSION").as_deref()));
+            services =
+                Some(format_signing_config(&addresses, read_variable("QUORATE_REKOR_VERSION").as_deref()));
         }
         let Some(root) = root else { return Ok(None) };
         let has_authority = match &services {
@@ -168,7 +176,7 @@ impl PrivateSigstore {
 }
 
 /// A Sigstore `SigningConfig` with the addresses of Fulcio, Rekor and a timestamp authority.
-fn signing_config([fulcio, rekor, tsa]: &[Option<String>; 3], rekor_version: Option<&str>) -> String {
+fn format_signing_config([fulcio, rekor, tsa]: &[Option<String>; 3], rekor_version: Option<&str>) -> String {
     let service = |url: &Option<String>, version: u32| -> Value {
         let since = json!({"start": "2020-01-01T00:00:00Z"});
         let services = url
@@ -188,9 +196,9 @@ fn signing_config([fulcio, rekor, tsa]: &[Option<String>; 3], rekor_version: Opt
 }
 
 /// Leaves out files that the checkout has already.
-pub(crate) fn without_existing(top: &Path, files: Vec<GeneratedFile>) -> Vec<GeneratedFile> {
-    let is_there = |file: &GeneratedFile| {
+pub(crate) fn drop_existing_files(top: &Path, files: Vec<GeneratedFile>) -> Vec<GeneratedFile> {
+    let is_unchanged = |file: &GeneratedFile| {
         files::read(&top.join(file.path)).is_ok_and(|bytes| bytes == file.text.as_bytes())
     };
-    files.into_iter().filter(|file| !is_there(file)).collect()
+    files.into_iter().filter(|file| !is_unchanged(file)).collect()
 }

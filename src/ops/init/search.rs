@@ -16,7 +16,7 @@ const CI_FOLDERS: [(&str, usize); 4] =
     [(".github/workflows", 0), (".forgejo/workflows", 0), (".gitea/workflows", 0), (".gitlab", 2)];
 const GITLAB_PIPELINE: &str = ".gitlab-ci.yml";
 /// How many levels of folders are searched for Nix files.
-const NIX_LEVELS: usize = 3;
+const MAX_NIX_FOLDER_DEPTH: usize = 3;
 /// Folders with the code of other projects.
 const FOREIGN_FOLDERS: [&str; 5] = ["node_modules", "vendor", "target", "templates", "examples"];
 
@@ -32,7 +32,7 @@ pub(crate) fn find_old_jobs(top: &Path, home: &ForgeRepository, tags: &GitTagFor
     let listed =
         CI_FOLDERS.iter().flat_map(|(folder, levels)| list_files(top, folder, *levels, &["yml", "yaml"]));
     let gitlab = top.join(GITLAB_PIPELINE).symlink_metadata().ok().map(|_| GITLAB_PIPELINE.to_owned());
-    let FileTexts { mut texts, unreadable } = read_texts(top, gitlab.into_iter().chain(listed));
+    let FileTexts { mut texts, unreadable } = read_text_files(top, gitlab.into_iter().chain(listed));
     texts.retain(|path, text| {
         let is_generated = path.ends_with("/release-images.yml") && text.contains("quorate");
         !is_generated && !path.contains("/quorate")
@@ -47,7 +47,7 @@ pub(crate) fn find_image_packages(top: &Path) -> Vec<FlakeImage> {
     if !top.join("flake.nix").is_file() {
         return Vec::new();
     }
-    find_flake_images(&read_texts(top, list_files(top, "", NIX_LEVELS, &["nix"])).texts)
+    find_flake_images(&read_text_files(top, list_files(top, "", MAX_NIX_FOLDER_DEPTH, &["nix"])).texts)
 }
 
 /// The text of a file in the checkout.
@@ -71,7 +71,7 @@ struct FileTexts {
     unreadable: Vec<(String, String)>,
 }
 
-fn read_texts(top: &Path, paths: impl IntoIterator<Item = String>) -> FileTexts {
+fn read_text_files(top: &Path, paths: impl IntoIterator<Item = String>) -> FileTexts {
     let (mut files, mut paths) = (FileTexts::default(), paths.into_iter());
     for path in paths.by_ref().take(MAX_FILES) {
         match read_checkout_file(top, &path) {

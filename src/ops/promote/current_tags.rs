@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use futures_util::future::{join, try_join_all};
 
-use super::newer_release::{NewerRelease, Search, TagList};
-use super::{ApprovedImage, Promotion};
+use super::newer_release::{NewerRelease, NewerReleaseSearch, RepositoryTagList};
+use super::{ApprovedImage, PromotionRun};
 use crate::clock;
 use crate::error::Error;
 use crate::oci::{Digest, Tag};
-use crate::ops::gather::GatheredImage;
-use crate::ops::log_check::{Logs, Online, check_logs};
+use crate::ops::image_parts::GatheredImage;
+use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
 use crate::policy::moves::CurrentTagTarget;
 use crate::policy::plan::{
     CurrentTag, TagMoveOptions, TagStep, list_needed_searches, plan_tags, stays_on_newer_release,
@@ -20,7 +20,7 @@ use crate::policy::{ReleaseExpectations, TagKind, Verdict};
 use crate::registry::{HeldManifests, RawManifest};
 
 /// A tag, and the image that it names before the promotion.
-pub(super) struct TaggedImage {
+pub(super) struct ImageUnderTag {
     pub(super) current: CurrentTag,
     pub(super) manifest: Option<Arc<RawManifest>>,
     /// The verdict on this image, if the tag may move away from it.
@@ -29,21 +29,21 @@ pub(super) struct TaggedImage {
 
 /// The tags of a promotion, as the registry returned them.
 pub(super) struct CurrentTags {
-    pub(super) tags: Vec<TaggedImage>,
+    pub(super) tags: Vec<ImageUnderTag>,
     /// All tags of the repository, if a step may need them.
-    pub(super) list: Option<TagList>,
+    pub(super) tag_list: Option<RepositoryTagList>,
     /// The newest valid release for each tag that needs a search. `None` if it is the promoted release.
     pub(super) searches: BTreeMap<Tag, Result<Option<NewerRelease>, Error>>,
 }
 
 impl CurrentTags {
     /// The input of the plan.
-    pub(super) fn for_plan(&self) -> Vec<CurrentTag> {
+    pub(super) fn to_plan_input(&self) -> Vec<CurrentTag> {
         self.tags.iter().map(|tagged| tagged.current.clone()).collect()
     }
 }
 
-impl Promotion<'_> {
+impl PromotionRun<'_> {
     /// Reads the tags of the request while the image is judged, which saves round trips. `None` if the tags are not known
     /// yet, or if the verdict can take long.
     pub(super) async fn read_named_tags_early(
@@ -56,13 +56,13 @@ impl Promotion<'_> {
         Some(self.read_tags_and_list(image.clone(), &self.named_tags).await)
     }
 
-    /// Reads the tags of the release, unless they were read `early`, and searches for newer releases.
+    /// Reads the tags of the release, unless they were read `read_early`, and searches for newer releases.
     pub(super) async fn read_tags(
         &self,
         image: &ApprovedImage,
-        early: Option<Result<CurrentTags, Error>>,
+        read_early: Option<Result<CurrentTags, Error>>,
     ) -> Result<CurrentTags, Error> {
-        let mut tags = match early {
+        let mut tags = match read_early {
             Some(tags) => tags?,
             None => self.read_tags_and_list(image.manifest(), &self.release_tags(image)).await?,
         };
@@ -81,7 +81,7 @@ impl Promotion<'_> {
         options: &TagMoveOptions,
     ) -> Result<(), Error> {
         let context = &self.step_context();
-        let source = Online { context, logs: &Logs::default() };
+        let source = RegistryLogSource { context, logs: &RunLogCache::default() };
         for tagged in &mut tags.tags {
             if !stays_on_newer_release(&image.approval, &tagged.current, options) {
                 continue;
@@ -89,7 +89,7 @@ impl Promotion<'_> {
             let Some(verdict) = tagged.verdict.take_if(|verdict| verdict.approval().is_some()) else {
                 continue;
             };
-            let verdict = check_logs(&source, context.policy, None, verdict).await?.verdict;
+            let verdict = check_release_logs(&source, context.policy, None, verdict).await?.verdict;
             tagged.current.target = CurrentTagTarget::from_verdict(&verdict, &tagged.current.tag);
             tagged.verdict = Some(verdict);
         }
@@ -116,8 +116,8 @@ impl Promotion<'_> {
         let may_search =
             !self.request.allow_rollback && tags.iter().any(|(_, kind)| *kind == TagKind::Newest);
         let list = async { if may_search { Some(self.list_tags().await) } else { None } };
-        let (tags, list) = join(self.read_tagged_images(image, tags), list).await;
-        Ok(CurrentTags { tags: tags?, list, searches: BTreeMap::new() })
+        let (tags, tag_list) = join(self.read_tagged_images(image, tags), list).await;
+        Ok(CurrentTags { tags: tags?, tag_list, searches: BTreeMap::new() })
     }
 
     /// Reads the images that these tags name. An image with several tags is fetched once.
@@ -125,14 +125,16 @@ impl Promotion<'_> {
         &self,
         promoted: RawManifest,
         tags: &[(Tag, TagKind)],
-    ) -> Result<Vec<TaggedImage>, Error> {
+    ) -> Result<Vec<ImageUnderTag>, Error> {
         let (context, repository) = (&self.step_context(), self.request.destination());
         let promoted_digest = promoted.digest;
-        let held = &HeldManifests::new(BTreeMap::from([(promoted_digest, Arc::new(promoted))]));
+        let known_manifests = &HeldManifests::new(BTreeMap::from([(promoted_digest, Arc::new(promoted))]));
         let mut reads = Vec::new();
         for (tag, _) in tags {
             let reference = repository.at_tag(tag.clone());
-            reads.push(async move { context.registry.fetch_shared_manifest(&reference, held).await });
+            reads.push(
+                async move { context.registry.fetch_shared_manifest(&reference, known_manifests).await },
+            );
         }
         let manifests = try_join_all(reads).await?;
 
@@ -144,7 +146,11 @@ impl Promotion<'_> {
             };
             reads.push(async move {
                 let judged = context
-                    .judge(repository.into(), manifest.clone(), &ReleaseExpectations::for_tagged_release(tag))
+                    .fetch_and_judge(
+                        repository.into(),
+                        manifest.clone(),
+                        &ReleaseExpectations::for_tagged_release(tag),
+                    )
                     .await?;
                 Ok::<_, Error>((manifest.digest, judged.gathered))
             });
@@ -170,7 +176,7 @@ impl Promotion<'_> {
                     (before, Some(verdict))
                 }
             };
-            TaggedImage {
+            ImageUnderTag {
                 current: CurrentTag { tag: tag.clone(), kind: *kind, target: before },
                 manifest,
                 verdict,
@@ -186,21 +192,27 @@ impl Promotion<'_> {
         tags: &mut CurrentTags,
         options: &TagMoveOptions,
     ) {
-        let current = tags.for_plan();
+        let current = tags.to_plan_input();
         let approval = &image.approval;
         // A tag that the release can take names no newer release.
         let steps = plan_tags(approval, &current, &BTreeMap::new(), options).steps;
-        let taken = current.iter().zip(steps).filter(|(_, step)| !matches!(step, TagStep::Skip(_)));
-        let ignored = &taken.map(|(current, _)| current.tag.clone()).collect();
+        let movable = current.iter().zip(steps).filter(|(_, step)| !matches!(step, TagStep::Skip(_)));
+        let ignored_tags = &movable.map(|(current, _)| current.tag.clone()).collect();
         for (CurrentTag { tag, target: before, .. }, scope) in
             list_needed_searches(approval, &current, options)
         {
-            let list = match &tags.list {
+            let list = match &tags.tag_list {
                 Some(list) => list,
-                None => tags.list.insert(self.list_tags().await),
+                None => tags.tag_list.insert(self.list_tags().await),
             };
-            let search =
-                Search { promotion: self, approval, tag, scope, before: before.other_digest(), ignored };
+            let search = NewerReleaseSearch {
+                promotion: self,
+                approval,
+                tag,
+                scope,
+                current_digest: before.other_digest(),
+                ignored_tags,
+            };
             tags.searches.insert(tag.clone(), search.run(list).await);
         }
     }

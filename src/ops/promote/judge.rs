@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::{ApprovedImage, EarlyEnd, Promotion};
+use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
 use crate::attestation::CommitHash;
 use crate::clock;
 use crate::files::journal::Journal;
 use crate::oci::Tag;
 use crate::ops::attachment_copy::copy_attachments;
-use crate::ops::context::{Judged, Location};
+use crate::ops::context::{ImageRepositories, JudgedImage};
 use crate::ops::copy;
-use crate::ops::expected::not_lowered;
-use crate::ops::gather::resolve;
+use crate::ops::image_parts::fetch_required_manifest;
+use crate::ops::requirements::check_quorum_not_lowered;
 use crate::policy::promotion::{UnapprovedCommitAction, decide_promotion};
 use crate::policy::{DecisionInput, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::RawManifest;
@@ -28,18 +28,18 @@ pub(super) struct JudgedRelease {
     pub(super) report: Report,
 }
 
-impl Promotion<'_> {
-    pub(super) async fn judge(
+impl PromotionRun<'_> {
+    pub(super) async fn judge_release(
         &self,
         image: &RawManifest,
         journal: &mut Journal,
-    ) -> Result<JudgedRelease, EarlyEnd> {
+    ) -> Result<JudgedRelease, PromotionEarlyEnd> {
         let (source, destination) = (&self.request.image.repository, self.request.destination());
-        let location = Location { stored_in: source, judged_as: destination };
-        let judged = self.step_context().judge(location, image.clone(), &self.expected).await?;
-        let mut judged = self.apply_request(judged);
+        let location = ImageRepositories { stored_in: source, judged_as: destination };
+        let judged = self.step_context().fetch_and_judge(location, image.clone(), &self.expected).await?;
+        let mut judged = self.decide_for_request(judged);
         let remarks = Vec::from_iter(
-            judged.is_without_origin().then(|| VerdictNoteCode::OriginUnread.text().to_owned()),
+            judged.is_approved_without_origin().then(|| VerdictNoteCode::OriginUnread.text().to_owned()),
         );
         let (mut copied, mut attachments) = (None, Vec::new());
         if source != destination && judged.verdict.approval().is_some() && !self.request.dry_run {
@@ -52,25 +52,31 @@ impl Promotion<'_> {
             }
             // The destination must return a quorum itself: its readers may not reach the source.
             let context = self.step_context();
-            let copy = resolve(&context.registry, &destination.at_digest(image.digest)).await?;
-            judged =
-                self.apply_request(context.judge_without_names(destination, copy, &self.expected).await?);
+            let copy =
+                fetch_required_manifest(&context.registry, &destination.at_digest(image.digest)).await?;
+            judged = self
+                .decide_for_request(context.judge_without_origins(destination, copy, &self.expected).await?);
         }
-        not_lowered(self.context.policy, destination, &self.expected, &judged.verdict)?;
+        check_quorum_not_lowered(self.context.policy, destination, &self.expected, &judged.verdict)?;
         journal.note("judged", json!({ "verdict": judged.verdict.outcome.as_str() }))?;
-        let Judged { gathered, verdict, .. } = judged;
-        let named = !self.request.tags.is_empty();
-        let report =
-            Report { named, copied, attachments, remarks, ..Report::new(verdict, self.request.dry_run) };
+        let JudgedImage { gathered, verdict, .. } = judged;
+        let are_tags_named = !self.request.tags.is_empty();
+        let report = Report {
+            named: are_tags_named,
+            copied,
+            attachments,
+            remarks,
+            ..Report::new(verdict, self.request.dry_run)
+        };
         let Some(approval) = report.verdict.approval().cloned() else {
-            return Err(EarlyEnd::Reported(Box::new(report)));
+            return Err(PromotionEarlyEnd::Reported(Box::new(report)));
         };
         let image = Arc::new(ApprovedImage { approval, candidate: gathered.candidate });
         Ok(JudgedRelease { image, evidence: gathered.evidence, report })
     }
 
     /// Decides again, for the environment and the commit that the request means.
-    fn apply_request(&self, judged: Judged) -> Judged {
+    fn decide_for_request(&self, judged: JudgedImage) -> JudgedImage {
         let (candidate, evidence) = (&judged.gathered.candidate, &judged.gathered.evidence);
         let (policy, expected) = (self.context.policy, &self.expected);
         let question = DecisionInput { policy, candidate, evidence, now: clock::now(), expected };
@@ -80,7 +86,7 @@ impl Promotion<'_> {
             UnapprovedCommitAction::Ignore
         };
         let verdict = decide_promotion(&question, &self.commit_hints, unapproved);
-        Judged { verdict, ..judged }
+        JudgedImage { verdict, ..judged }
     }
 
     /// The verdict on the commit by which an approved release gets `tags`, for its entry in a release log.

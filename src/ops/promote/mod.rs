@@ -1,6 +1,6 @@
 //! `promote`: moves tags to a release that a quorum agrees on.
 //!
-//! `Promotion::promote` lists the steps. Repeating them is always safe, so `--wait` repeats all of them.
+//! `PromotionRun::attempt_promotion` lists the steps. Repeating them is always safe, so `--wait` repeats all of them.
 //!
 //! | file | job |
 //! |---|---|
@@ -27,10 +27,10 @@ pub(crate) use request::PromoteRequest;
 
 pub use crate::compat::ops::promote::*;
 
-use self::request::Progress;
-use self::wait::Wait;
-use super::context::Context;
-use super::expected::expected;
+use self::request::ProgressCallback;
+use self::wait::PromotionWait;
+use super::context::JudgingContext;
+use super::requirements::build_requirements;
 use crate::attestation::NamedTrusts;
 use crate::error::Error;
 use crate::files::journal::{About, Earlier, Journal};
@@ -42,14 +42,14 @@ use crate::registry::{RawManifest, Registry};
 use crate::report::promote::Report;
 
 /// A request, and the settings that all its steps share.
-struct Promotion<'a> {
+struct PromotionRun<'a> {
     request: &'a PromoteRequest<'a>,
-    context: Context<'a>,
+    context: JudgingContext<'a>,
     expected: ReleaseExpectations,
     commit_hints: CommitHints,
     /// The tags of the request, and how each may move. Empty if the policy derives them from the votes.
     named_tags: Vec<(Tag, TagKind)>,
-    progress: Progress<'a>,
+    progress: ProgressCallback<'a>,
 }
 
 /// An image that tags may move to.
@@ -59,14 +59,14 @@ struct ApprovedImage {
 }
 
 /// Why a promotion ends before its last step.
-enum EarlyEnd {
+enum PromotionEarlyEnd {
     /// No decision was reached.
     Undecided(Error),
     /// The report has the refusal or the failure.
     Reported(Box<Report>),
 }
 
-impl From<Error> for EarlyEnd {
+impl From<Error> for PromotionEarlyEnd {
     fn from(error: Error) -> Self {
         Self::Undecided(error)
     }
@@ -76,30 +76,30 @@ impl From<Error> for EarlyEnd {
 ///
 /// # Errors
 /// When no decision was reached. Failures after the decision are in the report.
-pub(crate) async fn promote(
+pub(crate) async fn promote_release(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
     request: &PromoteRequest<'_>,
-    progress: Progress<'_>,
+    progress: ProgressCallback<'_>,
 ) -> Result<Report, Error> {
     let purpose = VerdictPurpose::Promote(request.tags.clone());
-    let promotion = Promotion {
+    let promotion = PromotionRun {
         request,
-        named_tags: request.named_tags(policy)?,
-        expected: expected(
+        named_tags: request.classify_named_tags(policy)?,
+        expected: build_requirements(
             policy,
             request.destination(),
             request.raised_quorum.as_ref(),
             request.commit.clone(),
             purpose,
         )?,
-        context: Context::new(&registry.with_download_cache(), policy, trusts, &request.evidence_from)
+        context: JudgingContext::new(&registry.with_download_cache(), policy, trusts, &request.evidence_from)
             .with_unlisted_votes(),
         commit_hints: request.commit_hints(),
         progress,
     };
-    let mut wait = Wait::new(request, progress);
+    let mut wait = PromotionWait::new(request, progress);
     let image = promotion.wait_for_image(&mut wait).await?;
     let mut journal = promotion.open_journal(&image)?;
     let mut report = promotion.promote_until_done(&image, &mut wait, &mut journal).await?;
@@ -109,39 +109,44 @@ pub(crate) async fn promote(
     Ok(report)
 }
 
-impl Promotion<'_> {
+impl PromotionRun<'_> {
     /// One attempt to promote the image.
-    async fn promote(&self, image: &RawManifest, journal: &mut Journal) -> Result<Report, EarlyEnd> {
-        let (judged, named_tags) = join(self.judge(image, journal), self.read_named_tags_early(image)).await;
+    async fn attempt_promotion(
+        &self,
+        image: &RawManifest,
+        journal: &mut Journal,
+    ) -> Result<Report, PromotionEarlyEnd> {
+        let (judged, named_tags) =
+            join(self.judge_release(image, journal), self.read_named_tags_early(image)).await;
         let judged = judged?;
         let tags = self.read_tags(&judged.image, named_tags).await?;
-        let planned = self.plan(judged, tags, journal)?;
-        let recorded = self.record(planned, journal).await?;
-        let written = self.write(recorded, journal).await;
-        let confirmed = self.read_back(written, journal).await?;
-        Ok(self.report(confirmed).await)
+        let planned = self.plan_tag_writes(judged, tags, journal)?;
+        let recorded = self.record_release(planned, journal).await?;
+        let written = self.write_tags(recorded, journal).await;
+        let confirmed = self.read_tags_back(written, journal).await?;
+        Ok(self.finish_report(confirmed).await)
     }
 
-    /// Repeats [`Self::promote`] while more votes or the end of an outage can change the result.
+    /// Repeats [`Self::attempt_promotion`] while more votes or the end of an outage can change the result.
     async fn promote_until_done(
         &self,
         image: &RawManifest,
-        wait: &mut Wait<'_>,
+        wait: &mut PromotionWait<'_>,
         journal: &mut Journal,
     ) -> Result<Report, Error> {
         let mut earlier: Option<Report> = None;
         loop {
-            match Box::pin(self.promote(image, journal)).await.map(Box::new) {
-                Ok(report) | Err(EarlyEnd::Reported(report)) => {
+            match Box::pin(self.attempt_promotion(image, journal)).await.map(Box::new) {
+                Ok(report) | Err(PromotionEarlyEnd::Reported(report)) => {
                     let report = report.including(earlier.take());
                     if !wait.pause_after_report(&report).await {
                         return Ok(report);
                     }
                     earlier = Some(report);
                 }
-                Err(EarlyEnd::Undecided(error)) if wait.pause_after_error(&error).await => {}
+                Err(PromotionEarlyEnd::Undecided(error)) if wait.pause_after_error(&error).await => {}
                 // An earlier attempt may have written tags, and only its report shows them.
-                Err(EarlyEnd::Undecided(error)) => {
+                Err(PromotionEarlyEnd::Undecided(error)) => {
                     return match earlier.filter(|report| report.unfinished.is_some()) {
                         Some(report) => Ok(Report { unfinished: Some(error), ..report }),
                         None => Err(error),
@@ -152,7 +157,7 @@ impl Promotion<'_> {
     }
 
     /// The image of the request. Its tag is resolved once, as soon as the registry shows it.
-    async fn wait_for_image(&self, wait: &mut Wait<'_>) -> Result<RawManifest, Error> {
+    async fn wait_for_image(&self, wait: &mut PromotionWait<'_>) -> Result<RawManifest, Error> {
         let reference = &self.request.image;
         loop {
             let error = match self.step_context().registry.fetch_manifest(reference).await {
@@ -179,7 +184,7 @@ impl Promotion<'_> {
     }
 
     /// A context with the time limit of one step. The limit begins now.
-    fn step_context(&self) -> Context<'_> {
+    fn step_context(&self) -> JudgingContext<'_> {
         self.context.with_deadline(self.request.step_timeout)
     }
 }

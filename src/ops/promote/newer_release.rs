@@ -6,13 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use super::{ApprovedImage, Promotion};
+use super::{ApprovedImage, PromotionRun};
 use crate::clock;
 use crate::error::Error;
 use crate::oci::{Digest, Tag};
-use crate::ops::context::{Context, Judged};
-use crate::ops::gather::GatheredImage;
-use crate::ops::log_check::{Logs, Online, check_logs};
+use crate::ops::context::{JudgedImage, JudgingContext};
+use crate::ops::image_parts::GatheredImage;
+use crate::ops::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
 use crate::policy::moves::CurrentTagTarget;
 use crate::policy::{Approval, ReleaseExpectations, TagSearchScope, VerdictOutcome, VerdictPurpose, decide};
 use crate::registry::tag_writer::is_attachment_tag;
@@ -20,12 +20,12 @@ use crate::registry::{self, is_registry_limit_error};
 use crate::report::verdict::in_brief;
 
 /// The search is given up after this many tags. Tags of withdrawn releases do not count.
-const MAX_TAGS: usize = 32;
+const MAX_RIVAL_TAGS: usize = 32;
 /// The most tags that a message lists.
-const MAX_SHOWN: usize = 100;
+const MAX_TAGS_IN_MESSAGE: usize = 100;
 
 /// The list of all tags in a repository.
-pub(super) enum TagList {
+pub(super) enum RepositoryTagList {
     Read(BTreeSet<Tag>),
     /// The registry has no such list.
     Unsupported,
@@ -40,16 +40,16 @@ pub(super) struct NewerRelease {
 }
 
 /// A search for a newer release than the approved one.
-pub(super) struct Search<'a> {
-    pub(super) promotion: &'a Promotion<'a>,
+pub(super) struct NewerReleaseSearch<'a> {
+    pub(super) promotion: &'a PromotionRun<'a>,
     pub(super) approval: &'a Approval,
     /// The tag that should name the newest release.
     pub(super) tag: &'a Tag,
     pub(super) scope: TagSearchScope,
     /// The digest that the tag names now. It is not a newer release.
-    pub(super) before: Option<Digest>,
+    pub(super) current_digest: Option<Digest>,
     /// Tags that are known to name no newer release.
-    pub(super) ignored: &'a BTreeSet<Tag>,
+    pub(super) ignored_tags: &'a BTreeSet<Tag>,
 }
 
 /// The image under another tag.
@@ -61,28 +61,28 @@ enum RivalImage {
     Release(Box<(Approval, GatheredImage)>),
 }
 
-impl Promotion<'_> {
-    pub(super) async fn list_tags(&self) -> TagList {
+impl PromotionRun<'_> {
+    pub(super) async fn list_tags(&self) -> RepositoryTagList {
         use registry::RegistryError::{Refused, Server};
         match self.step_context().registry.list_tags(self.request.destination()).await {
             // The first release of `--to` is planned before its repository exists.
-            Ok(tags) => TagList::Read(tags.unwrap_or_default()),
+            Ok(tags) => RepositoryTagList::Read(tags.unwrap_or_default()),
             Err(Refused { reply, .. } | Server { reply, .. }) if matches!(reply.status, 405 | 501) => {
-                TagList::Unsupported
+                RepositoryTagList::Unsupported
             }
-            Err(error) => TagList::Failed(error.into()),
+            Err(error) => RepositoryTagList::Failed(error.into()),
         }
     }
 }
 
-impl Search<'_> {
+impl NewerReleaseSearch<'_> {
     /// The newest valid release under the listed tags, if it is newer than the approved one.
     ///
     /// # Errors
     /// If that is not known, or if the newest release does not meet the requirements of this promotion.
-    pub(super) async fn run(&self, list: &TagList) -> Result<Option<NewerRelease>, Error> {
+    pub(super) async fn run(&self, list: &RepositoryTagList) -> Result<Option<NewerRelease>, Error> {
         let Self { tag, approval, .. } = *self;
-        let unlisted = || {
+        let unlisted_error = || {
             Error::undecided(format!(
                 "`{tag}` stays: the tags of `{}` cannot be listed",
                 approval.repository()
@@ -93,13 +93,13 @@ impl Search<'_> {
             ))
         };
         match list {
-            TagList::Read(listed) => {
+            RepositoryTagList::Read(listed) => {
                 let newest = Box::pin(self.find_newest(listed)).await?;
-                newest.map(|(found_by, gathered)| self.approve(found_by, gathered)).transpose()
+                newest.map(|(found_by, gathered)| self.approve_for_tag(found_by, gathered)).transpose()
             }
-            TagList::Unsupported if self.scope == TagSearchScope::HigherVersions => Ok(None),
-            TagList::Unsupported => Err(unlisted()),
-            TagList::Failed(error) => Err(unlisted().caused_by(error.duplicate())),
+            RepositoryTagList::Unsupported if self.scope == TagSearchScope::HigherVersions => Ok(None),
+            RepositoryTagList::Unsupported => Err(unlisted_error()),
+            RepositoryTagList::Failed(error) => Err(unlisted_error().caused_by(error.duplicate())),
         }
     }
 
@@ -107,19 +107,23 @@ impl Search<'_> {
         let Self { approval, tag, scope, .. } = *self;
         let context = &self.promotion.step_context();
         // Whether each image that was read is unapproved.
-        let mut known: BTreeMap<Digest, bool> =
-            self.before.into_iter().chain([approval.digest()]).map(|digest| (digest, false)).collect();
+        let mut is_unapproved_by_digest: BTreeMap<Digest, bool> = self
+            .current_digest
+            .into_iter()
+            .chain([approval.digest()])
+            .map(|digest| (digest, false))
+            .collect();
         let (mut best, mut newest) = (approval.clone(), None);
-        let (mut releases, mut unapproved) = (0, Vec::new());
+        let (mut release_count, mut unapproved) = (0, Vec::new());
         let mut rivals = VecDeque::from(approval.possibly_newer_tags(tag, listed, scope));
-        rivals.retain(|rival| !is_attachment_tag(rival) && !self.ignored.contains(rival));
+        rivals.retain(|rival| !is_attachment_tag(rival) && !self.ignored_tags.contains(rival));
         while let Some(rival) = rivals.pop_front() {
-            match Box::pin(self.read_rival(context, &rival, &mut known)).await? {
+            match Box::pin(self.read_rival(context, &rival, &mut is_unapproved_by_digest)).await? {
                 RivalImage::Irrelevant => continue,
                 RivalImage::Unapproved => unapproved.push(rival),
                 RivalImage::Release(release) => {
                     let (release, gathered) = *release;
-                    releases += 1;
+                    release_count += 1;
                     if release.is_newer_than(&best, tag) {
                         rivals =
                             release.possibly_newer_tags(tag, &rivals.into_iter().collect(), scope).into();
@@ -127,11 +131,12 @@ impl Search<'_> {
                     }
                 }
             }
-            if releases + unapproved.len() >= MAX_TAGS && !rivals.is_empty() {
-                if releases == 0 || best.release_order_for(tag).is_some_and(|(version, _)| version.is_some())
+            if release_count + unapproved.len() >= MAX_RIVAL_TAGS && !rivals.is_empty() {
+                if release_count == 0
+                    || best.release_order_for(tag).is_some_and(|(version, _)| version.is_some())
                 {
                     unapproved.extend(rivals);
-                    return Err(too_many_rivals(tag, &unapproved));
+                    return Err(too_many_rival_tags_error(tag, &unapproved));
                 }
                 // Without versions, the names of tags tell which releases are newer.
                 break;
@@ -143,9 +148,9 @@ impl Search<'_> {
     /// Reads a tag that anyone with push access may have created.
     async fn read_rival(
         &self,
-        context: &Context<'_>,
+        context: &JudgingContext<'_>,
         rival: &Tag,
-        known: &mut BTreeMap<Digest, bool>,
+        is_unapproved_by_digest: &mut BTreeMap<Digest, bool>,
     ) -> Result<RivalImage, Error> {
         let (tag, repository) = (self.tag, self.approval.repository());
         // It has memory of its own: anyone may have pushed a large image.
@@ -157,22 +162,23 @@ impl Search<'_> {
                 return Ok::<_, Error>(RivalImage::Irrelevant);
             };
             let digest = image.digest;
-            if let Some(is_unapproved) = known.get(&digest) {
+            if let Some(is_unapproved) = is_unapproved_by_digest.get(&digest) {
                 return Ok(if *is_unapproved { RivalImage::Unapproved } else { RivalImage::Irrelevant });
             }
-            let Judged { gathered, verdict, .. } = context
-                .judge(repository.into(), image, &ReleaseExpectations::for_tagged_release(tag))
+            let JudgedImage { gathered, verdict, .. } = context
+                .fetch_and_judge(repository.into(), image, &ReleaseExpectations::for_tagged_release(tag))
                 .await?;
             let is_withdrawn =
                 matches!(CurrentTagTarget::from_verdict(&verdict, tag), CurrentTagTarget::Withdrawn { .. });
             // Anyone can push a tag: a release is in the logs that the policy names.
-            let source = Online { context, logs: &Logs::default() };
-            let image = match check_logs(&source, context.policy, None, verdict).await?.verdict.outcome {
-                VerdictOutcome::Met(approval) => RivalImage::Release(Box::new((approval, gathered))),
-                _ if is_withdrawn => RivalImage::Irrelevant,
-                _ => RivalImage::Unapproved,
-            };
-            known.insert(digest, matches!(image, RivalImage::Unapproved));
+            let source = RegistryLogSource { context, logs: &RunLogCache::default() };
+            let image =
+                match check_release_logs(&source, context.policy, None, verdict).await?.verdict.outcome {
+                    VerdictOutcome::Met(approval) => RivalImage::Release(Box::new((approval, gathered))),
+                    _ if is_withdrawn => RivalImage::Irrelevant,
+                    _ => RivalImage::Unapproved,
+                };
+            is_unapproved_by_digest.insert(digest, matches!(image, RivalImage::Unapproved));
             Ok(image)
         };
         match read.await {
@@ -189,7 +195,7 @@ impl Search<'_> {
 
     /// Judges the newest release for the tag. The quorum that the caller requires, and `max_age`, apply to every tag that
     /// moves.
-    fn approve(
+    fn approve_for_tag(
         &self,
         found_by: Tag,
         GatheredImage { candidate, evidence, .. }: GatheredImage,
@@ -213,12 +219,12 @@ impl Search<'_> {
 }
 
 /// The error if too many tags look newer and name no valid release.
-fn too_many_rivals(tag: &Tag, rivals: &[Tag]) -> Error {
-    let shown: Vec<&str> = rivals.iter().take(MAX_SHOWN).map(Tag::as_str).collect();
+fn too_many_rival_tags_error(tag: &Tag, rivals: &[Tag]) -> Error {
+    let shown: Vec<&str> = rivals.iter().take(MAX_TAGS_IN_MESSAGE).map(Tag::as_str).collect();
     let more = rivals.len() - shown.len();
     let more = if more == 0 { String::new() } else { format!(" and {more} more") };
     Error::undecided(format!(
-        "`{tag}` stays: {} tags look newer than this release, and the first {MAX_TAGS} name no newer valid release: {}{more}",
+        "`{tag}` stays: {} tags look newer than this release, and the first {MAX_RIVAL_TAGS} name no newer valid release: {}{more}",
         rivals.len(),
         shown.join(", ")
     ))

@@ -8,8 +8,8 @@ use crate::attestation::CommitHash;
 use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
-use crate::ops::anchor::Anchoring;
-use crate::ops::record::Recording;
+use crate::ops::anchor::ReleaseLogKeys;
+use crate::ops::record::PromotionRecordSigner;
 use crate::policy::moves::ExpectedTagTarget;
 use crate::policy::plan::TagMoveOptions;
 use crate::policy::promotion::CommitHints;
@@ -17,7 +17,7 @@ use crate::policy::{Policy, RequiredQuorum, TagKind};
 use crate::registry::tag_writer::{self, CandidateTag};
 
 /// A receiver of progress messages and notes.
-pub(super) type Progress<'a> = &'a (dyn Fn(&str) + Sync);
+pub(super) type ProgressCallback<'a> = &'a (dyn Fn(&str) + Sync);
 
 /// The inputs of `promote`.
 pub(crate) struct PromoteRequest<'a> {
@@ -36,7 +36,7 @@ pub(crate) struct PromoteRequest<'a> {
     /// The commit that the image must be built from.
     pub(crate) commit: Option<CommitHash>,
     /// The commit that is checked out in the current folder.
-    pub(crate) checkout: Option<CommitHash>,
+    pub(crate) checked_out_commit: Option<CommitHash>,
     /// The expected current values of tags.
     pub(crate) expect_old: BTreeMap<Tag, ExpectedTagTarget>,
     /// Whether tags may move back to an older release.
@@ -50,9 +50,9 @@ pub(crate) struct PromoteRequest<'a> {
     /// The time limit for copying the release.
     pub(crate) copy_timeout: Duration,
     /// The settings for signing a record of the promotion.
-    pub(crate) recording: Option<&'a Recording<'a>>,
+    pub(crate) record_signer: Option<&'a PromotionRecordSigner<'a>>,
     /// The settings for adding the release to the release logs of the policy.
-    pub(crate) anchoring: Option<&'a Anchoring>,
+    pub(crate) log_keys: Option<&'a ReleaseLogKeys>,
     /// The file that records each step.
     pub(crate) journal: Option<PathBuf>,
     /// Tags of single platforms to remove after a successful promotion.
@@ -83,11 +83,11 @@ impl PromoteRequest<'_> {
             TagOrDigest::Tag(tag) => Some(tag.clone()),
             TagOrDigest::Digest(_) => None,
         };
-        CommitHints { candidate_tag, checked_out_commit: self.checkout.clone() }
+        CommitHints { candidate_tag, checked_out_commit: self.checked_out_commit.clone() }
     }
 
     /// The tags of the request, and how each may move.
-    pub(super) fn named_tags(&self, policy: &Policy) -> Result<Vec<(Tag, TagKind)>, Error> {
+    pub(super) fn classify_named_tags(&self, policy: &Policy) -> Result<Vec<(Tag, TagKind)>, Error> {
         if let Some(tag) = self.expect_old.keys().find(|tag| !self.tags.contains(tag)) {
             return Err(Error::invalid_request(format!(
                 "`--expect-old` names `{tag}`, which is not to be moved"
@@ -100,7 +100,7 @@ impl PromoteRequest<'_> {
         if rules.is_empty() {
             return Ok(kinds);
         }
-        let mut first = None;
+        let mut first_match = None;
         for tag in &self.tags {
             if tag_writer::is_attachment_tag(tag) {
                 return Err(Error::invalid_request(format!(
@@ -109,7 +109,7 @@ impl PromoteRequest<'_> {
                 .hint("name the release by a tag that does not begin with `sha256-`"));
             }
             let found = rules.iter().enumerate().find_map(|(at, rule)| Some((at, rule.find_tag_kind(tag)?)));
-            let (at, kind) = found.ok_or_else(|| {
+            let (rule_index, kind) = found.ok_or_else(|| {
                 Error::invalid_request(format!(
                     "the policy has no rule for the tag `{tag}` of `{}`",
                     self.destination()
@@ -119,10 +119,10 @@ impl PromoteRequest<'_> {
                      first such rule replaces the default rules for `latest` and versions"
                 ))
             })?;
-            let (before, other) = first.get_or_insert((at, tag));
-            if *before != at {
+            let (first_rule_index, first_tag) = first_match.get_or_insert((rule_index, tag));
+            if *first_rule_index != rule_index {
                 return Err(Error::invalid_request(format!(
-                "`{other}` and `{tag}` are tags of two `[[image]]` rules, but a release belongs to one rule"
+                "`{first_tag}` and `{tag}` are tags of two `[[image]]` rules, but a release belongs to one rule"
             ))
             .hint("leave out `--tag` to use the tags that the policy gives the release"));
             }

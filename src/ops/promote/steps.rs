@@ -7,47 +7,47 @@ use serde_json::{Value, json};
 
 use super::current_tags::CurrentTags;
 use super::judge::JudgedRelease;
-use super::newer_release::{NewerRelease, Search, TagList};
-use super::tag_writes::{TagWrite, TagWriter, WriteResult, interrupt_error};
+use super::newer_release::{NewerRelease, NewerReleaseSearch, RepositoryTagList};
+use super::tag_writes::{TagWrite, TagWriteOutcome, TagWriter, tag_write_interrupted_error};
 use super::untag::remove_platform_tags;
-use super::{ApprovedImage, EarlyEnd, Promotion};
+use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
 use crate::error::Error;
 use crate::files::journal::Journal;
 use crate::oci::{Descriptor, Digest, Tag};
-use crate::ops::anchor::ensure_logged;
-use crate::ops::record::record;
-use crate::ops::withdraw::remaining_tags;
+use crate::ops::anchor::ensure_release_logged;
+use crate::ops::record::sign_and_attach_record;
+use crate::ops::withdraw::find_tags_on_withdrawn_images;
 use crate::policy::plan::{NewerReleaseResult, TagMoveOptions, plan_tags};
 use crate::policy::{TagKind, TagSearchScope};
 use crate::report::promote::Report;
 
 /// A release whose tags have a plan that no rule forbids.
-pub(super) struct Planned(PromotionState);
+pub(super) struct PlannedPromotion(PromotionState);
 /// A release that has its record and its entries in the release logs.
-pub(super) struct Recorded(PromotionState);
+pub(super) struct RecordedPromotion(PromotionState);
 /// A release whose tags were written, as far as the registry and interrupts allowed.
-pub(super) struct Written(PromotionState, WriteResult);
+pub(super) struct WrittenPromotion(PromotionState, TagWriteOutcome);
 /// A release whose tags name the planned images.
-pub(super) struct Confirmed(PromotionState);
+pub(super) struct ConfirmedPromotion(PromotionState);
 
 struct PromotionState {
     release: JudgedRelease,
-    plan: WritePlan,
+    plan: TagWritePlan,
 }
 
 /// The write that is planned for each tag.
-struct WritePlan {
+struct TagWritePlan {
     writes: Vec<TagWrite>,
     is_refused: bool,
     /// The tags that the repository had when the plan was made, if they were listed.
-    listed: Option<BTreeSet<Tag>>,
+    listed_tags: Option<BTreeSet<Tag>>,
     /// Why a tag is unsettled.
     failed_search: Option<Error>,
 }
 
-impl WritePlan {
+impl TagWritePlan {
     fn new(image: &Arc<ApprovedImage>, tags: CurrentTags, options: &TagMoveOptions) -> Self {
-        let current = tags.for_plan();
+        let current = tags.to_plan_input();
         let (mut results, mut newer_images, mut failed_search) = (BTreeMap::new(), BTreeMap::new(), None);
         for (tag, search) in tags.searches {
             match search {
@@ -62,8 +62,12 @@ impl WritePlan {
         let plan = plan_tags(&image.approval, &current, &results, options);
         let writes = tags.tags.into_iter().zip(plan.steps);
         let writes = writes.map(|(tagged, step)| TagWrite::new(tagged, step, image, &newer_images)).collect();
-        let listed = if let Some(TagList::Read(listed)) = tags.list { Some(listed) } else { None };
-        Self { writes, is_refused: plan.is_refused, listed, failed_search }
+        let listed_tags = if let Some(RepositoryTagList::Read(listed_tags)) = tags.tag_list {
+            Some(listed_tags)
+        } else {
+            None
+        };
+        Self { writes, is_refused: plan.is_refused, listed_tags, failed_search }
     }
 
     /// The tags in the form of the journal.
@@ -76,86 +80,91 @@ impl PromotionState {
     /// The report, with the state of each tag. A tag that was not written by now is reported as skipped.
     fn into_report(self, failure: Option<Error>) -> Report {
         let Self { release: JudgedRelease { report, .. }, plan } = self;
-        let tags = plan.writes.into_iter().map(|write| write.finish(report.dry_run)).collect();
+        let tags = plan.writes.into_iter().map(|write| write.into_report(report.dry_run)).collect();
         Report { tags, unfinished: failure.or(plan.failed_search), ..report }
     }
 
     /// Passes the state on to the next step, unless this step failed or the plan is refused.
-    fn go_on_after(self, step: Result<(), Error>) -> Result<Self, EarlyEnd> {
+    fn continue_after(self, step: Result<(), Error>) -> Result<Self, PromotionEarlyEnd> {
         match step {
             Ok(()) if !self.plan.is_refused => Ok(self),
-            step => Err(EarlyEnd::Reported(Box::new(self.into_report(step.err())))),
+            step => Err(PromotionEarlyEnd::Reported(Box::new(self.into_report(step.err())))),
         }
     }
 }
 
-impl Promotion<'_> {
-    pub(super) fn plan(
+impl PromotionRun<'_> {
+    pub(super) fn plan_tag_writes(
         &self,
         release: JudgedRelease,
         tags: CurrentTags,
         journal: &mut Journal,
-    ) -> Result<Planned, EarlyEnd> {
-        let plan = WritePlan::new(&release.image, tags, &self.request.tag_options());
+    ) -> Result<PlannedPromotion, PromotionEarlyEnd> {
+        let plan = TagWritePlan::new(&release.image, tags, &self.request.tag_options());
         let noted = journal.note("planned", json!({ "tags": plan.journal_entries() }));
-        PromotionState { release, plan }.go_on_after(noted).map(Planned)
+        PromotionState { release, plan }.continue_after(noted).map(PlannedPromotion)
     }
 
     /// Signs the record, and ensures that the release logs contain the release. Both precede any tag move.
-    pub(super) async fn record(
+    pub(super) async fn record_release(
         &self,
-        Planned(mut state): Planned,
+        PlannedPromotion(mut state): PlannedPromotion,
         journal: &mut Journal,
-    ) -> Result<Recorded, EarlyEnd> {
+    ) -> Result<RecordedPromotion, PromotionEarlyEnd> {
         let recorded = async {
             Box::pin(self.sign_record(&mut state.release, journal)).await?;
             Box::pin(self.add_to_release_logs(&mut state)).await
         };
         let recorded = recorded.await;
-        state.go_on_after(recorded).map(Recorded)
+        state.continue_after(recorded).map(RecordedPromotion)
     }
 
-    pub(super) async fn write(&self, Recorded(mut state): Recorded, journal: &mut Journal) -> Written {
-        let result = self.tag_writer().write(&mut state.plan.writes, journal).await;
-        Written(state, result)
+    pub(super) async fn write_tags(
+        &self,
+        RecordedPromotion(mut state): RecordedPromotion,
+        journal: &mut Journal,
+    ) -> WrittenPromotion {
+        let result = self.tag_writer().write_due_tags(&mut state.plan.writes, journal).await;
+        WrittenPromotion(state, result)
     }
 
     /// Reads the tags back, and restores them after a failure. If a newer release was promoted in the meantime, its tags
     /// move back to it.
-    pub(super) async fn read_back(
+    pub(super) async fn read_tags_back(
         &self,
-        Written(mut state, result): Written,
+        WrittenPromotion(mut state, result): WrittenPromotion,
         journal: &mut Journal,
-    ) -> Result<Confirmed, EarlyEnd> {
+    ) -> Result<ConfirmedPromotion, PromotionEarlyEnd> {
         let confirmed = async {
             self.confirm_writes(&mut state.plan, result, journal).await?;
             Box::pin(self.yield_to_newer_releases(&mut state.plan, journal)).await
         };
         let confirmed = confirmed.await;
-        state.go_on_after(confirmed).map(Confirmed)
+        state.continue_after(confirmed).map(ConfirmedPromotion)
     }
 
     /// Completes the report, and removes the tags of `--untag` after a success.
-    pub(super) async fn report(&self, Confirmed(state): Confirmed) -> Report {
+    pub(super) async fn finish_report(&self, ConfirmedPromotion(state): ConfirmedPromotion) -> Report {
         let (image, interrupt) = (state.release.image.clone(), self.request.interrupt);
-        let still_withdrawn = self.find_tags_of_withdrawn_images(&state.plan).await;
-        let mut report = Report { still_withdrawn, ..state.into_report(None) };
+        let tags_on_withdrawn_release = self.find_tags_of_withdrawn_images(&state.plan).await;
+        let mut report = Report { still_withdrawn: tags_on_withdrawn_release, ..state.into_report(None) };
         if report.outcome().is_yes() && !interrupt.came() {
             remove_platform_tags(&self.step_context().registry, self.request, &image.candidate, &mut report)
                 .await;
         }
         if interrupt.came() && report.unfinished.is_none() {
-            report.unfinished = Some(interrupt_error());
+            report.unfinished = Some(tag_write_interrupted_error());
         }
         report
     }
 
     async fn sign_record(&self, release: &mut JudgedRelease, journal: &mut Journal) -> Result<(), Error> {
-        let Some(recording) = self.request.recording else { return Ok(()) };
+        let Some(recording) = self.request.record_signer else { return Ok(()) };
         let (context, ApprovedImage { approval, candidate }) = (self.step_context(), &*release.image);
         recording.signing.service.restart_time_limit(self.request.step_timeout);
         let dry_run = self.request.dry_run;
-        let signed = record(&context, approval, candidate, recording, dry_run, self.progress).await?;
+        let signed =
+            sign_and_attach_record(&context, approval, candidate, recording, dry_run, self.progress).await?;
         let entry = signed.to_json();
         release.report.record = Some(signed);
         journal.note("recorded", entry)
@@ -176,20 +185,20 @@ impl Promotion<'_> {
         let others: Vec<_> =
             commits.into_iter().map(|(commit, tags)| self.judge_commit(release, commit, tags)).collect();
         let subject = Descriptor::from_content(image.candidate.media_type(), image.candidate.bytes());
-        let (context, verdict, anchoring) = (self.step_context(), &release.report.verdict, request.anchoring);
+        let (context, verdict, anchoring) = (self.step_context(), &release.report.verdict, request.log_keys);
         release.report.anchored =
-            ensure_logged(&context, verdict, &others, &subject, anchoring, request.dry_run).await?;
+            ensure_release_logged(&context, verdict, &others, &subject, anchoring, request.dry_run).await?;
         // `--allow-rollback` applies only to the images that the tags named at the start.
         if !request.dry_run && !request.allow_rollback {
-            *plan = WritePlan::new(&image, self.read_tags(&image, None).await?, &request.tag_options());
+            *plan = TagWritePlan::new(&image, self.read_tags(&image, None).await?, &request.tag_options());
         }
         Ok(())
     }
 
     async fn confirm_writes(
         &self,
-        plan: &mut WritePlan,
-        result: WriteResult,
+        plan: &mut TagWritePlan,
+        result: TagWriteOutcome,
         journal: &mut Journal,
     ) -> Result<(), Error> {
         let confirmed = self.tag_writer().read_back(&mut plan.writes, result).await;
@@ -202,31 +211,38 @@ impl Promotion<'_> {
     /// same time. That job has created a version tag first, which the list now shows.
     async fn yield_to_newer_releases(
         &self,
-        plan: &mut WritePlan,
+        plan: &mut TagWritePlan,
         journal: &mut Journal,
     ) -> Result<(), Error> {
-        let Some(listed) = plan.listed.as_ref().filter(|_| !self.request.interrupt.came()) else {
+        let Some(listed) = plan.listed_tags.as_ref().filter(|_| !self.request.interrupt.came()) else {
             return Ok(());
         };
-        if self.request.allow_rollback || !plan.writes.iter().any(TagWrite::follows_versions) {
+        if self.request.allow_rollback || !plan.writes.iter().any(TagWrite::can_lose_to_higher_version) {
             return Ok(());
         }
         let new_tags = match self.list_tags().await {
-            TagList::Read(now) => TagList::Read(&now - listed),
-            TagList::Unsupported => return Ok(()),
-            TagList::Failed(error) => {
+            RepositoryTagList::Read(now) => RepositoryTagList::Read(&now - listed),
+            RepositoryTagList::Unsupported => return Ok(()),
+            RepositoryTagList::Failed(error) => {
                 let why = "the tags were written, but it is not known whether a newer release was promoted meanwhile";
                 return Err(Error::undecided(why).caused_by(error).hint("run the same command again"));
             }
         };
         let own_tags: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
-        for write in plan.writes.iter_mut().filter(|write| write.follows_versions()) {
+        for write in plan.writes.iter_mut().filter(|write| write.can_lose_to_higher_version()) {
             let (approval, tag, scope) =
                 (&write.target().approval, write.tag(), TagSearchScope::HigherVersions);
-            let search = Search { promotion: self, approval, tag, scope, before: None, ignored: &own_tags };
+            let search = NewerReleaseSearch {
+                promotion: self,
+                approval,
+                tag,
+                scope,
+                current_digest: None,
+                ignored_tags: &own_tags,
+            };
             if let Some(newer) = search.run(&new_tags).await? {
-                let now = self.move_to_newer_release(tag, &newer, journal).await?;
-                write.record_newer_release(newer.tag, now);
+                let current_digest = self.move_to_newer_release(tag, &newer, journal).await?;
+                write.record_newer_release(newer.tag, current_digest);
             }
         }
         Ok(())
@@ -240,11 +256,11 @@ impl Promotion<'_> {
         journal: &mut Journal,
     ) -> Result<Option<Digest>, Error> {
         let tags = self.read_tagged_images(newer.image.manifest(), &[(tag.clone(), TagKind::Newest)]).await?;
-        let tags = CurrentTags { tags, list: None, searches: BTreeMap::from([(tag.clone(), Ok(None))]) };
-        let mut plan = WritePlan::new(&newer.image, tags, &TagMoveOptions::default());
-        let result = self.tag_writer().write(&mut plan.writes, journal).await;
+        let tags = CurrentTags { tags, tag_list: None, searches: BTreeMap::from([(tag.clone(), Ok(None))]) };
+        let mut plan = TagWritePlan::new(&newer.image, tags, &TagMoveOptions::default());
+        let result = self.tag_writer().write_due_tags(&mut plan.writes, journal).await;
         self.confirm_writes(&mut plan, result, journal).await?;
-        let Some(report) = plan.writes.pop().map(|write| write.finish(false)) else { return Ok(None) };
+        let Some(report) = plan.writes.pop().map(|write| write.into_report(false)) else { return Ok(None) };
         match report.refusal.filter(|(reason, _)| !reason.only_skips_tag()) {
             None => Ok(report.after),
             Some((reason, detail)) => {
@@ -257,13 +273,18 @@ impl Promotion<'_> {
     }
 
     /// The other tags of the withdrawn images that the tags of this promotion have left.
-    async fn find_tags_of_withdrawn_images(&self, plan: &WritePlan) -> Vec<Tag> {
+    async fn find_tags_of_withdrawn_images(&self, plan: &TagWritePlan) -> Vec<Tag> {
         let withdrawn: BTreeSet<Digest> = plan.writes.iter().filter_map(TagWrite::withdrawn_image).collect();
         let is_needed = !withdrawn.is_empty() && !self.request.dry_run && !self.request.interrupt.came();
-        let Some(listed) = plan.listed.as_ref().filter(|_| is_needed) else { return Vec::new() };
-        let ours: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
-        remaining_tags(&self.context.registry, self.request.destination(), &(listed - &ours), &withdrawn)
-            .await
+        let Some(listed) = plan.listed_tags.as_ref().filter(|_| is_needed) else { return Vec::new() };
+        let own_tags: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
+        find_tags_on_withdrawn_images(
+            &self.context.registry,
+            self.request.destination(),
+            &(listed - &own_tags),
+            &withdrawn,
+        )
+        .await
     }
 
     fn tag_writer(&self) -> TagWriter<'_> {

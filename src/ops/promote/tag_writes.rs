@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::{join, join_all, try_join_all};
 
 use super::ApprovedImage;
-use super::current_tags::TaggedImage;
+use super::current_tags::ImageUnderTag;
 use crate::error::{Error, ErrorKind};
 use crate::files::journal::Journal;
 use crate::interrupt::Interrupt;
@@ -26,15 +26,15 @@ const READ_BACK_PAUSES: [Duration; 4] =
     [Duration::from_millis(500), Duration::from_secs(1), Duration::from_millis(1500), Duration::from_secs(3)];
 
 /// Time to read tags back, and again to restore them. It does not depend on the time that the run has left.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(15);
+const READ_BACK_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// After an interrupt, writes in progress have this much time to end.
 const FINISH_WRITES_TIMEOUT: Duration = Duration::from_secs(2);
-/// Replaces [`SETTLE_TIMEOUT`] after an interrupt.
-const SETTLE_TIMEOUT_IF_INTERRUPTED: Duration = Duration::from_millis(2500);
+/// Replaces [`READ_BACK_TIMEOUT`] after an interrupt.
+const READ_BACK_TIMEOUT_IF_INTERRUPTED: Duration = Duration::from_millis(2500);
 /// GitHub runners send a second signal after 7.5 s, which ends the program at once.
 const _: () =
-    assert!(FINISH_WRITES_TIMEOUT.as_millis() + 2 * SETTLE_TIMEOUT_IF_INTERRUPTED.as_millis() < 7500);
+    assert!(FINISH_WRITES_TIMEOUT.as_millis() + 2 * READ_BACK_TIMEOUT_IF_INTERRUPTED.as_millis() < 7500);
 
 /// A tag, its planned step, and how far that step has come.
 pub(super) struct TagWrite {
@@ -46,12 +46,12 @@ pub(super) struct TagWrite {
     target: Arc<ApprovedImage>,
     /// If the target is a newer release than the promoted one: the tag under which it was found.
     newer_release: Option<Tag>,
-    state: WriteState,
+    state: TagWriteState,
     report: TagReport,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum WriteState {
+enum TagWriteState {
     NotTried,
     /// The result is unknown until the tag is read.
     Tried,
@@ -60,7 +60,7 @@ enum WriteState {
 }
 
 /// How the writes ended.
-pub(super) enum WriteResult {
+pub(super) enum TagWriteOutcome {
     Done,
     Failed(Error),
     /// An interrupt ended writes that were in progress.
@@ -83,15 +83,19 @@ pub(super) struct TagWriter<'a> {
 
 impl TagWriter<'_> {
     /// Writes the tags that are due. [`Self::read_back`] must follow.
-    pub(super) async fn write(&self, writes: &mut [TagWrite], journal: &mut Journal) -> WriteResult {
+    pub(super) async fn write_due_tags(
+        &self,
+        writes: &mut [TagWrite],
+        journal: &mut Journal,
+    ) -> TagWriteOutcome {
         if self.dry_run {
-            return WriteResult::Done;
+            return TagWriteOutcome::Done;
         }
         self.interrupt.hold();
         match self.interrupt.within(FINISH_WRITES_TIMEOUT, self.write_in_order(writes, journal)).await {
-            Some(Ok(())) => WriteResult::Done,
-            Some(Err(error)) => WriteResult::Failed(error),
-            None => WriteResult::CutOff,
+            Some(Ok(())) => TagWriteOutcome::Done,
+            Some(Err(error)) => TagWriteOutcome::Failed(error),
+            None => TagWriteOutcome::CutOff,
         }
     }
 
@@ -99,35 +103,43 @@ impl TagWriter<'_> {
     ///
     /// After a failure or an interrupt, mutable tags that existed before are restored. Other tags keep the new
     /// image, and their reports show that.
-    pub(super) async fn read_back(&self, writes: &mut [TagWrite], result: WriteResult) -> Result<(), Error> {
+    pub(super) async fn read_back(
+        &self,
+        writes: &mut [TagWrite],
+        result: TagWriteOutcome,
+    ) -> Result<(), Error> {
         if self.dry_run {
             return Ok(());
         }
         let interrupt = self.interrupt;
-        writes.iter_mut().filter(|write| write.is_due() && !write.was_tried()).for_each(TagWrite::skip);
-        let mut read = None;
+        writes
+            .iter_mut()
+            .filter(|write| write.is_due() && !write.was_tried())
+            .for_each(TagWrite::mark_skipped);
+        let mut read_result = None;
         // After an interrupt, tags are restored even if all writes succeeded.
-        if matches!(result, WriteResult::Done) && !interrupt.came() {
-            read = interrupt.within(Duration::ZERO, self.read_written(writes, ReadBackAfter::Success)).await;
+        if matches!(result, TagWriteOutcome::Done) && !interrupt.came() {
+            read_result =
+                interrupt.within(Duration::ZERO, self.read_written(writes, ReadBackAfter::Success)).await;
         }
-        match read {
+        match read_result {
             Some(Ok(())) if !interrupt.came() => return Ok(()),
             Some(_) => {}
             // The error is known. This read only updates the reports.
             None => drop(self.read_written(writes, ReadBackAfter::Failure).await),
         }
-        let registry = self.settling_registry();
+        let registry = self.registry_for_read_back();
         join_all(writes.iter_mut().map(|write| write.restore(&registry))).await;
         let failure = match result {
-            WriteResult::Failed(error) => Some(error),
-            WriteResult::Done | WriteResult::CutOff => read.and_then(Result::err),
+            TagWriteOutcome::Failed(error) => Some(error),
+            TagWriteOutcome::Done | TagWriteOutcome::CutOff => read_result.and_then(Result::err),
         };
         Err(match failure {
             Some(error) if error.kind() != ErrorKind::Interrupted && interrupt.came() => {
-                interrupt_error().caused_by(error)
+                tag_write_interrupted_error().caused_by(error)
             }
             Some(error) => error,
-            None => interrupt_error(),
+            None => tag_write_interrupted_error(),
         })
     }
 
@@ -139,7 +151,8 @@ impl TagWriter<'_> {
         let (mut immutable, mut mutable): (Vec<_>, Vec<_>) =
             due.partition(|write| write.kind == TagKind::Immutable);
         self.stop_if_interrupted()?;
-        let retain = try_join_all(images.iter().map(|(image, retention)| self.retain(image, *retention)));
+        let retain =
+            try_join_all(images.iter().map(|(image, retention)| self.retain_manifests(image, *retention)));
         let (retained, unchanged) = join(retain, self.check_unchanged(&mut immutable)).await;
         unchanged.and(retained)?;
         let (written, unchanged) =
@@ -170,7 +183,7 @@ impl TagWriter<'_> {
     }
 
     /// Stores the manifests of a release by digest, so that it does not depend on its candidate tags.
-    async fn retain(&self, image: &ApprovedImage, retention: IndexRetention) -> Result<(), Error> {
+    async fn retain_manifests(&self, image: &ApprovedImage, retention: IndexRetention) -> Result<(), Error> {
         let (candidate, repository) = (&image.candidate, image.approval.repository());
         let mut pushes = Vec::new();
         for child in candidate.parsed_manifests().filter(|_| !candidate.is_single()) {
@@ -204,18 +217,18 @@ impl TagWriter<'_> {
 
     /// Reads the tags that were written, or may have been written.
     async fn read_written(&self, writes: &mut [TagWrite], after: ReadBackAfter) -> Result<(), Error> {
-        let registry = self.settling_registry();
+        let registry = self.registry_for_read_back();
         let tried = writes.iter_mut().filter(|write| write.was_tried());
         join_all(tried.map(|write| write.read_back(&registry, after))).await.into_iter().collect()
     }
 
-    fn settling_registry(&self) -> Registry {
-        let limit = if self.interrupt.came() { SETTLE_TIMEOUT_IF_INTERRUPTED } else { SETTLE_TIMEOUT };
+    fn registry_for_read_back(&self) -> Registry {
+        let limit = if self.interrupt.came() { READ_BACK_TIMEOUT_IF_INTERRUPTED } else { READ_BACK_TIMEOUT };
         self.registry.with_deadline(limit)
     }
 
     fn stop_if_interrupted(&self) -> Result<(), Error> {
-        if self.interrupt.came() { Err(interrupt_error()) } else { Ok(()) }
+        if self.interrupt.came() { Err(tag_write_interrupted_error()) } else { Ok(()) }
     }
 }
 
@@ -226,7 +239,7 @@ enum IndexRetention {
     ByDigest,
 }
 
-pub(super) fn interrupt_error() -> Error {
+pub(super) fn tag_write_interrupted_error() -> Error {
     Error::interrupted("interrupted while tags were written")
         .hint("the report shows the state of each tag; run the same command again to continue")
 }
@@ -234,12 +247,12 @@ pub(super) fn interrupt_error() -> Error {
 impl TagWrite {
     /// Prepares a step of the plan. `newer_images` has the newer releases by the tags under which they were found.
     pub(super) fn new(
-        tagged: TaggedImage,
+        tagged: ImageUnderTag,
         step: TagStep,
         promoted: &Arc<ApprovedImage>,
         newer_images: &BTreeMap<Tag, Arc<ApprovedImage>>,
     ) -> Self {
-        let TaggedImage { current: CurrentTag { tag, kind, target: before }, manifest, verdict } = tagged;
+        let ImageUnderTag { current: CurrentTag { tag, kind, target: before }, manifest, verdict } = tagged;
         let why_unapproved = verdict.as_ref().map(in_brief).filter(|why| !why.is_empty());
         let newer =
             if let TagStep::WriteNewer(_, newer) = &step { newer_images.get_key_value(newer) } else { None };
@@ -286,7 +299,7 @@ impl TagWrite {
             old_manifest: manifest,
             target,
             newer_release,
-            state: WriteState::NotTried,
+            state: TagWriteState::NotTried,
             report,
         }
     }
@@ -305,7 +318,7 @@ impl TagWrite {
     }
 
     /// Whether the tag was written, and a release with a higher version would take it.
-    pub(super) fn follows_versions(&self) -> bool {
+    pub(super) fn can_lose_to_higher_version(&self) -> bool {
         let has_version = self.target.approval.version_for(self.tag()).is_some();
         self.is_due() && self.was_tried() && self.kind == TagKind::Newest && has_version
     }
@@ -316,13 +329,13 @@ impl TagWrite {
     }
 
     /// Records that the tag was passed on to a newer release, after it was written.
-    pub(super) fn record_newer_release(&mut self, found_by: Tag, now: Option<Digest>) {
+    pub(super) fn record_newer_release(&mut self, found_by: Tag, current_digest: Option<Digest>) {
         self.newer_release = Some(found_by);
-        self.report.after = now;
+        self.report.after = current_digest;
     }
 
     /// The final report. A dry run shows the planned action, and the digest that the tag still names.
-    pub(super) fn finish(mut self, dry_run: bool) -> TagReport {
+    pub(super) fn into_report(mut self, dry_run: bool) -> TagReport {
         let (is_due, is_written) = (self.is_due(), self.is_due() && self.was_tried());
         if is_due && !is_written {
             self.report.after = self.report.before;
@@ -346,10 +359,10 @@ impl TagWrite {
     }
 
     fn was_tried(&self) -> bool {
-        self.state != WriteState::NotTried
+        self.state != TagWriteState::NotTried
     }
 
-    fn skip(&mut self) {
+    fn mark_skipped(&mut self) {
         self.report.action = Action::Skipped;
         self.report.allowed = None;
         self.report.after = self.report.before;
@@ -364,11 +377,11 @@ impl TagWrite {
     }
 
     /// Records that another client moved the tag.
-    fn record_race(&mut self, now: Option<Digest>, when: &str) -> Error {
-        let image = now.map_or("nothing".to_owned(), |now| now.to_string());
+    fn record_race(&mut self, current_digest: Option<Digest>, when: &str) -> Error {
+        let image = current_digest.map_or("nothing".to_owned(), |now| now.to_string());
         let detail = format!("`{}` names {image} {when}", self.tag());
         self.report.action = Action::Elsewhere;
-        self.report.after = now;
+        self.report.after = current_digest;
         self.report.refusal = Some((Reason::TagRaced, detail.clone()));
         Error::undecided(format!("{detail} ({})", Reason::TagRaced)).hint(
             "another job moves the tag, or the registry answers from a cache: find out which, then promote again",
@@ -377,23 +390,23 @@ impl TagWrite {
 
     /// Fails if the tag no longer names the image that was read before.
     async fn check_unchanged(&mut self, registry: &Registry) -> Result<(), Error> {
-        let now = registry.fetch_current_digest(&self.reference()).await?;
-        if now == self.report.before {
+        let current_digest = registry.fetch_current_digest(&self.reference()).await?;
+        if current_digest == self.report.before {
             Ok(())
-        } else if now == Some(self.target_digest()) {
+        } else if current_digest == Some(self.target_digest()) {
             // Another run promotes the same release.
             self.report.action = Action::Unchanged;
             Ok(())
         } else {
-            Err(self.record_race(now, "now, but named another image at first; it was not written"))
+            Err(self.record_race(current_digest, "now, but named another image at first; it was not written"))
         }
     }
 
     async fn write(&mut self, registry: &Registry, interrupt: &Interrupt) -> Result<(), Error> {
         if interrupt.came() {
-            return Err(interrupt_error());
+            return Err(tag_write_interrupted_error());
         }
-        self.state = WriteState::Tried;
+        self.state = TagWriteState::Tried;
         let ApprovedImage { approval, candidate } = &*self.target;
         tag_writer::write_approved_tag(
             registry,
@@ -404,7 +417,7 @@ impl TagWrite {
             interrupt,
         )
         .await?;
-        self.state = WriteState::Confirmed;
+        self.state = TagWriteState::Confirmed;
         Ok(())
     }
 
@@ -415,8 +428,8 @@ impl TagWrite {
     async fn read_back(&mut self, registry: &Registry, after: ReadBackAfter) -> Result<(), Error> {
         let reference = self.reference();
         let mut pauses = READ_BACK_PAUSES.iter();
-        let is_confirmed = self.state == WriteState::Confirmed;
-        let now = loop {
+        let is_confirmed = self.state == TagWriteState::Confirmed;
+        let current_digest = loop {
             let now = registry.fetch_current_digest(&reference).await.inspect_err(|_| {
                 (self.report.action, self.report.after) = (Action::Unknown, None);
             })?;
@@ -427,14 +440,15 @@ impl TagWrite {
                 _ => break now,
             }
         };
-        self.report.after = now;
-        if now == Some(self.target_digest()) {
+        self.report.after = current_digest;
+        if current_digest == Some(self.target_digest()) {
             Ok(())
-        } else if now == self.report.before && after == ReadBackAfter::Failure {
+        } else if current_digest == self.report.before && after == ReadBackAfter::Failure {
             self.report.action = if is_confirmed { Action::Unknown } else { Action::Skipped };
             Ok(())
         } else {
-            Err(self.record_race(now, &format!("after it was written as {}", self.target_digest())))
+            Err(self
+                .record_race(current_digest, &format!("after it was written as {}", self.target_digest())))
         }
     }
 
@@ -444,9 +458,9 @@ impl TagWrite {
             return;
         };
         let may_be_ours = match (self.state, self.report.action) {
-            (WriteState::NotTried, _) => false,
+            (TagWriteState::NotTried, _) => false,
             (_, Action::Moved | Action::Unknown) => true,
-            (WriteState::Confirmed, Action::Elsewhere) => self.report.after == self.report.before,
+            (TagWriteState::Confirmed, Action::Elsewhere) => self.report.after == self.report.before,
             _ => false,
         };
         if !may_be_ours {
@@ -464,7 +478,7 @@ impl TagWrite {
             Ok(RollbackResult::Elsewhere(now)) if now == Some(self.target_digest()) => (Action::Moved, now),
             Ok(RollbackResult::Elsewhere(now)) if now == self.report.before => match self.state {
                 // This may be an old answer again, so the earlier result stays.
-                WriteState::Confirmed => return,
+                TagWriteState::Confirmed => return,
                 _ => (Action::Skipped, now),
             },
             Ok(RollbackResult::Elsewhere(now)) => {

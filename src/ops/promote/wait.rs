@@ -6,7 +6,7 @@ use backon::{BackoffBuilder as _, ConstantBuilder};
 use jiff::SignedDuration;
 use tokio::time::Instant;
 
-use super::request::{Progress, PromoteRequest};
+use super::request::{ProgressCallback, PromoteRequest};
 use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::registry::find_retry_after;
@@ -19,17 +19,17 @@ const MIN_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(15);
 
 /// The time that a promotion may wait. Without `--wait`, it is over from the start.
-pub(super) struct Wait<'a> {
+pub(super) struct PromotionWait<'a> {
     limit: Duration,
     start: Instant,
     /// The reason for waiting that was printed last.
     last_reason: String,
     interrupt: &'a Interrupt,
-    progress: Progress<'a>,
+    progress: ProgressCallback<'a>,
 }
 
-impl<'a> Wait<'a> {
-    pub(super) fn new(request: &PromoteRequest<'a>, progress: Progress<'a>) -> Self {
+impl<'a> PromotionWait<'a> {
+    pub(super) fn new(request: &PromoteRequest<'a>, progress: ProgressCallback<'a>) -> Self {
         let (limit, interrupt) = (request.wait.unwrap_or_default(), request.interrupt);
         Self { limit, start: Instant::now(), last_reason: String::new(), interrupt, progress }
     }
@@ -51,7 +51,7 @@ impl<'a> Wait<'a> {
             && self.pause(error.to_string(), find_retry_after(error).unwrap_or_default()).await
     }
 
-    async fn pause(&mut self, reason: String, at_least: Duration) -> bool {
+    async fn pause(&mut self, reason: String, min_pause: Duration) -> bool {
         let time_left = self.limit.saturating_sub(self.start.elapsed());
         if time_left.is_zero() || self.interrupt.came() {
             return false;
@@ -61,10 +61,11 @@ impl<'a> Wait<'a> {
             (self.progress)(&format!("waiting: {reason} (up to {limit:#})"));
             self.last_reason = reason;
         }
-        let usual = (self.limit / PAUSES_PER_WAIT).clamp(MIN_PAUSE, MAX_PAUSE);
+        let base_pause = (self.limit / PAUSES_PER_WAIT).clamp(MIN_PAUSE, MAX_PAUSE);
         // Jitter keeps several waiting jobs from sending their requests at the same time.
-        let pause = ConstantBuilder::new().with_delay(usual).with_jitter().build().next().unwrap_or(usual);
-        let sleep = tokio::time::sleep(pause.max(at_least).min(time_left));
+        let pause =
+            ConstantBuilder::new().with_delay(base_pause).with_jitter().build().next().unwrap_or(base_pause);
+        let sleep = tokio::time::sleep(pause.max(min_pause).min(time_left));
         self.interrupt.within(Duration::ZERO, sleep).await.is_some()
     }
 }

@@ -14,7 +14,7 @@ use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{RawManifest, Registry, RegistryError};
 
 /// The form in which the image is pushed.
-pub(super) enum Form {
+pub(super) enum ImageToPush {
     /// The blobs come from the build.
     Built(Outgoing),
     /// The blobs come from a repository that has the image.
@@ -23,7 +23,7 @@ pub(super) enum Form {
     Unreadable(Manifest, Error),
 }
 
-impl Form {
+impl ImageToPush {
     pub(super) fn manifest(&self) -> &Manifest {
         match self {
             Self::Built(outgoing) => &outgoing.manifest,
@@ -33,22 +33,22 @@ impl Form {
 }
 
 /// A repository, and the tags that the image gets there.
-pub(super) struct Destination<'a> {
+pub(super) struct PushDestination<'a> {
     pub(super) repository: &'a Repository,
     pub(super) tags: Vec<CandidateTag>,
     /// The manifests that the tags named before the push.
-    tagged: OnceCell<Result<Vec<(Tag, RawManifest)>, Error>>,
+    tagged_manifests: OnceCell<Result<Vec<(Tag, RawManifest)>, Error>>,
     /// Why nothing is written to this repository.
     failure: OnceLock<Error>,
 }
 
-impl<'a> Destination<'a> {
+impl<'a> PushDestination<'a> {
     pub(super) fn new(repository: &'a Repository, tags: Vec<CandidateTag>) -> Self {
-        Self { repository, tags, tagged: OnceCell::new(), failure: OnceLock::new() }
+        Self { repository, tags, tagged_manifests: OnceCell::new(), failure: OnceLock::new() }
     }
 
     /// Prevents all writes to this repository, because it may have the image in a form that could not be read.
-    pub(super) fn fail(&self, error: Error) {
+    pub(super) fn mark_failed(&self, error: Error) {
         self.failure.get_or_init(|| error);
     }
 
@@ -59,26 +59,30 @@ impl<'a> Destination<'a> {
             .await
         {
             Ok(found) => Ok(found.map(|manifest| (tag.tag().clone(), manifest))),
-            Err(error) if hides_an_image(&error) => Err(Error::from(error)),
+            Err(error) if may_hide_an_image(&error) => Err(Error::from(error)),
             Err(_) => Ok(None),
         };
         let read_all =
             async || Ok(try_join_all(self.tags.iter().map(read_tag)).await?.into_iter().flatten().collect());
-        self.tagged.get_or_init(read_all).await.as_deref().map_err(Error::duplicate)
+        self.tagged_manifests.get_or_init(read_all).await.as_deref().map_err(Error::duplicate)
     }
 
-    /// Sends the image, and returns the version tags that are new. Blobs are mounted from the `held` repositories.
-    pub(super) async fn send(
+    /// Sends the image, and returns the version tags that are new. Blobs are mounted from the `mount_sources` repositories.
+    pub(super) async fn send_image(
         &self,
         registry: &Registry,
-        image: &Form,
-        held: &[Repository],
+        image: &ImageToPush,
+        mount_sources: &[Repository],
     ) -> Result<Vec<Tag>, Error> {
         if let Some(error) = self.failure.get() {
             return Err(error.duplicate());
         }
         let (repository, manifest) = (self.repository, image.manifest());
-        try_join(self.send_blobs(registry, image, held), self.keep_replaced(registry, manifest)).await?;
+        try_join(
+            self.send_blobs(registry, image, mount_sources),
+            self.retain_replaced_manifests(registry, manifest),
+        )
+        .await?;
         let (media_type, bytes) = (&manifest.media_type, manifest.bytes());
         if self.tags.is_empty() {
             registry.push_manifest(repository, media_type, bytes).await?;
@@ -94,22 +98,29 @@ impl<'a> Destination<'a> {
         Ok(writes.new_versions)
     }
 
-    async fn send_blobs(&self, registry: &Registry, image: &Form, held: &[Repository]) -> Result<(), Error> {
+    async fn send_blobs(
+        &self,
+        registry: &Registry,
+        image: &ImageToPush,
+        mount_sources: &[Repository],
+    ) -> Result<(), Error> {
         match image {
-            Form::Built(outgoing) => outgoing.send_blobs(registry, self.repository, held).await,
-            Form::Stored(from, _) if from == self.repository => Ok(()),
-            Form::Stored(from, manifest) => {
+            ImageToPush::Built(outgoing) => {
+                outgoing.send_blobs(registry, self.repository, mount_sources).await
+            }
+            ImageToPush::Stored(from, _) if from == self.repository => Ok(()),
+            ImageToPush::Stored(from, manifest) => {
                 let (from, to) =
                     (ImageStore::Repository(from.clone()), ImageStore::Repository(self.repository.clone()));
                 images::bring(registry, &[(from, manifest)], &to).await
             }
-            Form::Unreadable(_, error) => Err(error.duplicate()),
+            ImageToPush::Unreadable(_, error) => Err(error.duplicate()),
         }
     }
 
     /// Stores the manifests by digest that lose a tag to `manifest`. A release may contain them, and the client that
     /// pushed them may only have written the tag.
-    async fn keep_replaced(&self, registry: &Registry, manifest: &Manifest) -> Result<(), Error> {
+    async fn retain_replaced_manifests(&self, registry: &Registry, manifest: &Manifest) -> Result<(), Error> {
         let tagged = self.read_tags(registry).await?;
         let mut replaced: BTreeMap<_, _> = tagged.iter().map(|(_, raw)| (raw.digest, raw)).collect();
         replaced.remove(&manifest.digest());
@@ -126,6 +137,6 @@ impl<'a> Destination<'a> {
 
 /// Whether an image may exist in spite of this error. After other errors, `push` continues: a login may allow writing
 /// but not reading, and a tag may name a document that is not an image.
-pub(super) fn hides_an_image(error: &RegistryError) -> bool {
+pub(super) fn may_hide_an_image(error: &RegistryError) -> bool {
     error.is_outage() || matches!(error, RegistryError::DigestMismatch { .. })
 }

@@ -7,13 +7,13 @@ use crate::policy::Policy;
 
 /// An image to push, and its targets.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
-pub struct Request {
+pub struct PushRequest {
     /// The result of the build.
     pub source: Built,
     /// Each repository once, with the tags that the image gets there.
     pub targets: Vec<(Repository, Vec<Tag>)>,
     /// The platform suffix to add to each tag.
-    pub suffix: Option<Suffix>,
+    pub suffix: Option<PlatformTagSuffix>,
     /// The system of the build, if the user named it.
     pub system: Option<NixSystem>,
     /// How the result of the build is read.
@@ -33,7 +33,7 @@ pub struct Request {
 
 /// The form of the platform at the end of a tag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Suffix {
+pub enum PlatformTagSuffix {
     /// `amd64`.
     Architecture,
     /// `x86_64-linux`.

@@ -13,7 +13,7 @@ use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
 use crate::oci::{Digest, NixSystem, Reference};
 use crate::ops::compare::open_built_image;
 use crate::ops::difference::ComparedImage;
-use crate::ops::gather::resolve;
+use crate::ops::image_parts::fetch_required_manifest;
 use crate::rebuild::committed_files::{list_tracked_files, read_committed_file};
 use crate::rebuild::machine::{Attempt, BuildOrder, Machine, Recipe};
 use crate::rebuild::mirror::{GitRef, Mirror};
@@ -44,12 +44,12 @@ pub(crate) struct CheckoutCheck<'a> {
     pub(crate) registry: &'a Registry,
     /// The time limit for the requests of one step.
     pub(crate) timeout: Duration,
-    pub(crate) tell: &'a dyn Fn(&str),
+    pub(crate) progress: &'a dyn Fn(&str),
 }
 
 impl CheckoutCheck<'_> {
     pub(crate) async fn run(&self) -> Result<CheckReport, Error> {
-        self.machine.check(self.builds, self.tell).await?;
+        self.machine.check(self.builds, self.progress).await?;
         let folders = [1, 2].map(|number| BuildFolder::new(self.builds, "last", number));
         self.machine.remove_folder(&self.builds.join("last")).await?;
         let interval = tokio::time::sleep(BUILD_INTERVAL);
@@ -63,7 +63,7 @@ impl CheckoutCheck<'_> {
         let (is_same, causes) = match second {
             BuildResult::Image(_) => {
                 let second = open(&folders[1]).await?;
-                (self.tell)("comparing the images");
+                (self.progress)("comparing the images");
                 let causes = first.compare_with(&registry, &second, 1).await?.causes;
                 (first.config.digest == second.config.digest, causes)
             }
@@ -101,13 +101,13 @@ impl CheckoutCheck<'_> {
     ) -> Result<BuildResult, Error> {
         self.machine.check_space(self.builds)?;
         let number = if attempt == Attempt::First { 1 } else { 2 };
-        (self.tell)(&format!("build {number} of 2; its log is {}", folder.log().display()));
+        (self.progress)(&format!("build {number} of 2; its log is {}", folder.log().display()));
         let GitRef { name: git_ref, commit, committer_time, .. } = self.head;
         let (mirror, system, committer_time) = (self.mirror, self.system, *committer_time);
         let order =
             BuildOrder { mirror, git_ref, commit, committer_time, system, target: None, attempt, conditions };
-        self.machine.build(&order, folder, self.tell).await.inspect_err(|_| {
-            folder.last_log_lines().iter().for_each(|line| (self.tell)(&format!("| {line}")));
+        self.machine.build(&order, folder, self.progress).await.inspect_err(|_| {
+            folder.last_log_lines().iter().for_each(|line| (self.progress)(&format!("| {line}")));
         })?;
         folder.result(&self.registry.with_deadline(self.timeout), system).await
     }
@@ -175,7 +175,7 @@ async fn add_current_digest(registry: &Registry, FileWarning { warning, .. }: &m
     };
     let lookup = async {
         registry.announce_access(&image.repository, Access::Pull)?;
-        resolve(registry, &image).await
+        fetch_required_manifest(registry, &image).await
     };
     if let Ok(Ok(manifest)) = tokio::time::timeout(DIGEST_LOOKUP_TIMEOUT, lookup).await {
         warning.insert_digest(Digest::of(&manifest.bytes));

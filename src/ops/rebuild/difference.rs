@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::Rebuild;
+use super::RebuildRun;
 use crate::diagnosis::CauseGroup;
 use crate::error::Error;
 use crate::files;
@@ -11,8 +11,8 @@ use crate::image::built::Built;
 use crate::image::images;
 use crate::image::layout::Layout;
 use crate::oci::{ImageStore, Manifest};
-use crate::ops::compare::{Source, compare};
-use crate::ops::gather::resolve;
+use crate::ops::compare::{CompareSource, compare_images};
+use crate::ops::image_parts::fetch_required_manifest;
 use crate::rebuild::job::Job;
 use crate::rebuild::state::BuildRecord;
 use crate::report::rebuild::{Progress, Row};
@@ -20,15 +20,15 @@ use crate::report::rebuild::{Progress, Row};
 /// How two images on this machine differ.
 struct ImageDifference {
     /// The entry that needs attention first.
-    place: String,
+    location: String,
     causes: Vec<CauseGroup>,
 }
 
-impl Rebuild<'_> {
+impl RebuildRun<'_> {
     /// Compares the two builds of a job.
     pub(super) async fn report_unstable(&self, images: [PathBuf; 2], row: Row) -> Row {
-        let ImageDifference { place, causes } = self.compare_images(&images[0], &images[1]).await;
-        let row = row.with(Progress::Unstable, format!("two builds on this machine differ in {place}"));
+        let ImageDifference { location, causes } = self.compare_images(&images[0], &images[1]).await;
+        let row = row.with(Progress::Unstable, format!("two builds on this machine differ in {location}"));
         row.with_causes(causes).keeping(images)
     }
 
@@ -40,30 +40,30 @@ impl Rebuild<'_> {
         record: &mut BuildRecord,
         row: Row,
     ) -> Row {
-        let published = self.published.join(self.build_id(job)).join(job.manifest.to_hex());
+        let published = self.published_folder.join(self.build_id(job)).join(job.manifest.to_hex());
         let cache = published.with_extension("causes.json");
         let cached = fs::read(&cache).ok().filter(|_| record.differences.contains_key(&job.manifest));
         let mut causes: Option<Vec<CauseGroup>> =
             cached.and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        if causes.is_none() && self.download(job, &published).await.is_ok() {
+        if causes.is_none() && self.download_published_image(job, &published).await.is_ok() {
             let found = self.compare_images(built, &published).await;
             // Without the file, the next run compares again.
             let _ = serde_json::to_vec(&found.causes).map(|bytes| files::write(&cache, &bytes));
-            record.differences.insert(job.manifest, found.place);
+            record.differences.insert(job.manifest, found.location);
             causes = Some(found.causes);
         }
-        let place = record
+        let location = record
             .differences
             .get(&job.manifest)
             .map_or("its digest; the image cannot be downloaded", |at| at);
-        let row = row.with(Progress::Differs, format!("differs in {place}"));
+        let row = row.with(Progress::Differs, format!("differs in {location}"));
         row.with_causes(causes.unwrap_or_default()).keeping([built.to_owned(), published])
     }
 
     /// Copies the published image to an OCI layout. The registry may delete it before a person compares the images.
-    async fn download(&self, job: &Job, layout: &Path) -> Result<(), Error> {
-        let registry = &self.registry();
-        let raw = resolve(registry, &job.repository.at_digest(job.manifest)).await?;
+    async fn download_published_image(&self, job: &Job, layout: &Path) -> Result<(), Error> {
+        let registry = &self.step_registry();
+        let raw = fetch_required_manifest(registry, &job.repository.at_digest(job.manifest)).await?;
         let manifest = Manifest::parse(raw.bytes).map_err(|error| Error::undecided(error.to_string()))?;
         let from = ImageStore::Repository(job.repository.clone());
         images::bring(registry, &[(from, &manifest)], &ImageStore::Layout(layout.to_owned())).await?;
@@ -71,21 +71,22 @@ impl Rebuild<'_> {
     }
 
     async fn compare_images(&self, one: &Path, other: &Path) -> ImageDifference {
-        let without_causes = |place: &str| ImageDifference { place: place.to_owned(), causes: Vec::new() };
-        let [one, other] = [one, other].map(|path| Source::Built(Built::Path(path.to_owned())));
+        let without_causes =
+            |location: &str| ImageDifference { location: location.to_owned(), causes: Vec::new() };
+        let [one, other] = [one, other].map(|path| CompareSource::Built(Built::Path(path.to_owned())));
         // The error is not shown: an image JSON can name any file of this machine as a layer.
-        let Ok(compared) = compare(&self.registry(), &one, &other).await else {
+        let Ok(compared) = compare_images(&self.step_registry(), &one, &other).await else {
             return without_causes("the configuration; the layers cannot be read here");
         };
         let Some(split) = compared.into_iter().find(|split| split.ours != split.theirs) else {
             return without_causes("the narHash only; `agree = \"image\"` in the policy accepts that");
         };
-        let place = split.causes.first().and_then(|group| {
+        let location = split.causes.first().and_then(|group| {
             let path = &group.entries.first()?.path;
             Some(group.layer.map_or_else(|| path.clone(), |layer| format!("{layer}: {path}")))
         });
         ImageDifference {
-            place: place.unwrap_or_else(|| "the configuration".to_owned()),
+            location: location.unwrap_or_else(|| "the configuration".to_owned()),
             causes: split.causes,
         }
     }

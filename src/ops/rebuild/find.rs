@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use futures_util::stream::{self, StreamExt as _};
 use jiff::Timestamp;
 
-use super::{Project, Rebuild, Task};
+use super::{RebuildProject, RebuildRun, RebuildTask};
 use crate::attestation::CommitHash;
 use crate::clock;
 use crate::error::Error;
 use crate::oci::{Digest, NixSystem, Reference, Tag};
-use crate::ops::attest::child;
-use crate::ops::gather::{GatheredImage, resolve};
+use crate::ops::attest::fetch_platform_manifest;
+use crate::ops::image_parts::{GatheredImage, fetch_required_manifest};
 use crate::policy::AgreementLevel;
 use crate::policy::rebuild::{
     RebuildAction, RebuildOrder, RefToRebuild, plan_rebuild_actions, rule_allows_ref,
@@ -24,14 +24,14 @@ use crate::report::rebuild::{Progress, Row};
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
 
-impl Rebuild<'_> {
+impl RebuildRun<'_> {
     /// The tasks for one repository and source, newest first.
-    pub(super) async fn find(
+    pub(super) async fn find_tasks(
         &self,
-        project: &Project,
+        project: &RebuildProject,
         mirror: &Mirror,
         new_tags: &BTreeMap<String, Timestamp>,
-    ) -> Result<Vec<Task>, Error> {
+    ) -> Result<Vec<RebuildTask>, Error> {
         let refs = match &project.candidate {
             Some(candidate) => self.refs_of_candidate(project, mirror, candidate).await?,
             None => self.recent_refs(project, mirror, new_tags),
@@ -40,21 +40,23 @@ impl Rebuild<'_> {
         for git_ref in refs {
             commits.entry((Reverse(git_ref.committer_time), &git_ref.commit)).or_default().push(git_ref);
         }
-        let mut names: BTreeMap<&CommitHash, Vec<&str>> = BTreeMap::new();
+        let mut ref_names: BTreeMap<&CommitHash, Vec<&str>> = BTreeMap::new();
         for git_ref in &mirror.refs {
-            names.entry(&git_ref.commit).or_default().push(&git_ref.name);
+            ref_names.entry(&git_ref.commit).or_default().push(&git_ref.name);
         }
         let searches = commits.iter().map(async |((_, commit), refs)| {
-            let names = names.get(commit).map_or(&[][..], Vec::as_slice);
+            let names = ref_names.get(commit).map_or(&[][..], Vec::as_slice);
             // One candidate that cannot be read must not hide the others.
-            self.tasks(project, commit, refs, names).await.unwrap_or_else(|error| {
-                refs.iter().map(|git_ref| Task::Report(row(project, git_ref, None).failed(&error))).collect()
+            self.find_commit_tasks(project, commit, refs, names).await.unwrap_or_else(|error| {
+                refs.iter()
+                    .map(|git_ref| RebuildTask::Report(new_report_row(project, git_ref, None).failed(&error)))
+                    .collect()
             })
         });
         Ok(stream::iter(searches).buffered(MAX_CONCURRENT_CANDIDATES).concat().await)
     }
 
-    fn allowed_refs<'m>(&self, project: &Project, mirror: &'m Mirror) -> Vec<&'m GitRef> {
+    fn allowed_refs<'m>(&self, project: &RebuildProject, mirror: &'m Mirror) -> Vec<&'m GitRef> {
         let rules =
             self.context.as_ref().map(|context| context.policy.rules_for_repository(&project.repository));
         let is_allowed = |GitRef { name, .. }: &&GitRef| {
@@ -67,26 +69,26 @@ impl Rebuild<'_> {
     /// The branches and the recent tags that this machine is responsible for.
     fn recent_refs<'m>(
         &self,
-        project: &Project,
+        project: &RebuildProject,
         mirror: &'m Mirror,
         new_tags: &BTreeMap<String, Timestamp>,
     ) -> Vec<&'m GitRef> {
         let mut refs = self.allowed_refs(project, mirror);
         if refs.is_empty() {
-            (self.tell)("warning: no branch or tag matches both `--ref` and `refs` of the policy");
+            (self.progress)("warning: no branch or tag matches both `--ref` and `refs` of the policy");
         }
-        let time =
+        let tag_time =
             |git_ref: &GitRef| new_tags.get(&git_ref.name).map_or(git_ref.created, |seen| seen.as_second());
-        let oldest = clock::now().as_second().saturating_sub(self.scope.since.as_secs());
-        let (part, parts) = self.scope.share;
+        let oldest = clock::now().as_second().saturating_sub(self.scope.max_tag_age.as_secs());
+        let (part, parts) = self.scope.machine_share;
         let is_ours =
             |commit: &CommitHash| Digest::of(commit.as_str().as_bytes()).as_bytes()[0] % parts + 1 == part;
-        refs.retain(|git_ref| is_ours(&git_ref.commit) && (!git_ref.is_tag() || time(git_ref) >= oldest));
-        refs.sort_by_key(|git_ref| Reverse((time(git_ref), git_ref.created)));
+        refs.retain(|git_ref| is_ours(&git_ref.commit) && (!git_ref.is_tag() || tag_time(git_ref) >= oldest));
+        refs.sort_by_key(|git_ref| Reverse((tag_time(git_ref), git_ref.created)));
         let (tags, branches): (Vec<_>, Vec<_>) = refs.into_iter().partition(|git_ref| git_ref.is_tag());
-        let limit = self.scope.newest;
+        let limit = self.scope.max_refs;
         if tags.len().max(branches.len()) > limit {
-            (self.tell)(&format!(
+            (self.progress)(&format!(
                 "note: only the newest {limit} tags and branches are checked; `--newest N` checks more"
             ));
         }
@@ -96,16 +98,16 @@ impl Rebuild<'_> {
     /// The refs of the commits that the votes on one candidate name.
     async fn refs_of_candidate<'m>(
         &self,
-        project: &Project,
+        project: &RebuildProject,
         mirror: &'m Mirror,
         candidate: &Reference,
     ) -> Result<Vec<&'m GitRef>, Error> {
-        let image = resolve(&self.registry(), candidate).await?;
+        let image = fetch_required_manifest(&self.step_registry(), candidate).await?;
         let mut votes = Vec::new();
         if let Some(context) = &self.context {
             votes = context
-                .with_deadline(self.timeout)
-                .gather(&project.repository, image)
+                .with_deadline(self.step_timeout)
+                .fetch_verified_votes(&project.repository, image)
                 .await?
                 .evidence
                 .attestations;
@@ -129,15 +131,15 @@ impl Rebuild<'_> {
         })
     }
 
-    /// The tasks for the refs of one commit. `names` has all its refs, also those that are not rebuilt.
-    async fn tasks(
+    /// The tasks for the refs of one commit. `all_ref_names` has all its refs, also those that are not rebuilt.
+    async fn find_commit_tasks(
         &self,
-        project: &Project,
+        project: &RebuildProject,
         commit: &CommitHash,
         refs: &[&GitRef],
-        names: &[&str],
-    ) -> Result<Vec<Task>, Error> {
-        let registry = self.registry();
+        all_ref_names: &[&str],
+    ) -> Result<Vec<RebuildTask>, Error> {
+        let registry = self.step_registry();
         let candidate = match &project.candidate {
             Some(candidate) => candidate.clone(),
             None => project.repository.at_tag(self.candidate_tag(commit)?),
@@ -145,13 +147,17 @@ impl Rebuild<'_> {
         let Some(image) = registry.fetch_manifest(&candidate).await? else {
             // Most branches never get a candidate.
             let tags = refs.iter().filter(|git_ref| git_ref.is_tag());
-            let waiting = |tag| row(project, tag, None).with(Progress::Waiting, "waiting for its candidate");
-            return Ok(tags.map(|tag| Task::Report(waiting(tag))).collect());
+            let waiting =
+                |tag| new_report_row(project, tag, None).with(Progress::Waiting, "waiting for its candidate");
+            return Ok(tags.map(|tag| RebuildTask::Report(waiting(tag))).collect());
         };
         let votes = match &self.context {
             Some(context) => Some((
                 context.policy,
-                context.with_deadline(self.timeout).gather(&project.repository, image.clone()).await?,
+                context
+                    .with_deadline(self.step_timeout)
+                    .fetch_verified_votes(&project.repository, image.clone())
+                    .await?,
             )),
             None => None,
         };
@@ -166,7 +172,7 @@ impl Rebuild<'_> {
                     source: project.source_uri.as_deref(),
                     git_ref: &git_ref.name,
                     commit,
-                    refs_of_commit: names,
+                    refs_of_commit: all_ref_names,
                     sequence: self.voter.sequence.unwrap_or(git_ref.committer_time),
                     target: target.as_deref(),
                     system,
@@ -174,13 +180,15 @@ impl Rebuild<'_> {
                 let work = plan_rebuild_actions(policy, candidate, evidence, checkout, clock::now());
                 if work == [RebuildAction::Wait] {
                     let rejected = find_rejected_votes(policy, candidate, evidence, checkout, clock::now());
-                    tasks.push(Task::Report(row(project, git_ref, Some(system)).waiting(&rejected)));
+                    tasks.push(RebuildTask::Report(
+                        new_report_row(project, git_ref, Some(system)).waiting(&rejected),
+                    ));
                     continue;
                 }
                 work
             } else {
                 // Without a policy, no vote can be verified: every candidate is work.
-                let (_, manifest) = child(&registry, &candidate, &image, system).await?;
+                let (_, manifest) = fetch_platform_manifest(&registry, &candidate, &image, system).await?;
                 let (manifest, config_digest) = (manifest.digest(), manifest.config.digest);
                 vec![RebuildAction::Build(Box::new(RebuildOrder {
                     target,
@@ -190,14 +198,20 @@ impl Rebuild<'_> {
                     is_build_of_ref: false,
                 }))]
             };
-            tasks.extend(work.into_iter().map(|work| self.task(project, git_ref, system, work)));
+            tasks.extend(work.into_iter().map(|work| self.to_task(project, git_ref, system, work)));
         }
         Ok(tasks)
     }
 
-    fn task(&self, project: &Project, git_ref: &GitRef, system: NixSystem, work: RebuildAction) -> Task {
-        let row = row(project, git_ref, Some(system));
-        Task::Report(match work {
+    fn to_task(
+        &self,
+        project: &RebuildProject,
+        git_ref: &GitRef,
+        system: NixSystem,
+        work: RebuildAction,
+    ) -> RebuildTask {
+        let row = new_report_row(project, git_ref, Some(system));
+        RebuildTask::Report(match work {
             RebuildAction::Wait => row.waiting(&[]),
             RebuildAction::Voted => row.with(Progress::Already, "voted before"),
             RebuildAction::Dissented => row.with(Progress::Dissented, "differs, and the dissent is signed"),
@@ -209,7 +223,7 @@ impl Rebuild<'_> {
             ),
             RebuildAction::Build(order) => {
                 let must_equal = self.agreement(&project.repository) == AgreementLevel::Build;
-                return Task::Run(Job {
+                return RebuildTask::Run(Job {
                     repository: project.repository.clone(),
                     source_uri: project.source_uri.clone(),
                     git_ref: git_ref.name.clone(),
@@ -227,6 +241,6 @@ impl Rebuild<'_> {
     }
 }
 
-fn row(project: &Project, git_ref: &GitRef, system: Option<NixSystem>) -> Row {
+fn new_report_row(project: &RebuildProject, git_ref: &GitRef, system: Option<NixSystem>) -> Row {
     Row::new(&project.repository, Some((&git_ref.name, &git_ref.commit)), system)
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 
-use super::context::Context;
+use super::context::JudgingContext;
 use crate::clock;
 use crate::error::Error;
 use crate::oci::{NixSystem, Reference, Repository};
@@ -28,13 +28,13 @@ use crate::rebuild::output::remove;
 use crate::rebuild::state::StateFolder;
 use crate::registry::Registry;
 use crate::report::rebuild::{Progress, Rebuilt, Row, short_ref};
-pub(crate) use vote::{Sign, Voter};
+pub(crate) use vote::{SignVoteCallback, VoterSettings};
 
 /// A build that no run has needed for this long is removed, with its images.
-const FORGET_AFTER: SignedDuration = SignedDuration::from_hours(30 * 24);
+const REMOVE_UNUSED_BUILD_AFTER: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// An image repository and the git repository that it is built from.
-pub(crate) struct Project {
+pub(crate) struct RebuildProject {
     pub(crate) repository: Repository,
     /// The only candidate to check.
     pub(crate) candidate: Option<Reference>,
@@ -45,23 +45,23 @@ pub(crate) struct Project {
 }
 
 /// The part of the work that this machine does.
-pub(crate) struct Scope {
-    pub(crate) projects: Vec<Project>,
+pub(crate) struct RebuildScope {
+    pub(crate) projects: Vec<RebuildProject>,
     pub(crate) systems: Vec<NixSystem>,
     pub(crate) target: Option<String>,
     /// Patterns for branches and tags. Empty: all that the policy allows.
     pub(crate) refs: Vec<Glob>,
     /// The age of the oldest tag.
-    pub(crate) since: SignedDuration,
+    pub(crate) max_tag_age: SignedDuration,
     /// The most tags, and the most branches, of one project.
-    pub(crate) newest: usize,
+    pub(crate) max_refs: usize,
     /// The number of this machine, from 1, and the number of machines that divide the commits.
-    pub(crate) share: (u8, NonZeroU8),
+    pub(crate) machine_share: (u8, NonZeroU8),
     pub(crate) commit_prefix: String,
     pub(crate) commit_length: usize,
 }
 
-impl Scope {
+impl RebuildScope {
     /// Whether `--ref` allows a branch or tag. A branch can have a name such as `refs/tags/v1`, so a pattern that begins
     /// with `refs/` is never compared with a short name.
     fn includes_ref(&self, name: &str) -> bool {
@@ -74,41 +74,41 @@ impl Scope {
 }
 
 /// The result of the search for one ref and system.
-enum Task {
+enum RebuildTask {
     /// There is nothing to build or sign.
     Report(Row),
     Run(Job),
 }
 
 /// One run.
-pub(crate) struct Rebuild<'a> {
+pub(crate) struct RebuildRun<'a> {
     pub(crate) registry: &'a Registry,
     /// The time limit for the requests of one step.
-    pub(crate) timeout: Duration,
+    pub(crate) step_timeout: Duration,
     /// `None` without a policy.
-    pub(crate) context: Option<Context<'a>>,
-    pub(crate) scope: Scope,
-    pub(crate) voter: Voter,
+    pub(crate) context: Option<JudgingContext<'a>>,
+    pub(crate) scope: RebuildScope,
+    pub(crate) voter: VoterSettings,
     /// `None` if another container or job builds.
     pub(crate) machine: Option<Machine>,
     /// `None` if another container or job signs.
-    pub(crate) sign: Option<Sign<'a>>,
+    pub(crate) sign: Option<SignVoteCallback<'a>>,
     /// The folder with the builds, as a path without links.
-    pub(crate) builds: PathBuf,
+    pub(crate) builds_folder: PathBuf,
     /// The folder for published images that differ from their builds.
-    pub(crate) published: PathBuf,
+    pub(crate) published_folder: PathBuf,
     /// The jobs that the signing half found. With them, no registry is read.
     pub(crate) given_jobs: Option<Vec<Job>>,
     pub(crate) dry_run: bool,
     /// Whether to forget all earlier results and failures.
     pub(crate) retry: bool,
-    pub(crate) tell: &'a dyn Fn(&str),
+    pub(crate) progress: &'a dyn Fn(&str),
 }
 
-impl Rebuild<'_> {
+impl RebuildRun<'_> {
     /// Names the systems for which a release also needs this builder's vote, and which this run does not build.
-    fn tell_other_systems(&self) {
-        let Some(Context { policy, .. }) = &self.context else { return };
+    fn note_unbuilt_systems(&self) {
+        let Some(JudgingContext { policy, .. }) = &self.context else { return };
         let builder = policy.builders().iter().find(|builder| builder.name == self.voter.name);
         let rules =
             self.scope.projects.iter().flat_map(|project| policy.rules_for_repository(&project.repository));
@@ -120,7 +120,7 @@ impl Rebuild<'_> {
             .collect();
         if !others.is_empty() {
             let others = Vec::from_iter(others).join(",");
-            (self.tell)(&format!(
+            (self.progress)(&format!(
                 "note: this run does not build {others}: use `--system`, here or on another machine"
             ));
         }
@@ -129,14 +129,14 @@ impl Rebuild<'_> {
     /// Does all work, and also returns the jobs that still need a build. The failure of one job is a row of the report.
     pub(crate) async fn run(&self, folder: &mut StateFolder) -> Result<(Rebuilt, Vec<Job>), Error> {
         if let Some(machine) = &self.machine {
-            machine.check(&self.builds, self.tell).await?;
+            machine.check(&self.builds_folder, self.progress).await?;
         }
         self.forget_old_builds(folder).await?;
-        self.tell_other_systems();
+        self.note_unbuilt_systems();
         let (mut mirrors, mut tasks, mut rows) = (BTreeMap::new(), Vec::new(), Vec::new());
         // All votes are read before the first build, while the git refs are still current.
         for project in &self.scope.projects {
-            match self.tasks_of(project, &mut mirrors, folder).await {
+            match self.find_project_tasks(project, &mut mirrors, folder).await {
                 Ok(found) => tasks.extend(found.into_iter().map(|task| (project, task))),
                 Err(error) => rows.push(Row::new(&project.repository, None, None).failed(&error)),
             }
@@ -145,25 +145,25 @@ impl Rebuild<'_> {
         let mut unbuilt = Vec::new();
         for (project, task) in tasks {
             match (task, mirrors.get(&project.url)) {
-                (Task::Report(row), _) => rows.push(row),
-                (Task::Run(job), Some(mirror)) => {
+                (RebuildTask::Report(row), _) => rows.push(row),
+                (RebuildTask::Run(job), Some(mirror)) => {
                     let row = Box::pin(self.run_job(&job, mirror, folder)).await;
                     unbuilt.extend(matches!(row.status, Progress::Unbuilt | Progress::Failed).then_some(job));
                     rows.push(row);
                     folder.save()?;
                 }
-                (Task::Run(_), None) => {}
+                (RebuildTask::Run(_), None) => {}
             }
         }
         Ok((Rebuilt::new(rows, folder.state.identical, clock::now()), unbuilt))
     }
 
-    async fn tasks_of(
+    async fn find_project_tasks(
         &self,
-        project: &Project,
+        project: &RebuildProject,
         mirrors: &mut BTreeMap<String, Mirror>,
         folder: &mut StateFolder,
-    ) -> Result<Vec<Task>, Error> {
+    ) -> Result<Vec<RebuildTask>, Error> {
         let mirror = match mirrors.entry(project.url.clone()) {
             Entry::Occupied(fetched) => fetched.into_mut(),
             Entry::Vacant(new) => {
@@ -173,21 +173,24 @@ impl Rebuild<'_> {
         let now = clock::now();
         folder.state.new_tags.extend(mirror.new_tags.drain(..).map(|tag| (tag, now)));
         let Some(jobs) = &self.given_jobs else {
-            return Box::pin(self.find(project, mirror, &folder.state.new_tags)).await;
+            return Box::pin(self.find_tasks(project, mirror, &folder.state.new_tags)).await;
         };
-        let own = jobs
+        let project_jobs = jobs
             .iter()
             .filter(|job| job.repository == project.repository && job.source_uri == project.source_uri)
             .filter(|job| self.scope.includes_ref(&job.git_ref));
-        Ok(own.cloned().map(Task::Run).collect())
+        Ok(project_jobs.cloned().map(RebuildTask::Run).collect())
     }
 
     async fn forget_old_builds(&self, folder: &mut StateFolder) -> Result<(), Error> {
         let (now, state) = (clock::now(), &mut folder.state);
-        state.new_tags.retain(|_, seen| now.duration_since(*seen) < self.scope.since.max(FORGET_AFTER));
-        let is_old = |used| !self.dry_run && (self.retry || now.duration_since(used) > FORGET_AFTER);
+        state.new_tags.retain(|_, seen| {
+            now.duration_since(*seen) < self.scope.max_tag_age.max(REMOVE_UNUSED_BUILD_AFTER)
+        });
+        let is_old =
+            |used| !self.dry_run && (self.retry || now.duration_since(used) > REMOVE_UNUSED_BUILD_AFTER);
         for (id, _) in state.builds.iter().filter(|(_, record)| is_old(record.used)) {
-            remove(&self.published.join(id))?;
+            remove(&self.published_folder.join(id))?;
             self.remove_builds(id).await?;
         }
         state.builds.retain(|_, record| !is_old(record.used));
@@ -197,14 +200,14 @@ impl Rebuild<'_> {
     /// Removes the builds of a job, unless they belong to the building half.
     async fn remove_builds(&self, id: &str) -> Result<(), Error> {
         match &self.machine {
-            Some(machine) => machine.remove_folder(&self.builds.join(id)).await,
+            Some(machine) => machine.remove_folder(&self.builds_folder.join(id)).await,
             None => Ok(()),
         }
     }
 
     /// A client with a new time limit, because a build may take hours.
-    fn registry(&self) -> Registry {
-        self.registry.with_deadline(self.timeout)
+    fn step_registry(&self) -> Registry {
+        self.registry.with_deadline(self.step_timeout)
     }
 
     fn agreement(&self, repository: &Repository) -> AgreementLevel {

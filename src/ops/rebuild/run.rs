@@ -1,6 +1,6 @@
 //! Builds one job, and builds it again if the result differs.
 
-use super::Rebuild;
+use super::RebuildRun;
 use crate::attestation::BuildContent;
 use crate::clock;
 use crate::error::{Error, ErrorKind};
@@ -12,34 +12,37 @@ use crate::rebuild::sandbox::Conditions;
 use crate::rebuild::state::{BuildRecord, StateFolder};
 use crate::report::rebuild::{Progress, Row, short_ref};
 
-const NOT_REPEATABLE: &str = "built only once, so no dissent is signed: Nix cannot repeat a flake that imports from a \
+const NOT_REPEATABLE_NOTE: &str = "built only once, so no dissent is signed: Nix cannot repeat a flake that imports from a \
     derivation, or has content-addressed derivations";
 
-impl Rebuild<'_> {
+impl RebuildRun<'_> {
     pub(super) async fn run_job(&self, job: &Job, mirror: &Mirror, folder: &mut StateFolder) -> Row {
         let row = Row::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system));
         let record = folder.state.builds.entry(self.build_id(job)).or_default();
         record.used = clock::now();
-        let row = self.settle(job, mirror, record, row.clone()).await.unwrap_or_else(|error| {
-            let last =
-                [2, 1].map(|number| self.folder(job, number)).into_iter().find(|last| last.log().exists());
-            // The building half could have made its log a link to the key.
-            let failed = last.as_ref().filter(|last| self.machine.is_some() && !last.is_complete());
-            let lines = failed.map(BuildFolder::last_log_lines).unwrap_or_default();
-            row.failed(&error).with_log(lines).keeping(last.map(|last| last.log()))
-        });
+        let row =
+            self.build_compare_and_vote(job, mirror, record, row.clone()).await.unwrap_or_else(|error| {
+                let last = [2, 1]
+                    .map(|number| self.build_folder(job, number))
+                    .into_iter()
+                    .find(|last| last.log().exists());
+                // The building half could have made its log a link to the key.
+                let failed = last.as_ref().filter(|last| self.machine.is_some() && !last.is_complete());
+                let lines = failed.map(BuildFolder::last_log_lines).unwrap_or_default();
+                row.failed(&error).with_log(lines).keeping(last.map(|last| last.log()))
+            });
         folder.state.identical += u64::from(row.status == Progress::Voted);
         row
     }
 
-    async fn settle(
+    async fn build_compare_and_vote(
         &self,
         job: &Job,
         mirror: &Mirror,
         record: &mut BuildRecord,
         row: Row,
     ) -> Result<Row, Error> {
-        let mut statement = self.statement(job, mirror).await?;
+        let mut statement = self.prepare_statement(job, mirror).await?;
         if self.dry_run {
             return Ok(row.with(Progress::Unbuilt, "would be built"));
         }
@@ -50,41 +53,42 @@ impl Rebuild<'_> {
             *record = BuildRecord::default();
             (record.used, record.settings) = (used, settings);
         }
-        let first = match self.result(job, 1, mirror, record).await? {
+        let first = match self.ensure_build_result(job, 1, mirror, record).await? {
             Some(BuildResult::Image(first)) => first,
             Some(_) => return Err(Error::undecided("the first build left no image")),
             None => return Ok(row.with(Progress::Unbuilt, "waiting for `--build-only`")),
         };
         statement.content = first;
-        let agree = self.agreement(&job.repository);
-        let is_unstable = |second: BuildContent| agree.compared_part(second) != agree.compared_part(first);
+        let agreement = self.agreement(&job.repository);
+        let is_unstable =
+            |second: BuildContent| agreement.compared_part(second) != agreement.compared_part(first);
         if job.expects(first) && !record.result(2).is_some_and(is_unstable) {
-            let row = self.vote(job, statement, row).await?;
+            let row = self.sign_vote(job, statement, row).await?;
             if matches!(row.status, Progress::Voted | Progress::Already) {
                 self.remove_builds(&self.build_id(job)).await?;
             }
             return Ok(row);
         }
-        let Some(second) = self.result(job, 2, mirror, record).await? else {
+        let Some(second) = self.ensure_build_result(job, 2, mirror, record).await? else {
             return Ok(row.with(Progress::Unbuilt, "waiting for a second build by `--build-only`"));
         };
         if self.sign.is_none() {
             return Ok(row.with(Progress::Built, "built twice, because the first result differs"));
         }
-        let images = [1, 2].map(|number| self.folder(job, number).image());
+        let images = [1, 2].map(|number| self.build_folder(job, number).image());
         match second {
             BuildResult::UnstableStep(derivation) => Ok(row
                 .with(Progress::Unstable, format!("two builds on this machine differ in {derivation}"))
-                .keeping([self.folder(job, 2).log()])),
+                .keeping([self.build_folder(job, 2).log()])),
             BuildResult::Image(second) if is_unstable(second) => Ok(self.report_unstable(images, row).await),
             BuildResult::NotRepeatable => {
                 let row = self.report_difference(job, &images[0], record, row).await;
-                let detail = format!("{}; {NOT_REPEATABLE}", row.detail);
+                let detail = format!("{}; {NOT_REPEATABLE_NOTE}", row.detail);
                 Ok(row.with(Progress::Differs, detail))
             }
             BuildResult::Image(_) => {
                 let row = self.report_difference(job, &images[1], record, row).await;
-                if self.voter.record_dissent { self.dissent(job, statement, row).await } else { Ok(row) }
+                if self.voter.record_dissent { self.sign_dissent(job, statement, row).await } else { Ok(row) }
             }
         }
     }
@@ -96,27 +100,27 @@ impl Rebuild<'_> {
         job.id(machine.map_or(ResultScope::OneRef, Machine::result_scope))
     }
 
-    fn folder(&self, job: &Job, number: usize) -> BuildFolder {
-        BuildFolder::new(&self.builds, &self.build_id(job), number)
+    fn build_folder(&self, job: &Job, build_number: usize) -> BuildFolder {
+        BuildFolder::new(&self.builds_folder, &self.build_id(job), build_number)
     }
 
     /// The result of the first or second build. `None` if the building half has not made it yet.
-    async fn result(
+    async fn ensure_build_result(
         &self,
         job: &Job,
-        number: usize,
+        build_number: usize,
         mirror: &Mirror,
         record: &mut BuildRecord,
     ) -> Result<Option<BuildResult>, Error> {
-        let folder = self.folder(job, number);
+        let folder = self.build_folder(job, build_number);
         let Some(machine) = &self.machine else {
             if folder.is_complete() {
-                return folder.result(&self.registry(), job.system).await.map(Some);
+                return folder.result(&self.step_registry(), job.system).await.map(Some);
             }
             let failed = Error::undecided("the build failed").hint("see the output of `--build-only`");
             return if folder.log().exists() { Err(failed) } else { Ok(None) };
         };
-        if let Some(result) = record.result(number) {
+        if let Some(result) = record.result(build_number) {
             return Ok(Some(BuildResult::Image(result)));
         }
         if let Some(failure) = record.failure.as_ref().filter(|failure| clock::now() < failure.retry_at) {
@@ -126,10 +130,10 @@ impl Rebuild<'_> {
         }
         let must_build = !folder.is_complete();
         if must_build {
-            machine.check_space(&self.builds)?;
-            (self.tell)(&format!("building {} for {}", short_ref(&job.git_ref), job.system.platform()));
+            machine.check_space(&self.builds_folder)?;
+            (self.progress)(&format!("building {} for {}", short_ref(&job.git_ref), job.system.platform()));
         }
-        let attempt = match number {
+        let attempt = match build_number {
             1 if self.retry => Attempt::Retry,
             1 => Attempt::First,
             _ => Attempt::Second,
@@ -146,9 +150,9 @@ impl Rebuild<'_> {
         };
         let built = async {
             if must_build {
-                machine.build(&order, &folder, self.tell).await?;
+                machine.build(&order, &folder, self.progress).await?;
             }
-            let result = folder.result(&self.registry(), job.system).await?;
+            let result = folder.result(&self.step_registry(), job.system).await?;
             folder.mark_complete().map(|()| result)
         };
         let result = built.await.inspect_err(|error| {

@@ -2,13 +2,13 @@
 
 use futures_util::future::LocalBoxFuture;
 
-use super::Rebuild;
+use super::RebuildRun;
 use crate::attestation::{BuildContent, BuildPredicate, BuildRemarks, PublicKey};
 use crate::clock;
 use crate::error::Error;
 use crate::nix::NarHash;
 use crate::oci::{Digest, Repository, Slot};
-use crate::ops::attest::{Request, signs_for_contracts};
+use crate::ops::attest::{AttestRequest, needs_contract_signature};
 use crate::policy::vote::predict_vote_rejection;
 use crate::reason::BuildMismatchCode;
 use crate::rebuild::job::Job;
@@ -18,10 +18,11 @@ use crate::report::attest::Report;
 use crate::report::rebuild::{Progress, Row};
 
 /// Runs `attest` with a fresh login and identity token.
-pub(crate) type Sign<'a> = &'a dyn Fn(Request) -> LocalBoxFuture<'a, Result<Vec<Report>, Error>>;
+pub(crate) type SignVoteCallback<'a> =
+    &'a dyn Fn(AttestRequest) -> LocalBoxFuture<'a, Result<Vec<Report>, Error>>;
 
 /// This builder, and the parts of its votes that are equal for all builds.
-pub(crate) struct Voter {
+pub(crate) struct VoterSettings {
     pub(crate) name: String,
     /// `None` for a keyless builder, and in the building half.
     pub(crate) key: Option<PublicKey>,
@@ -34,12 +35,16 @@ pub(crate) struct Voter {
     pub(crate) record_dissent: bool,
 }
 
-impl Rebuild<'_> {
+impl RebuildRun<'_> {
     /// The statement for a job. The caller adds the result.
     ///
     /// # Errors
     /// If the policy would not count the vote. Then nothing is built.
-    pub(super) async fn statement(&self, job: &Job, mirror: &Mirror) -> Result<BuildPredicate, Error> {
+    pub(super) async fn prepare_statement(
+        &self,
+        job: &Job,
+        mirror: &Mirror,
+    ) -> Result<BuildPredicate, Error> {
         let build = BuildPredicate {
             commit: job.commit.clone(),
             system: job.system,
@@ -71,8 +76,8 @@ impl Rebuild<'_> {
     }
 
     /// Votes for an identical image.
-    pub(super) async fn vote(&self, job: &Job, build: BuildPredicate, row: Row) -> Result<Row, Error> {
-        Ok(match self.attest(job, build).await? {
+    pub(super) async fn sign_vote(&self, job: &Job, build: BuildPredicate, row: Row) -> Result<Row, Error> {
+        Ok(match self.attest_if_signing(job, build).await? {
             None => row.with(Progress::Built, "identical, not signed yet"),
             Some(Report::Attested(_)) => row.with(Progress::Voted, "identical, voted"),
             Some(Report::Differs(difference)) => {
@@ -83,30 +88,35 @@ impl Rebuild<'_> {
     }
 
     /// Signs a result that differs, which blocks the release.
-    pub(super) async fn dissent(&self, job: &Job, build: BuildPredicate, row: Row) -> Result<Row, Error> {
+    pub(super) async fn sign_dissent(
+        &self,
+        job: &Job,
+        build: BuildPredicate,
+        row: Row,
+    ) -> Result<Row, Error> {
         if !job.may_dissent {
             let detail = format!("{}; no dissent is signed, because no statement names this ref", row.detail);
             return Ok(row.with(Progress::Differs, detail));
         }
         let detail = format!("{}; the dissent is signed", row.detail);
-        Ok(match self.attest(job, build).await? {
+        Ok(match self.attest_if_signing(job, build).await? {
             Some(Report::Attested(_) | Report::Already(_)) => row.with(Progress::Dissented, detail),
             _ => row,
         })
     }
 
     /// `None` if this run does not sign.
-    async fn attest(&self, job: &Job, build: BuildPredicate) -> Result<Option<Report>, Error> {
+    async fn attest_if_signing(&self, job: &Job, build: BuildPredicate) -> Result<Option<Report>, Error> {
         let Some(sign) = self.sign.filter(|_| !self.dry_run) else { return Ok(None) };
         let policy = self.context.as_ref().map(|context| context.policy);
-        let request = Request {
+        let request = AttestRequest {
             image: job.repository.at_digest(job.manifest),
             record_dissent: self.voter.record_dissent && build.content.config_digest != job.config_digest,
             builds: vec![build],
             store: self.voter.attach_to.as_ref().unwrap_or(&job.repository).clone(),
             slot: self.voter.slot.clone(),
             agree: self.agreement(&job.repository),
-            votes: signs_for_contracts(policy, &job.repository, self.voter.key.as_ref()),
+            votes: needs_contract_signature(policy, &job.repository, self.voter.key.as_ref()),
             again: false,
             attach: true,
             bundle_out: None,

@@ -9,29 +9,29 @@ use crate::oci::Repository;
 use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, Verdict, VerdictPurpose};
 
 /// Checks a raised quorum: it must not be lower than the policy's, or higher than the number of operators.
-pub(crate) fn expected(
+pub(crate) fn build_requirements(
     policy: &Policy,
     repository: &Repository,
-    raised: Option<&RequiredQuorum>,
+    raised_quorum: Option<&RequiredQuorum>,
     commit: Option<CommitHash>,
     purpose: VerdictPurpose,
 ) -> Result<ReleaseExpectations, Error> {
-    let quorum = raised.map(|bar| bar.quorum);
+    let quorum = raised_quorum.map(|bar| bar.quorum);
     let rules = policy.rules_for_repository(repository);
-    let least = rules.iter().map(|rule| rule.required_quorum(&purpose).quorum).min();
+    let policy_quorum = rules.iter().map(|rule| rule.required_quorum(&purpose).quorum).min();
     let operators = rules.iter().map(|rule| rule.voices).max().unwrap_or_default();
-    if let (Some(wanted), Some(least)) = (quorum, least) {
-        if wanted < least {
-            return Err(too_low(wanted, least, repository));
+    if let (Some(requested), Some(least)) = (quorum, policy_quorum) {
+        if requested < least {
+            return Err(quorum_too_low_error(requested, least, repository));
         }
-        if wanted.get() as usize > operators {
+        if requested.get() as usize > operators {
             return Err(Error::invalid_request(format!(
-                "`--quorum {wanted}` can never be met: the builders in the policy have {operators} operators"
+                "`--quorum {requested}` can never be met: the builders in the policy have {operators} operators"
             ))
             .hint("use a lower quorum, or add builders of other operators to the policy"));
         }
     }
-    let environment = raised.and_then(|bar| bar.environment.clone());
+    let environment = raised_quorum.and_then(|bar| bar.environment.clone());
     Ok(ReleaseExpectations { commit, quorum, environment, purpose, tag: None, platforms: BTreeSet::new() })
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn expected(
 ///
 /// # Errors
 /// If `--quorum` is lower.
-pub(crate) fn not_lowered(
+pub(crate) fn check_quorum_not_lowered(
     policy: &Policy,
     repository: &Repository,
     expected: &ReleaseExpectations,
@@ -49,16 +49,16 @@ pub(crate) fn not_lowered(
     let target = verdict.group.as_ref().and_then(|group| group.target.as_ref());
     let rules = policy.rules_for_repository(repository);
     let rule = rules.iter().find(|rule| target.is_some_and(|target| rule.targets.contains(target)));
-    let least = rule.map(|rule| rule.required_quorum(&expected.purpose).quorum);
-    match expected.quorum.zip(least) {
-        Some((wanted, least)) if wanted < least => Err(too_low(wanted, least, repository)),
+    let policy_quorum = rule.map(|rule| rule.required_quorum(&expected.purpose).quorum);
+    match expected.quorum.zip(policy_quorum) {
+        Some((wanted, least)) if wanted < least => Err(quorum_too_low_error(wanted, least, repository)),
         _ => Ok(()),
     }
 }
 
-fn too_low(wanted: NonZeroU32, least: NonZeroU32, repository: &Repository) -> Error {
+fn quorum_too_low_error(requested: NonZeroU32, policy_quorum: NonZeroU32, repository: &Repository) -> Error {
     Error::invalid_request(format!(
-        "`--quorum {wanted}` is lower than the policy's {least} for `{repository}`"
+        "`--quorum {requested}` is lower than the policy's {policy_quorum} for `{repository}`"
     ))
     .hint("the option can raise the quorum, never lower it")
 }

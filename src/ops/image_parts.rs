@@ -19,16 +19,23 @@ use crate::reason::Reason;
 use crate::registry::{RawManifest, Registry};
 
 /// The predicate types that can be votes.
-pub(crate) const PREDICATE_TYPES: [&str; 2] = [BUILD_V1, DISSENT_V1];
+pub(crate) const VOTE_PREDICATE_TYPES: [&str; 2] = [BUILD_V1, DISSENT_V1];
 
 /// Fetches the manifest or index of a reference. A missing image is an error.
-pub(crate) async fn resolve(registry: &Registry, reference: &Reference) -> Result<RawManifest, Error> {
+pub(crate) async fn fetch_required_manifest(
+    registry: &Registry,
+    reference: &Reference,
+) -> Result<RawManifest, Error> {
     registry.fetch_manifest(reference).await?.ok_or_else(|| absent(reference))
 }
 
 /// The error if the policy requires the votes of all builders, and the registry lists a bundle but does not return it.
-pub(crate) fn withheld(policy: &Policy, place: &Repository, skipped: &[BundleRejection]) -> Option<Error> {
-    if !policy.rules_for_repository(place).iter().any(|rule| rule.hear_all) {
+pub(crate) fn find_withheld_vote_error(
+    policy: &Policy,
+    repository: &Repository,
+    skipped: &[BundleRejection],
+) -> Option<Error> {
+    if !policy.rules_for_repository(repository).iter().any(|rule| rule.hear_all) {
         return None;
     }
     let withheld = skipped.iter().find(|one| one.reason == Reason::BundleWithheld)?;
@@ -40,16 +47,18 @@ pub(crate) fn withheld(policy: &Policy, place: &Repository, skipped: &[BundleRej
 }
 
 /// Reads the parts of `image` from a store, without bundles.
-pub(crate) async fn fetch_content(
+pub(crate) async fn read_parts_without_votes(
     registry: &Registry,
     store: &ImageStore,
-    place: &Repository,
+    repository: &Repository,
     image: RawManifest,
     policy: &Policy,
 ) -> Result<ImageParts, Error> {
     let mut parts = ImageParts::from_root(&image.media_type, image.bytes);
-    let children = list_child_manifests(&parts, policy, place);
-    let found = try_join_all(children.iter().map(|child| content(registry, store, &parts, child))).await?;
+    let children = list_child_manifests(&parts, policy, repository);
+    let found =
+        try_join_all(children.iter().map(|child| read_manifest_and_config(registry, store, &parts, child)))
+            .await?;
     for part in found.into_iter().flatten() {
         parts.add_child(part);
     }
@@ -57,7 +66,7 @@ pub(crate) async fn fetch_content(
 }
 
 /// The manifest and configuration of a child, as far as the store has them.
-pub(super) async fn content(
+pub(super) async fn read_manifest_and_config(
     registry: &Registry,
     store: &ImageStore,
     parts: &ImageParts,
@@ -73,19 +82,20 @@ pub(super) async fn content(
     };
     let config = match Manifest::parse(manifest.bytes.clone()) {
         // The decision refuses a larger configuration.
-        Ok(read) if read.config.size <= ImageConfig::MAX_BYTES => {
-            images::content(registry, store, read.config.digest, ImageConfig::MAX_BYTES)
+        Ok(parsed) if parsed.config.size <= ImageConfig::MAX_BYTES => {
+            images::content(registry, store, parsed.config.digest, ImageConfig::MAX_BYTES)
                 .await?
-                .map(|bytes| ImagePart { media_type: read.config.media_type, bytes })
+                .map(|bytes| ImagePart { media_type: parsed.config.media_type, bytes })
         }
         _ => None,
     };
     Ok([manifest].into_iter().chain(config).collect())
 }
 
-/// The predicate types that can be votes on an image of `place`.
-pub(crate) fn predicate_types(policy: &Policy, place: &Repository) -> Vec<&'static str> {
-    let accepted = policy.rules_for_repository(place).into_iter().flat_map(|rule| rule.types.iter().copied());
+/// The predicate types that can be votes on an image of `repository`.
+pub(crate) fn accepted_predicate_types(policy: &Policy, repository: &Repository) -> Vec<&'static str> {
+    let accepted =
+        policy.rules_for_repository(repository).into_iter().flat_map(|rule| rule.types.iter().copied());
     let accepted: BTreeSet<&'static str> = accepted.collect();
-    PREDICATE_TYPES.into_iter().chain(accepted).collect()
+    VOTE_PREDICATE_TYPES.into_iter().chain(accepted).collect()
 }

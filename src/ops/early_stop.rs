@@ -5,20 +5,20 @@ use futures_util::future::join_all;
 use crate::error::Error;
 use crate::oci::release::AssemblyRefusal;
 
-pub(super) enum Stop {
+pub(super) enum RefusalOrError {
     /// The images are refused.
     Refused(AssemblyRefusal),
     /// An error, such as a registry that is down.
     Failed(Error),
 }
 
-impl From<AssemblyRefusal> for Stop {
+impl From<AssemblyRefusal> for RefusalOrError {
     fn from(refusal: AssemblyRefusal) -> Self {
         Self::Refused(refusal)
     }
 }
 
-impl From<Error> for Stop {
+impl From<Error> for RefusalOrError {
     fn from(error: Error) -> Self {
         Self::Failed(error)
     }
@@ -26,7 +26,7 @@ impl From<Error> for Stop {
 
 /// Runs all futures concurrently. Returns their results, or the first error in input order.
 pub(super) async fn join_in_order<T>(
-    work: impl IntoIterator<Item = impl Future<Output = Result<T, Stop>>>,
-) -> Result<Vec<T>, Stop> {
+    work: impl IntoIterator<Item = impl Future<Output = Result<T, RefusalOrError>>>,
+) -> Result<Vec<T>, RefusalOrError> {
     join_all(work).await.into_iter().collect()
 }
