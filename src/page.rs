@@ -9,7 +9,7 @@ use serde_json::Value;
 use self::data::{Base64, PageData, unusable};
 use crate::error::Error;
 use crate::oci::Digest;
-use crate::report::verdict::{self, Verified};
+use crate::report::verdict::{self, VerifiedImage};
 use crate::report::{self, page, verify};
 
 /// The output of the page's program: `View` in `crates/page/program.js`.
@@ -31,8 +31,8 @@ struct View {
 pub fn view(data: &[u8], now: Timestamp) -> String {
     let view = decided(data, now).unwrap_or_else(|error| View {
         title: "Undecided".to_owned(),
-        html: page::undecided(&error),
-        result: report::undecided(verdict::MEDIA_TYPE, &error),
+        html: page::render_undecided_page(&error),
+        result: report::render_undecided_json(verdict::MEDIA_TYPE, &error),
         digests: Vec::new(),
         configs: Vec::new(),
         files: Vec::new(),
@@ -44,11 +44,11 @@ fn decided(data: &[u8], now: Timestamp) -> Result<View, Error> {
     crate::init()?;
     let data: PageData = serde_json::from_slice(data).map_err(unusable("data"))?;
     let checked = data.check(now)?;
-    let Verified { verdict, holds, .. } = &checked.verified;
+    let VerifiedImage { verdict, holds, .. } = &checked.verified;
     Ok(View {
-        title: page::title(verdict),
-        html: page::release(&data, &checked, now),
-        result: verify::json(&checked.verified),
+        title: page::format_release_name(verdict),
+        html: page::render_release_page(&data, &checked, now),
+        result: verify::render_verify_json(&checked.verified),
         digests: holds.keys().chain([&verdict.digest]).copied().collect(),
         configs: holds.values().copied().collect(),
         files: checked.files,

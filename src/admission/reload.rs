@@ -78,7 +78,7 @@ impl WebhookReloader<'_> {
                 logins_read_at = Instant::now();
             }
             let rules_error = self.reload_rules().await.err();
-            self.webhook.set_settings_problem(rules_error.as_ref().map(report::trouble));
+            self.webhook.set_settings_problem(rules_error.as_ref().map(report::describe_reload_failure));
             let new_errors = [
                 rules_errors.pass_on_nth_occurrence(1, rules_error),
                 self.webhook

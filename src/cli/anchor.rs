@@ -29,7 +29,7 @@ use crate::report::anchor as report;
 use crate::report::key::KeyReport;
 #[cfg(feature = "anchor-evm")]
 use crate::report::transaction::{CallJson, TransactionReport};
-use crate::report::verdict::refusal;
+use crate::report::verdict::to_refusal_error;
 use crate::sigstore::signer::{KeyPair, KeySource};
 
 /// Manage release logs, which independent witnesses sign
@@ -173,7 +173,7 @@ impl CliCommand for AnchorArgs {
                 }
                 let evidence_from = rules.announce_vote_repositories(&registry)?;
                 let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
-                let mut combined = report::Report::default();
+                let mut combined = report::AnchorReport::default();
                 for image in images {
                     let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
                     let anchoring =
@@ -189,7 +189,7 @@ impl CliCommand for AnchorArgs {
                         &anchoring,
                     )
                     .await?;
-                    if let Some(error) = refusal(&verdict) {
+                    if let Some(error) = to_refusal_error(&verdict) {
                         return Err(error);
                     }
                     combined
@@ -218,7 +218,7 @@ impl CliCommand for AnchorArgs {
             AnchorSubcommand::Proof { image, rules } => {
                 let policy = rules.read_given_or_local_policy(session)?;
                 let registry = open_log_registry(session, &policy, Access::Pull)?;
-                Ok(CommandOutput::success(report::ProofReport(
+                Ok(CommandOutput::success(report::InclusionProofReport(
                     fetch_inclusion_proofs(&registry, &policy, image).await?,
                 )))
             }
@@ -261,7 +261,7 @@ async fn build_vote_transactions(
             data: ethereum::shown(&call.data),
         })
         .collect();
-    Ok(CommandOutput::new(TransactionReport { calls, address: None }, refusal(&verdict)))
+    Ok(CommandOutput::new(TransactionReport { calls, address: None }, to_refusal_error(&verdict)))
 }
 
 #[cfg(feature = "anchor-evm")]

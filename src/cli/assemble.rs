@@ -30,7 +30,7 @@ use crate::ops::assemble::{AssembleRequest, CREATED_ANNOTATION, IndexType, assem
 use crate::policy::ImageRule;
 use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;
-use crate::report::assemble::{self as report, AssembleReport, Assembled, Report};
+use crate::report::assemble::{self as report, AssembleOutcome, AssembleReport, AssembledIndex};
 use crate::report::to_pretty_json;
 
 const METADATA_ACTION_LATEST_HINT: &str = "docker/metadata-action adds this tag by default: set its \
@@ -285,7 +285,7 @@ impl CliCommand for AssembleArgs {
             _ => error,
         })?;
         let error = match &result {
-            Report::Assembled(assembled) => {
+            AssembleOutcome::Assembled(assembled) => {
                 if self.index_type.is_none() && assembled.index.media_type == media_type::DOCKER_INDEX {
                     notes.push(
                         "the registry refused an OCI index for Docker images, so this is a Docker manifest list \
@@ -296,13 +296,17 @@ impl CliCommand for AssembleArgs {
                 notes.extend(assembled.notes());
                 if self.dry_run { None } else { self.write_output_files(assembled).err() }
             }
-            Report::Refused(refusal) => Some(
+            AssembleOutcome::Refused(refusal) => Some(
                 Error::refusal(format!("the images do not fit together ({})", refusal.fault.code()))
                     .caused_by(refusal.detail.clone())
                     .hint(refusal.fault.hint()),
             ),
         };
-        let report = AssembleReport { result, raw: self.raw, is_written: error.is_none() && !self.dry_run };
+        let report = AssembleReport {
+            result,
+            prints_raw_index: self.raw,
+            is_written: error.is_none() && !self.dry_run,
+        };
         Ok(CommandOutput::new(report, error).with_notes(notes))
     }
 }
@@ -447,15 +451,15 @@ impl AssembleArgs {
     }
 
     /// Writes the files of the options, after the index.
-    fn write_output_files(&self, assembled: &Assembled) -> Result<(), Error> {
+    fn write_output_files(&self, assembled: &AssembledIndex) -> Result<(), Error> {
         let digest = assembled.index.digest().to_string();
-        let metadata = to_pretty_json(&report::metadata(assembled));
+        let metadata = to_pretty_json(&report::render_buildx_metadata(assembled));
         for (path, text) in [(&self.digest_file, digest), (&self.metadata_file, metadata)] {
             if let Some(path) = path {
                 files::write(path, text.as_bytes()).map_err(|error| {
                     Error::undecided(format!(
                         "{} is written, but `{}` cannot be written",
-                        assembled.image(),
+                        assembled.digest_reference(),
                         path.display()
                     ))
                     .caused_by(error)

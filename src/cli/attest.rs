@@ -28,7 +28,7 @@ use crate::ops::sign::SigningSetup;
 use crate::policy::vote::predict_vote_rejection;
 use crate::policy::{AgreementLevel, Policy};
 use crate::registry::{Access, Registry};
-use crate::report::attest::{self as report, Report};
+use crate::report::attest::{self as report, AttestOutcome};
 use crate::sigstore::signer::KeySource;
 
 /// Vote for an image: sign the result of your own build
@@ -169,7 +169,10 @@ impl CliCommand for AttestArgs {
             let service = ServiceClient::with_client(registry.http());
             let signing = SigningSetup { hand, services: &services, service: &service, trust: &trust };
             let reports = attest_builds(&registry, &signing, &request, |text| session.warn(text)).await?;
-            if !reports.iter().any(|report| matches!(report, Report::Differs(_) | Report::Unfinished(_))) {
+            if !reports
+                .iter()
+                .any(|report| matches!(report, AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_)))
+            {
                 self.signing
                     .token_exposure_warning(key, &services)
                     .iter()
@@ -180,15 +183,17 @@ impl CliCommand for AttestArgs {
         let (mut notes, mut error) = (Vec::new(), None);
         for report in &reports {
             match report {
-                Report::Attested(attested) => {
+                AttestOutcome::Attested(attested) => {
                     notes.extend(attested.attached.iter().flat_map(|attached| attached.notes.clone()));
                 }
-                Report::Already(_) => {}
-                Report::Differs(difference) => {
+                AttestOutcome::Already(_) => {}
+                AttestOutcome::Differs(difference) => {
                     let why = format!("the build differs from the pushed image ({})", difference.reason);
                     error = Some(Error::refusal(why).hint(difference.hint.to_owned()));
                 }
-                Report::Unfinished(unfinished) => error = error.or_else(|| Some(unfinished.error.clone())),
+                AttestOutcome::Unfinished(unfinished) => {
+                    error = error.or_else(|| Some(unfinished.error.clone()))
+                }
             }
         }
         if *vote_repository != self.image.repository && !self.no_attach {
@@ -234,7 +239,7 @@ impl AttestArgs {
         registry: &Registry,
         vote_repository: &Repository,
         session: &CommandSession,
-    ) -> Result<Report, Error> {
+    ) -> Result<AttestOutcome, Error> {
         let bundle = read_option_file(path)?;
         let key = self.public_key.as_deref().map(read_public_key).transpose()?;
         let policy = self.policy.as_deref().map(files::policy).transpose()?;

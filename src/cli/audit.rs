@@ -31,7 +31,7 @@ use crate::ops::cluster_pods::{ClusterPods, NamespaceFilter};
 use crate::ops::verify::{VerifyRequest, VerifySource};
 use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
-use crate::report::audit::{self as report, Audit, AuditReport, ExemptReport};
+use crate::report::audit::{self as report, AuditReport, AuditResult, ExemptionsReport};
 use crate::text::decode_byte_order_mark;
 
 /// Check the images of a cluster or of manifests
@@ -150,11 +150,13 @@ impl CliCommand for AuditArgs {
         if self.exempt {
             let repositories =
                 group_by_owner(&policy, list_uncovered_repositories(&policy, cluster.as_ref(), &workloads));
-            let exemptions = ExemptReport { repositories, is_new_file: cluster.is_none() };
-            return Ok(CommandOutput::success(exemptions).with_notes(report::unchecked(&unchecked)));
+            let exemptions = ExemptionsReport { repositories, is_new_file: cluster.is_none() };
+            return Ok(
+                CommandOutput::success(exemptions).with_notes(report::describe_unchecked_kinds(&unchecked))
+            );
         }
         let audit = self.judge_workloads(session, &policy, cluster.as_ref(), workloads).await?;
-        let audit = Audit { unchecked, ..audit };
+        let audit = AuditResult { unchecked, ..audit };
         let (error, mut notes) = (to_audit_error(&audit), Vec::new());
         if audit.images.is_empty() {
             let what = if audit.unchecked.is_empty() { "uses an image" } else { "was checked" };
@@ -253,7 +255,7 @@ impl AuditArgs {
         policy: &Policy,
         cluster: Option<&ClusterSettings>,
         workloads: Vec<Workload>,
-    ) -> Result<Audit, Error> {
+    ) -> Result<AuditResult, Error> {
         let registry = session.registry_client(timeouts::AUDIT_SECONDS)?;
         let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
         let images = workloads.iter().flat_map(|one| &one.uses).filter_map(|one| one.image.as_ref().ok());
@@ -293,10 +295,10 @@ fn is_utf16(bytes: &[u8]) -> bool {
 /// Writes digests behind the images whose quorum is met. Returns standard input with its digests.
 fn pin_approved_images(
     manifest_files: &[ParsedManifestFile],
-    audit: &Audit,
+    audit: &AuditResult,
     notes: &mut Vec<String>,
 ) -> Result<Option<String>, Error> {
-    let mut uses = audit.uses();
+    let mut uses = audit.image_uses();
     let mut pinned_files = Vec::new();
     for file in manifest_files {
         let mut pins = ImagePins::default();
@@ -317,8 +319,8 @@ fn pin_approved_images(
     for (path, text, count) in pinned_files {
         if path == Path::new("-") {
             pinned_input = Some(text);
-            notes.extend(report::unchecked(&audit.unchecked));
-            notes.extend(report::refusals(audit));
+            notes.extend(report::describe_unchecked_kinds(&audit.unchecked));
+            notes.extend(report::describe_blocked_images(audit));
         } else if count > 0 {
             files::write(path, text.as_bytes()).map_err(|error| {
                 Error::undecided(format!("cannot write `{}`", format_path(path))).caused_by(error)
@@ -378,7 +380,7 @@ fn group_by_owner(
 }
 
 /// The note for a list such as `kubectl get all`, if only `ReplicaSet`s use an image that would not run.
-fn explain_old_replica_sets(audit: &Audit) -> Option<String> {
+fn explain_old_replica_sets(audit: &AuditResult) -> Option<String> {
     let used_by = |is_replica_set: bool| -> BTreeSet<usize> {
         let workloads =
             audit.workloads.iter().filter(|(workload, _)| (workload.kind == "ReplicaSet") == is_replica_set);
@@ -394,7 +396,7 @@ fn explain_old_replica_sets(audit: &Audit) -> Option<String> {
 }
 
 /// The error if an image would not run.
-fn to_audit_error(audit: &Audit) -> Option<Error> {
+fn to_audit_error(audit: &AuditResult) -> Option<Error> {
     let worst = audit.most_severe().filter(|image| !image.answer.is_allowed())?;
     let (kind, hint) = match worst.answer {
         AdmissionDecision::Undecided(kind) => {

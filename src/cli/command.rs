@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::help::HelpPage;
 use super::session::CommandSession;
 use crate::error::Error;
-use crate::report::{self, Render};
+use crate::report::{self, RenderReport};
 
 /// A command of `quorate`, with its parsed arguments.
 pub(super) trait CliCommand {
@@ -52,7 +52,7 @@ impl RunSettings {
 
 /// The result of a command. The caller renders the report in the formats that the user asked for.
 pub(super) struct CommandOutput {
-    pub(super) report: Box<dyn Render>,
+    pub(super) report: Box<dyn RenderReport>,
     /// The refusal, or the reason why the work is incomplete. It determines the exit code.
     pub(super) error: Option<Error>,
     /// Notes for stderr.
@@ -61,11 +61,11 @@ pub(super) struct CommandOutput {
 
 impl CommandOutput {
     /// A success if there is no `error`.
-    pub(super) fn new(report: impl Render + 'static, error: Option<Error>) -> Self {
+    pub(super) fn new(report: impl RenderReport + 'static, error: Option<Error>) -> Self {
         Self { report: Box::new(report), error, notes: Vec::new() }
     }
 
-    pub(super) fn success(report: impl Render + 'static) -> Self {
+    pub(super) fn success(report: impl RenderReport + 'static) -> Self {
         Self::new(report, None)
     }
 

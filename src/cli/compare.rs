@@ -53,7 +53,7 @@ impl CliCommand for CompareArgs {
             announce_pull_access(&registry, source)?;
         }
         let compared = compare_images(&registry, &self.one, &self.other).await?;
-        let error = (!compared.iter().all(report::is_same)).then(|| {
+        let error = (!compared.iter().all(report::has_same_content)).then(|| {
             Error::refusal("the images differ")
                 .hint("apply the fixes, and compare again; `quorate explain CODE` describes a cause")
         });

@@ -27,7 +27,7 @@ use crate::project::{
     ForgeRepository, GeneratedFile, LatestTagState, LinkedSources, OptionalProjectSettings, POLICY_PATH,
     ProjectError, ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, WorkflowSource,
 };
-use crate::report::init::{self as report, ForgeChanges, InitAdvice, ShownSetting};
+use crate::report::init::{self as report, DerivedSettingRow, ForgeChanges, InitAdvice};
 use crate::terminal::{Printer, is_attended};
 use crate::text::to_printable_line;
 
@@ -147,7 +147,7 @@ impl CliCommand for InitArgs {
         if let BuildMethod::Dockerfile(build) = &settings.build.value {
             files.push(build.render_script());
         }
-        let preview = report::shown(&files);
+        let preview = report::render_file_previews(&files);
         files.extend(init::drop_existing_files(top, self.collect_copies(&project, &detected, origin).await));
 
         let mut forge_changes = ForgeChanges::default();
@@ -166,7 +166,7 @@ impl CliCommand for InitArgs {
         let advice = InitAdvice {
             project: &project,
             settings: &settings.to_setting_rows(&project),
-            old: &detected.old_jobs,
+            old_jobs: &detected.old_jobs,
             linked_sources: &detected.linked_sources,
             has_new_script: matches!(settings.build.value, BuildMethod::Dockerfile(_)),
             latest: settings.latest,
@@ -174,7 +174,7 @@ impl CliCommand for InitArgs {
             forge_changes: &forge_changes,
         };
         let advice = advice.render(session.printer.message_columns().unwrap_or(usize::MAX));
-        let report = report::InitReport { top: top.clone(), files, is_written: !self.dry_run };
+        let report = report::InitReport { checkout_root: top.clone(), files, is_written: !self.dry_run };
         Ok(CommandOutput::success(report).with_notes([advice]))
     }
 }
@@ -426,7 +426,7 @@ impl DetectedProject {
 }
 
 impl InitSettings {
-    fn to_setting_rows(&self, project: &ProjectSettings) -> [ShownSetting; 5] {
+    fn to_setting_rows(&self, project: &ProjectSettings) -> [DerivedSettingRow; 5] {
         let (build, build_option) = match &self.build.value {
             BuildMethod::Flake(package) => (format!("nix build .#{}", package.as_str()), "`--package`"),
             build => (build.command().unwrap_or_default().to_owned(), "`--build`"),
@@ -447,7 +447,7 @@ impl InitSettings {
             ),
             ("image tags", self.image_tag_prefix.with_value(image_tags), "`[[image.tag]]` in quorate.toml"),
         ]
-        .map(|(name, derived, changed_by)| ShownSetting { name, derived, changed_by })
+        .map(|(name, derived, changed_by)| DerivedSettingRow { name, derived, changed_by })
     }
 
     fn join_platforms(&self) -> String {

@@ -28,7 +28,7 @@ use crate::http::service::ServiceClient;
 use crate::monitor::{MonitorState, SignatureRecord, gossip};
 use crate::oci::Repository;
 use crate::ops::monitor::{MonitorRequest, monitor_logs};
-use crate::report::monitor::{self as report, Round};
+use crate::report::monitor::{self as report, MonitorReport};
 use crate::text::decode_byte_order_mark;
 
 /// Watch the logs for votes that no release explains
@@ -95,7 +95,13 @@ impl CliCommand for MonitorArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        self.service.run_once_or_repeat(session, async || self.run_once(session).await, report::ended).await
+        self.service
+            .run_once_or_repeat(
+                session,
+                async || self.run_once(session).await,
+                report::render_monitor_ended_json,
+            )
+            .await
     }
 }
 
@@ -142,7 +148,7 @@ impl MonitorArgs {
         let (mut state, round) = monitor_logs(&registry, &policy, &trusts, &evidence_from, &request).await;
         let notified =
             self.notify_new_findings(&ServiceClient::with_client(registry.http()), &mut state, &round).await;
-        let metrics = report::metrics(&round);
+        let metrics = report::render_monitor_metrics(&round);
         // If no log could be read, the next run is a first run too.
         let state_saved = if state.trees.is_empty() {
             Ok(())
@@ -164,12 +170,12 @@ impl MonitorArgs {
         &self,
         service: &ServiceClient,
         state: &mut MonitorState,
-        round: &Round,
+        round: &MonitorReport,
     ) -> Result<(), Error> {
-        let findings = round.names();
+        let findings = round.finding_ids();
         state.told.retain(|name| findings.contains(name));
         if self.service.has_notification_target() && !findings.is_subset(&state.told) {
-            self.service.send_notification(service, &report::json(round)).await?;
+            self.service.send_notification(service, &report::render_monitor_json(round)).await?;
             state.told = findings;
         }
         Ok(())
@@ -206,12 +212,12 @@ impl MonitorArgs {
 }
 
 /// The error for findings and for logs that could not be read.
-fn to_monitor_error(round: &Round) -> Option<Error> {
-    let totals = round.sum();
-    if round.found() > 0 {
+fn to_monitor_error(round: &MonitorReport) -> Option<Error> {
+    let totals = round.describe_totals();
+    if round.count_findings() > 0 {
         return Some(Error::refusal(totals).hint("`quorate explain CODE` has the fix of each finding"));
     }
-    let logs_without_state: Vec<&str> = round.begun().map(|log| log.log.as_str()).collect();
+    let logs_without_state: Vec<&str> = round.logs_without_state().map(|log| log.log.as_str()).collect();
     if !logs_without_state.is_empty() {
         return Some(
             Error::undecided(format!("no saved state for log {}", logs_without_state.join(", "))).hint(
@@ -219,7 +225,7 @@ fn to_monitor_error(round: &Round) -> Option<Error> {
             ),
         );
     }
-    (round.unread() > 0).then(|| {
+    (round.count_unread() > 0).then(|| {
         Error::undecided(totals).hint("run the command again: it continues with the missing entries")
     })
 }

@@ -29,7 +29,7 @@ use crate::files;
 use crate::oci::Repository;
 use crate::policy::Policy;
 use crate::registry::Registry;
-use crate::report::node::{NodeAnswer, NodeCheck, is_allowed};
+use crate::report::node::{NodeCheckReport, NodeVerifyReport, is_pull_allowed};
 
 /// The answer comes this much before the time limit.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(250);
@@ -199,7 +199,7 @@ impl NodeCheckArgs {
             Error::refusal("containerd does not check all images with quorate")
                 .hint("`quorate explain CODE` has the fix of each problem")
         });
-        let report = NodeCheck::new(&containerd, &policy, cluster.as_ref());
+        let report = NodeCheckReport::new(&containerd, &policy, cluster.as_ref());
         Ok(CommandOutput::new(report, error)
             .with_notes(hosts.iter().filter_map(ContainerdHostProbe::mirror_note)))
     }
@@ -217,9 +217,9 @@ impl NodeVerifyArgs {
         let ImageDecision { decision: answer, reason, uses_kept_votes } = image_answer;
         // If the cluster file cannot be read, it may require refusals.
         let mode = mode.unwrap_or(EnforcementMode::Enforce);
-        let report = NodeAnswer::new(&self.image, answer, &reason, uses_kept_votes, mode);
+        let report = NodeVerifyReport::new(&self.image, answer, &reason, uses_kept_votes, mode);
         let line = &report.line;
-        if is_allowed(answer, mode) {
+        if is_pull_allowed(answer, mode) {
             if mode != EnforcementMode::Audit && (uses_kept_votes || !answer.is_allowed()) {
                 syslog::send_syslog_warning(&self.log, &format!("{}: {line}", self.image));
             }

@@ -9,7 +9,7 @@ use super::session::{CommandSession, OutputFormat};
 use crate::ci::Ci;
 use crate::error::Error;
 use crate::files;
-use crate::report::{Render, html, markdown};
+use crate::report::{RenderReport, html, markdown};
 
 /// The places that get the report of this run.
 pub(super) struct ReportOutputs<'a> {
@@ -28,7 +28,10 @@ impl<'a> ReportOutputs<'a> {
     pub(super) fn check_writable(&mut self, report_file: Option<&'a Path>) -> Result<(), Error> {
         if let Some(file) = report_file {
             let unfinished = Error::undecided("this run has not finished, or was killed");
-            write_html_report(file, &html::undecided(&unfinished.hint("run the same command again")))?;
+            write_html_report(
+                file,
+                &html::render_undecided_html(&unfinished.hint("run the same command again")),
+            )?;
             self.report_file = Some(file);
         }
         self.ci.as_ref().map_or(Ok(()), Ci::ready)
@@ -47,7 +50,7 @@ impl<'a> ReportOutputs<'a> {
         }
         let written = self
             .report_file
-            .map_or(Ok(()), |file| write_html_report(file, &report.html().unwrap_or_default()));
+            .map_or(Ok(()), |file| write_html_report(file, &report.render_html().unwrap_or_default()));
         let step_results = self.ci.as_ref().map_or(Ok(()), |ci| write_step_results(ci, output));
         let output_errors: Vec<Error> =
             [printed, written, step_results].into_iter().filter_map(Result::err).collect();
@@ -65,14 +68,14 @@ impl<'a> ReportOutputs<'a> {
         output_errors.is_empty()
     }
 
-    fn print_report(&self, report: &dyn Render) -> Result<(), Error> {
+    fn print_report(&self, report: &dyn RenderReport) -> Result<(), Error> {
         let printer = self.session.printer;
         let printed = if self.session.options.output == OutputFormat::Json {
-            printer.data(&report.json_text())
-        } else if let Some(bytes) = report.bytes() {
+            printer.data(&report.render_json_text())
+        } else if let Some(bytes) = report.raw_output() {
             printer.bytes(&bytes)
         } else {
-            let text = report.text(self.session.style());
+            let text = report.render_text(self.session.style());
             if text.is_empty() { Ok(()) } else { printer.data(&text) }
         };
         printed.map_err(|error| Error::undecided("cannot write the result to stdout").caused_by(error))
@@ -82,10 +85,10 @@ impl<'a> ReportOutputs<'a> {
 /// Writes the step outputs with the JSON document, and the summary. Without a summary, the job shows the error.
 fn write_step_results(ci: &Ci, CommandOutput { report, error, .. }: &CommandOutput) -> Result<(), Error> {
     let mut outputs = report.step_outputs();
-    outputs.push(("json", report.json().to_string()));
-    let summary = match (report.markdown(), error) {
+    outputs.push(("json", report.render_json().to_string()));
+    let summary = match (report.render_markdown(), error) {
         (Some(summary), Some(error)) => markdown::add_next_step(summary, error),
-        (None, Some(error)) => markdown::error(error),
+        (None, Some(error)) => markdown::render_error_markdown(error),
         (summary, None) => summary.unwrap_or_default(),
     };
     ci.tell(&outputs, &summary)

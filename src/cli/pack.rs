@@ -21,7 +21,7 @@ use crate::page::data::{Base64, EmptyPage, PageData};
 use crate::policy::{Policy, VerdictPurpose};
 use crate::registry::Access;
 use crate::report::pack as report;
-use crate::report::verdict::{VerdictNoteCode, refusal};
+use crate::report::verdict::{VerdictNoteCode, to_refusal_error};
 use crate::{clock, files};
 
 /// Save an approved image's manifests and votes in one file
@@ -97,7 +97,7 @@ impl CliCommand for PackArgs {
         };
         let note = |note: VerdictNoteCode| session.print_note(note.text());
         let report = Box::pin(pack_image(&registry, &policy, &trusts, &request, write_bundle, note)).await?;
-        Ok(match refusal(&report.verdict) {
+        Ok(match to_refusal_error(&report.verdict) {
             None => CommandOutput::success(report).with_notes(notes),
             error => CommandOutput::new(report, error),
         })
@@ -135,7 +135,7 @@ impl PackArgs {
                 .caused_by("the policy changed during the run")
                 .hint("run the same command again"));
         }
-        match refusal(&verdict) {
+        match to_refusal_error(&verdict) {
             None => Ok(data),
             Some(error) => Err(Error::refusal("the release page would refuse this image").caused_by(error).hint("a page applies only the policy: run `quorate verify` without further options to see the reason")),
         }

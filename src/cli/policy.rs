@@ -19,7 +19,7 @@ use crate::ops::withdraw;
 use crate::policy::version::ReleaseVersion;
 use crate::reason::Reason;
 use crate::registry::Access;
-use crate::report::policy::{self as report, NewBuilder, PolicyCheck, WithdrawReport};
+use crate::report::policy::{self as report, AddBuilderReport, PolicyCheckReport, WithdrawReport};
 
 /// Check or extend a policy
 #[derive(Args)]
@@ -148,7 +148,7 @@ impl CliCommand for PolicyArgs {
                         given.into_iter().filter_map(|(field, value)| Some((field, value.clone()?))).collect()
                     }
                 };
-                let builder = NewBuilder::new(name, operator, &identity_fields);
+                let builder = AddBuilderReport::new(name, operator, &identity_fields);
                 let extended_policy = files::policy_with(policy, &format!("\n{}", builder.to_toml()))?;
                 let operators =
                     extended_policy.image_rules().iter().map(|image| image.voices).min().unwrap_or_default();
@@ -180,7 +180,7 @@ fn check_policy(
         let spots = cluster.weak_spots(&policy, clock::now());
         (cluster, spots)
     });
-    let report = PolicyCheck { policy, image: image.cloned(), cluster };
+    let report = PolicyCheckReport { policy, image: image.cloned(), cluster };
     let weak_spot_count = report.count_weak_spots();
     if strict && weak_spot_count > 0 {
         let plural = if weak_spot_count == 1 { "" } else { "s" };

@@ -36,8 +36,10 @@ use crate::policy::{Policy, VerdictPurpose};
 use crate::reason::Reason;
 use crate::registry::Access;
 use crate::registry::tag_writer::CandidateTag;
-use crate::report::promote::{self as report, LINES, Outcome, Report, TagReport};
-use crate::report::verdict::refusal;
+use crate::report::promote::{
+    self as report, PromoteReport, PromotionOutcome, RELEASE_LINE_RULES_HINT, TagReport,
+};
+use crate::report::verdict::to_refusal_error;
 use crate::sigstore::signer::KeySource;
 use crate::sigstore::signing_config::Services;
 use crate::terminal::Printer;
@@ -223,13 +225,15 @@ impl CliCommand for PromoteArgs {
         report.page_url =
             self.page_url.clone().filter(|_| report.is_released() && !self.dry_run).map(String::from);
         let error = match report.outcome() {
-            Outcome::Moved | Outcome::Unchanged => {
+            PromotionOutcome::Moved | PromotionOutcome::Unchanged => {
                 let mut notes = report.notes();
                 notes.extend(report.record.iter().flat_map(|record| record.notes().to_vec()));
                 return Ok(CommandOutput::success(report).with_notes(notes));
             }
-            Outcome::Undecided => report.unfinished.clone(),
-            Outcome::Refused => refusal(&report.verdict).or_else(|| to_tag_refusal_error(&report)),
+            PromotionOutcome::Undecided => report.unfinished.clone(),
+            PromotionOutcome::Refused => {
+                to_refusal_error(&report.verdict).or_else(|| to_tag_refusal_error(&report))
+            }
         };
         let error = error.unwrap_or_else(|| Error::refusal("no tag moved: no tag can name this release"));
         Ok(CommandOutput::new(report, Some(error)))
@@ -318,14 +322,16 @@ impl FromStr for ExpectedTagValue {
 }
 
 /// Why an approved release has no tag.
-fn to_tag_refusal_error(report: &Report) -> Option<Error> {
-    let Some(TagReport { tag, before, refusal: Some((reason, _)), .. }) = report.refused() else {
+fn to_tag_refusal_error(report: &PromoteReport) -> Option<Error> {
+    let Some(TagReport { tag, before, refusal: Some((reason, _)), .. }) = report.find_refused_tag() else {
         let (reason, detail) = report.tags.iter().find_map(|tag| tag.refusal.as_ref())?;
         return Some(Error::refusal(format!("no tag moved: {detail} ({reason})")).hint(reason.hint()));
     };
     let error = Error::refusal(format!("no tag moved, because `{tag}` cannot move ({reason})"));
     Some(match (reason, before) {
-        (Reason::TagImmutable, _) if report.is_line(tag) => error.hint(LINES),
+        (Reason::TagImmutable, _) if report.is_frozen_release_line(tag) => {
+            error.hint(RELEASE_LINE_RULES_HINT)
+        }
         // On its own line, the option fits a terminal.
         (Reason::TagUnverified, Some(_)) => error.hint(format!(
             "check the image that the tag names; if the tag may leave it, add this option:\n--adopt {}",
@@ -339,7 +345,7 @@ fn to_tag_refusal_error(report: &Report) -> Option<Error> {
 }
 
 /// The value of `--adopt` that lets all tags move. It includes the images that this run already adopts.
-fn format_adopt_value(report: &Report) -> String {
+fn format_adopt_value(report: &PromoteReport) -> String {
     let unapproved = report.tags.iter().filter(|tag| {
         tag.allowed == Some("adopt") || matches!(tag.refusal, Some((Reason::TagUnverified, _)))
     });
@@ -348,7 +354,7 @@ fn format_adopt_value(report: &Report) -> String {
 }
 
 /// The next step for a git tag such as `v1.30.1+k3s2`, if the version tag names `v1.30.1+k3s1`.
-fn build_metadata_hint(report: &Report) -> Option<String> {
+fn build_metadata_hint(report: &PromoteReport) -> Option<String> {
     let approval = report.verdict.approval()?;
     let git_tag = approval.git_ref()?.strip_prefix("refs/tags/").filter(|git_tag| git_tag.contains('+'))?;
     let own_tag: Option<Tag> = git_tag.replace('+', "-").parse().ok();

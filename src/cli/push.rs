@@ -20,7 +20,7 @@ use crate::oci::reference::ReferenceError;
 use crate::oci::{NixSystem, Reference, Repository, Tag, TagOrDigest};
 use crate::ops::push::{PlatformTagSuffix, PushRequest, push_image};
 use crate::registry::Access;
-use crate::report::push::{self as report, PushReport, Pushed, Report};
+use crate::report::push::{self as report, PushOutcome, PushReport, PushedImage};
 use crate::report::to_pretty_json;
 
 /// Push the image of a build, without a daemon
@@ -180,13 +180,13 @@ impl CliCommand for PushArgs {
         let result = push_image(&registry, &request).await?;
         let mut notes = Vec::new();
         let error = match &result {
-            Report::Refused(refusal) => Some(
+            PushOutcome::Refused(refusal) => Some(
                 Error::refusal(format!("the image is not pushed ({})", refusal.fault.code()))
                     .caused_by(refusal.detail.clone())
                     .hint(refusal.fault.hint()),
             ),
-            Report::Pushed(pushed) if self.dry_run => to_push_error(pushed),
-            Report::Pushed(pushed) => {
+            PushOutcome::Pushed(pushed) if self.dry_run => to_push_error(pushed),
+            PushOutcome::Pushed(pushed) => {
                 let error = to_push_error(pushed).or_else(|| self.write_output_files(pushed).err());
                 if error.is_none() {
                     notes = pushed.notes();
@@ -229,7 +229,7 @@ impl PushArgs {
     }
 
     /// Writes the files of the options, after the image.
-    fn write_output_files(&self, pushed: &Pushed) -> Result<(), Error> {
+    fn write_output_files(&self, pushed: &PushedImage) -> Result<(), Error> {
         let write = |path: &Path, bytes: &[u8]| {
             path.parent()
                 .map_or(Ok(()), std::fs::create_dir_all)
@@ -237,7 +237,7 @@ impl PushArgs {
                 .map_err(|error| {
                     Error::undecided(format!(
                         "{} is pushed, but `{}` cannot be written",
-                        pushed.image(),
+                        pushed.digest_reference(),
                         path.display()
                     ))
                     .caused_by(error)
@@ -251,7 +251,7 @@ impl PushArgs {
             write(&folder.join(digest.to_hex()), b"")?;
         }
         if let Some(folder) = &self.descriptor {
-            let descriptor = to_pretty_json(&report::descriptor(pushed));
+            let descriptor = to_pretty_json(&report::render_descriptor_json(pushed));
             let suffix =
                 pushed.system.map_or_else(|| digest.to_hex(), |system| system.tag_suffix().to_owned());
             for target in &pushed.targets {
@@ -270,7 +270,7 @@ fn parse_prefixed_tag(prefix: &str, rest: &str) -> Result<Tag, Error> {
 }
 
 /// The error, if a repository does not have the image.
-fn to_push_error(pushed: &Pushed) -> Option<Error> {
+fn to_push_error(pushed: &PushedImage) -> Option<Error> {
     let failed: Vec<&Error> = pushed.targets.iter().filter_map(|target| target.sent.as_ref().err()).collect();
     let first = *failed.first()?;
     let message =

@@ -14,7 +14,7 @@ use super::session::CommandSession;
 use super::{AnyCommand, Cli, node};
 use crate::ci::{self, Ci};
 use crate::error::{Error, ErrorKind};
-use crate::report::Failure;
+use crate::report::UndecidedReport;
 use crate::terminal::{Color, Printer};
 use crate::text::to_printable_line;
 
@@ -46,7 +46,10 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
         .and_then(|()| crate::init())
         .and_then(|()| run_command(&command, &settings, &session))
         .unwrap_or_else(|error| {
-            CommandOutput::new(Failure { media_type: settings.media_type, error: error.clone() }, Some(error))
+            CommandOutput::new(
+                UndecidedReport { media_type: settings.media_type, error: error.clone() },
+                Some(error),
+            )
         });
     let is_delivered = outputs.deliver_report(&finished);
     match &finished.error {

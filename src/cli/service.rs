@@ -19,9 +19,9 @@ use crate::admission::server::{HttpServer, RequestHandler, ServerResponse};
 use crate::error::{Error, ErrorKind};
 use crate::http::service::ServiceClient;
 use crate::notify;
-use crate::report::ServiceEnded;
-use crate::report::monitor::METRICS;
-use crate::report::style::Style;
+use crate::report::ServiceEndedReport;
+use crate::report::monitor::METRICS_MEDIA_TYPE;
+use crate::report::style::TextStyle;
 use crate::sync::lock;
 
 #[derive(Args)]
@@ -79,7 +79,7 @@ impl ServiceArgs {
             match run_once().await {
                 Ok((output, metrics)) => {
                     *lock(&status_pages) =
-                        StatusPages { text: output.report.text(Style { color: false }), metrics };
+                        StatusPages { text: output.report.render_text(TextStyle { color: false }), metrics };
                     print_run_result(&output, session)?;
                     if let Some(error) = &output.error {
                         session.printer.error(error);
@@ -92,7 +92,7 @@ impl ServiceArgs {
                 }
             }
             tokio::select! {
-                () = session.interrupt.coming() => return Ok(CommandOutput::success(ServiceEnded(final_document()))),
+                () = session.interrupt.coming() => return Ok(CommandOutput::success(ServiceEndedReport(final_document()))),
                 () = tokio::time::sleep(every) => {}
             }
         }
@@ -130,7 +130,7 @@ fn status_page_handler(pages: Arc<Mutex<StatusPages>>) -> RequestHandler {
             (&Method::GET, "/healthz") => ServerResponse::text(StatusCode::OK, "ok"),
             (&Method::GET, "/metrics") => ServerResponse {
                 status: StatusCode::OK,
-                media_type: METRICS,
+                media_type: METRICS_MEDIA_TYPE,
                 body: lock(&pages).metrics.clone().into_bytes(),
             },
             _ => ServerResponse::text(StatusCode::NOT_FOUND, "use `/`, `/healthz` or `/metrics`"),
@@ -142,12 +142,14 @@ fn status_page_handler(pages: Arc<Mutex<StatusPages>>) -> RequestHandler {
 /// Prints the result of one of several runs: a line of JSON, or the findings.
 fn print_run_result(output: &CommandOutput, session: &CommandSession) -> Result<(), Error> {
     let text = match session.options.output {
-        OutputFormat::Json => output.report.json().to_string(),
+        OutputFormat::Json => output.report.render_json().to_string(),
         OutputFormat::Text if output.error.is_none() => {
-            session.printer.talk(output.report.text(session.style()).lines().last().unwrap_or_default());
+            session
+                .printer
+                .talk(output.report.render_text(session.style()).lines().last().unwrap_or_default());
             return Ok(());
         }
-        OutputFormat::Text => output.report.text(session.style()),
+        OutputFormat::Text => output.report.render_text(session.style()),
     };
     session
         .printer

@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use crate::interrupt::Interrupt;
 use crate::registry::Registry;
-use crate::report::style::Style;
+use crate::report::style::TextStyle;
 use crate::terminal::{Color, Printer};
 
 /// The highest value of `--timeout`, in seconds.
@@ -101,8 +101,8 @@ impl CommandSession {
     }
 
     /// The style of text on stdout.
-    pub(super) fn style(&self) -> Style {
-        Style { color: self.printer.colors() }
+    pub(super) fn style(&self) -> TextStyle {
+        TextStyle { color: self.printer.colors() }
     }
 
     /// The value of `--timeout`, or else `default_seconds`.

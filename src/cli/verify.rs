@@ -21,7 +21,7 @@ use crate::ops::parent_index::{find_parent_indexes, is_refused_as_platform_image
 use crate::ops::verify::{VerifyRequest, VerifySource, verify_images};
 use crate::policy::{Policy, Verdict, VerdictPurpose};
 use crate::registry::{Access, Registry};
-use crate::report::verdict::{self as report, refusal};
+use crate::report::verdict::{self as report, to_refusal_error};
 use crate::report::verify::VerifyReport;
 
 /// Time limit for the search for the index that contains an image of one platform.
@@ -117,10 +117,10 @@ impl CliCommand for VerifyArgs {
         let build_request = |image| self.build_request(image, &policy, &source, &evidence_from, &bundles);
         let requests = self.images.iter().map(build_request).collect();
         let answers = verify_images(&registry, &policy, &trusts, requests, Duration::MAX).await;
-        let results: Vec<report::Asked> = self.images.iter().cloned().zip(answers).collect();
+        let results: Vec<report::ImageVerifyResult> = self.images.iter().cloned().zip(answers).collect();
         let error = match results.as_slice() {
             [(_, Err(error))] => return Err(error.clone()),
-            [(_, Ok(verified))] => match refusal(&verified.verdict) {
+            [(_, Ok(verified))] => match to_refusal_error(&verified.verdict) {
                 Some(error)
                     if matches!(source, VerifySource::Registry) && is_refused_as_platform_image(verified) =>
                 {
@@ -195,10 +195,10 @@ async fn add_parent_index_hint(refusal: Error, registry: &Registry, verdict: &Ve
 }
 
 /// The most severe error, with its image; `None` if all images are approved.
-fn most_severe_error(results: &[report::Asked]) -> Option<Error> {
-    match report::most_severe(results)? {
+fn most_severe_error(results: &[report::ImageVerifyResult]) -> Option<Error> {
+    match report::find_most_severe_result(results)? {
         (image, Ok(verified)) => {
-            let error = refusal(&verified.verdict)?;
+            let error = to_refusal_error(&verified.verdict)?;
             let hint = error.hint_text().unwrap_or_default().to_owned();
             Some(Error::refusal(format!("{image}: {error}")).hint(hint))
         }

@@ -26,7 +26,7 @@ use crate::cluster::install::WEBHOOK_NAME;
 use crate::error::Error;
 use crate::files;
 use crate::oci::{Reference, Repository};
-use crate::report::ServiceEnded;
+use crate::report::ServiceEndedReport;
 use crate::report::webhook::{self as report, CertificateReport, ManifestsReport};
 
 /// Check images when Kubernetes creates objects
@@ -198,7 +198,7 @@ impl WebhookCertificateArgs {
         Ok(CommandOutput::success(CertificateReport {
             folder: format_path(&self.folder),
             namespace: self.namespace.clone(),
-            until: issued.until,
+            valid_until: issued.until,
             is_new_authority: issued.new_authority,
         }))
     }
@@ -290,7 +290,7 @@ impl WebhookServeArgs {
             refuses_only_pods: self.refuse_only_pods,
         };
         serve_webhook(request, source, session.printer, &session.interrupt).await?;
-        Ok(CommandOutput::success(ServiceEnded(report::ended())))
+        Ok(CommandOutput::success(ServiceEndedReport(report::render_webhook_ended_json())))
     }
 
     fn read_settings(&self, session: &CommandSession) -> Result<WebhookSettings, Error> {

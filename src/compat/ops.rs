@@ -14,7 +14,7 @@ pub(crate) mod pack {
     use crate::ops::pack::{PackRequest, pack_image};
     use crate::policy::Policy;
     use crate::registry::Registry;
-    use crate::report::pack::Report;
+    use crate::report::pack::PackReport;
 
     /// Makes an offline bundle, if the votes in it meet the quorum. `keep` gets its content before
     /// anything is written to the registry.
@@ -27,7 +27,7 @@ pub(crate) mod pack {
         trusts: &NamedTrusts,
         request: &PackRequest,
         keep: impl FnOnce(&[u8]) -> Result<(), Error>,
-    ) -> Result<Report, Error> {
+    ) -> Result<PackReport, Error> {
         pack_image(registry, policy, trusts, request, keep, |_| {}).await
     }
 }
@@ -39,7 +39,7 @@ pub(crate) mod verify {
     use crate::ops::verify::{VerifyRequest, verify_image};
     use crate::policy::Policy;
     use crate::registry::Registry;
-    use crate::report::verdict::Verified;
+    use crate::report::verdict::VerifiedImage;
 
     /// Judges an image.
     ///
@@ -50,7 +50,7 @@ pub(crate) mod verify {
         policy: &Policy,
         trusts: &NamedTrusts,
         request: &VerifyRequest,
-    ) -> Result<Verified, Error> {
+    ) -> Result<VerifiedImage, Error> {
         verify_image(registry, policy, trusts, request, &RunLogCache::default()).await
     }
 }

@@ -5,14 +5,14 @@ pub(crate) mod audit {
 
     use serde_json::Value;
 
-    use crate::report::Render as _;
-    use crate::report::audit::{Audit, ExemptReport, Image};
-    use crate::report::style::Style;
+    use crate::report::RenderReport as _;
+    use crate::report::audit::{AuditResult, AuditedImage, ExemptionsReport};
+    use crate::report::style::TextStyle;
 
-    impl Audit {
-        /// The released name of [`Audit::most_severe`].
+    impl AuditResult {
+        /// The released name of [`AuditResult::most_severe`].
         #[doc(hidden)]
-        pub fn gravest(&self) -> Option<&Image> {
+        pub fn gravest(&self) -> Option<&AuditedImage> {
             self.most_severe()
         }
     }
@@ -20,13 +20,13 @@ pub(crate) mod audit {
     /// The exemptions for a cluster file, as text and as JSON: the repositories, each with the namespaces that use it. With
     /// `whole`, the text is a new file.
     pub fn exemptions(repositories: &BTreeMap<String, BTreeSet<String>>, whole: bool) -> (String, Value) {
-        let report = ExemptReport { repositories: repositories.clone(), is_new_file: whole };
-        (report.text(Style { color: false }), report.json())
+        let report = ExemptionsReport { repositories: repositories.clone(), is_new_file: whole };
+        (report.render_text(TextStyle { color: false }), report.render_json())
     }
 }
 
 pub(crate) mod html {
-    pub use crate::report::promote::render_html as promote;
+    pub use crate::report::promote::render_promote_html as promote;
 }
 
 pub(crate) mod init {
@@ -38,7 +38,7 @@ pub(crate) mod init {
         let advice = InitAdvice {
             project,
             settings: &[],
-            old: &ExistingCiJobs::default(),
+            old_jobs: &ExistingCiJobs::default(),
             linked_sources: &LinkedSources::default(),
             has_new_script: false,
             latest: LatestTagState::Absent,
@@ -55,9 +55,9 @@ pub(crate) mod node {
     use crate::cluster::containerd::ContainerdConfig;
     use crate::cluster::{AdmissionDecision, ClusterSettings, EnforcementMode};
     use crate::policy::Policy;
-    use crate::report::Render as _;
-    use crate::report::node::{NodeAnswer, NodeCheck};
-    use crate::report::style::Style;
+    use crate::report::RenderReport as _;
+    use crate::report::node::{NodeCheckReport, NodeVerifyReport};
+    use crate::report::style::TextStyle;
 
     /// The answer as JSON and as one line, which Kubernetes shows in the events of the Pod. With `is_late`, the registry did
     /// not answer, and cached votes decided.
@@ -68,8 +68,8 @@ pub(crate) mod node {
         is_late: bool,
         mode: EnforcementMode,
     ) -> (String, Value) {
-        let report = NodeAnswer::new(image, answer, why, is_late, mode);
-        (report.line.clone(), report.json())
+        let report = NodeVerifyReport::new(image, answer, why, is_late, mode);
+        (report.line.clone(), report.render_json())
     }
 
     /// The configuration of containerd, and whether this node refuses images.
@@ -78,8 +78,8 @@ pub(crate) mod node {
         policy: &Policy,
         cluster: Option<&ClusterSettings>,
     ) -> (String, Value) {
-        let report = NodeCheck::new(containerd, policy, cluster);
-        (report.text(Style { color: false }), report.json())
+        let report = NodeCheckReport::new(containerd, policy, cluster);
+        (report.render_text(TextStyle { color: false }), report.render_json())
     }
 }
 
@@ -89,18 +89,23 @@ pub(crate) mod policy {
     use crate::cluster::ClusterSettings;
     use crate::oci::{Digest, Platform, Repository};
     use crate::policy::{ImageRule, Policy, WeakSpot};
-    use crate::report::Render as _;
-    use crate::report::policy::{NewBuilder, WithdrawReport, check_json, cluster_json, cluster_text};
-    use crate::report::style::Style;
+    use crate::report::RenderReport as _;
+    use crate::report::policy::{
+        AddBuilderReport, WithdrawReport, render_cluster_text, render_policy_check_json, to_cluster_json,
+    };
+    use crate::report::style::TextStyle;
 
     /// The JSON document.
     pub fn json(policy: &Policy, rules: &[&ImageRule]) -> Value {
-        check_json(policy, rules, None)
+        render_policy_check_json(policy, rules, None)
     }
 
     /// The exemptions of a cluster file and their weak spots, as text and as JSON.
     pub fn cluster(cluster: &ClusterSettings, spots: &[WeakSpot]) -> (String, Value) {
-        (cluster_text(cluster, spots), serde_json::to_value(cluster_json(cluster, spots)).unwrap_or_default())
+        (
+            render_cluster_text(cluster, spots),
+            serde_json::to_value(to_cluster_json(cluster, spots)).unwrap_or_default(),
+        )
     }
 
     /// The lines for the policy that withdraw a release, as text and as JSON.
@@ -112,29 +117,31 @@ pub(crate) mod policy {
     ) -> (String, Value) {
         let (repository, configs, reason) = (repository.clone(), configs.to_vec(), reason.to_owned());
         let report = WithdrawReport { repository, digest, version: None, configs, reason };
-        (report.text(Style { color: false }), report.json())
+        (report.render_text(TextStyle { color: false }), report.render_json())
     }
 
     /// The lines for the policy that add a builder, as text and as JSON.
     pub fn builder(name: &str, operator: &str, known_by: &[(&str, String)]) -> (String, Value) {
-        let report = NewBuilder::new(name, operator, known_by);
-        (report.to_toml(), report.json())
+        let report = AddBuilderReport::new(name, operator, known_by);
+        (report.to_toml(), report.render_json())
     }
 }
 
 pub(crate) mod verdict {
-    pub use crate::report::markdown::render_verdict as markdown;
-    pub use crate::report::text::{render_list as list, render_verdict as text, render_verified as verified};
-    pub use crate::report::verdict::most_severe as gravest;
-    pub use crate::report::verify::{json, list_json};
+    pub use crate::report::markdown::render_verdict_markdown as markdown;
+    pub use crate::report::text::{
+        render_verdict_text as text, render_verified_text as verified, render_verify_list_text as list,
+    };
+    pub use crate::report::verdict::find_most_severe_result as gravest;
+    pub use crate::report::verify::{render_verify_json as json, render_verify_list_json as list_json};
 }
 
 pub(crate) mod webhook {
     use jiff::Timestamp;
     use serde_json::Value;
 
-    use crate::report::Render as _;
-    use crate::report::style::Style;
+    use crate::report::RenderReport as _;
+    use crate::report::style::TextStyle;
     use crate::report::webhook::CertificateReport;
 
     /// A new certificate, and the command that stores it in the cluster.
@@ -147,20 +154,20 @@ pub(crate) mod webhook {
         let report = CertificateReport {
             folder: folder.to_owned(),
             namespace: namespace.to_owned(),
-            until: *until,
+            valid_until: *until,
             is_new_authority: new_authority,
         };
-        (report.text(Style { color: false }), report.json())
+        (report.render_text(TextStyle { color: false }), report.render_json())
     }
 }
 
 pub(crate) mod split {
     use serde_json::Value;
 
-    use crate::report::split::{Split, split_json};
+    use crate::report::split::{PlatformDifferences, to_split_json};
 
     /// The differences as JSON.
-    pub fn json(splits: &[Split]) -> Value {
-        serde_json::to_value(splits.iter().map(split_json).collect::<Vec<_>>()).unwrap_or_default()
+    pub fn json(splits: &[PlatformDifferences]) -> Value {
+        serde_json::to_value(splits.iter().map(to_split_json).collect::<Vec<_>>()).unwrap_or_default()
     }
 }

@@ -28,7 +28,7 @@ use crate::policy::promotion::decide_strictest_environment;
 use crate::policy::{AgreementLevel, Policy, ReleaseLogRule, Verdict, VerdictPurpose};
 use crate::reason::Reason;
 use crate::registry::Registry;
-use crate::report::anchor::{Action, Anchored, Report, Shown};
+use crate::report::anchor::{AnchorReport, LoggedReleaseReport, ReleaseLogAction, ReleaseLogStatus};
 use crate::sigstore::signer::KeyPair;
 use crate::tlog::InclusionProof;
 
@@ -46,7 +46,7 @@ struct WrittenReleaseLog {
     log: ReleaseLog,
     /// The index of the release, if one was given.
     index: Option<u64>,
-    action: Action,
+    action: ReleaseLogAction,
     /// Witnesses that did not sign, each with the reason, and other remarks.
     notes: Vec<String>,
 }
@@ -101,7 +101,12 @@ impl ReleaseLogKeys {
             {
                 // Witnesses signed this log recently.
                 let notes = writer.map(|writer: ReleaseLogWriter<'_>| writer.notes).unwrap_or_default();
-                return Ok(WrittenReleaseLog { log, index: Some(index), action: Action::Already, notes });
+                return Ok(WrittenReleaseLog {
+                    log,
+                    index: Some(index),
+                    action: ReleaseLogAction::Already,
+                    notes,
+                });
             }
             if release.is_none() && size == 0 {
                 return Err(Error::invalid_request(format!(
@@ -122,7 +127,7 @@ impl ReleaseLogKeys {
             let ahead = match writer.write_with_witnesses(log, release, agreement).await {
                 Ok((log, index)) => {
                     let is_new = index.is_some_and(|index| index >= size as u64);
-                    let action = if is_new { Action::Added } else { Action::Renewed };
+                    let action = if is_new { ReleaseLogAction::Added } else { ReleaseLogAction::Renewed };
                     let mut notes = std::mem::take(&mut writer.notes);
                     let failed = std::mem::take(&mut writer.failed_witnesses).into_iter();
                     notes.extend(
@@ -180,7 +185,7 @@ impl ReleaseLogKeys {
         policy: &Policy,
         verdict: &Verdict,
         subject: &Descriptor,
-    ) -> Result<Vec<Anchored>, Error> {
+    ) -> Result<Vec<LoggedReleaseReport>, Error> {
         let repository = &verdict.repository;
         let release = ReleaseRecord::from_verdict(verdict).ok_or_else(|| {
             Error::invalid_request(
@@ -212,7 +217,12 @@ impl ReleaseLogKeys {
                 Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
                     .hint("run the same command again")
             })?;
-            added.push(Anchored { held: entry, action, proof: proof.map(|proof| proof.to_string()), notes });
+            added.push(LoggedReleaseReport {
+                held: entry,
+                action,
+                proof: proof.map(|proof| proof.to_string()),
+                notes,
+            });
         }
         attach_log_proofs(registry, (policy, verdict), subject, &added).await?;
         Ok(added)
@@ -231,7 +241,7 @@ pub(super) async fn ensure_release_logged(
     subject: &Descriptor,
     log_keys: Option<&ReleaseLogKeys>,
     dry_run: bool,
-) -> Result<Vec<Anchored>, Error> {
+) -> Result<Vec<LoggedReleaseReport>, Error> {
     let repository = &verdict.repository;
     let anchors = context.policy.release_logs_for(repository);
     // Contracts are checked first: the log gets a release only when its tags can move.
@@ -263,10 +273,20 @@ pub(super) async fn ensure_release_logged(
             let plan_entry = |anchor: &&ReleaseLogRule| {
                 let log = anchor.key().name().to_owned();
                 if let Some(held) = existing.iter().find(|held| held.log == log).cloned() {
-                    return Anchored { held, action: Action::Already, proof: None, notes: Vec::new() };
+                    return LoggedReleaseReport {
+                        held,
+                        action: ReleaseLogAction::Already,
+                        proof: None,
+                        notes: Vec::new(),
+                    };
                 }
                 let held = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
-                Anchored { held, action: Action::Planned, proof: None, notes: Vec::new() }
+                LoggedReleaseReport {
+                    held,
+                    action: ReleaseLogAction::Planned,
+                    proof: None,
+                    notes: Vec::new(),
+                }
             };
             return Ok(anchors.iter().map(plan_entry).collect());
         }
@@ -291,7 +311,12 @@ pub(super) async fn ensure_release_logged(
             "the policy requires this before tags move: add it with `--anchor KEY`, the key of the log";
         return Err(Error::invalid_request(format!("{} ({})", refusal.detail, refusal.reason)).hint(hint));
     }
-    let to_existing_entry = |held| Anchored { held, action: Action::Already, proof: None, notes: Vec::new() };
+    let to_existing_entry = |held| LoggedReleaseReport {
+        held,
+        action: ReleaseLogAction::Already,
+        proof: None,
+        notes: Vec::new(),
+    };
     Ok(checked.entries.into_iter().map(to_existing_entry).collect())
 }
 
@@ -326,7 +351,7 @@ async fn attach_log_proofs(
     registry: &Registry,
     (policy, verdict): (&Policy, &Verdict),
     subject: &Descriptor,
-    added: &[Anchored],
+    added: &[LoggedReleaseReport],
 ) -> Result<(), Error> {
     let repository = &verdict.repository;
     let old_manifest = registry.fetch_proofs(repository, subject.digest).await?;
@@ -340,13 +365,13 @@ async fn attach_log_proofs(
         })
         .collect();
     let (names, anchors) = (collect_repository_names(policy, verdict), policy.release_logs_for(repository));
-    let is_attached = |new: &Anchored| {
+    let is_attached = |new: &LoggedReleaseReport| {
         let anchor = anchors.iter().find(|anchor| anchor.key().name() == new.held.log);
         let proofs = old_proofs.iter().filter_map(|(proof, _)| proof.as_ref());
         let has_valid_proof = |anchor| {
             proofs.clone().any(|proof| verify_release_proof(proof, subject.digest, &names, anchor).is_ok())
         };
-        new.action == Action::Already && anchor.is_some_and(|anchor| has_valid_proof(anchor))
+        new.action == ReleaseLogAction::Already && anchor.is_some_and(|anchor| has_valid_proof(anchor))
     };
     if added.iter().all(is_attached) {
         return Ok(());
@@ -379,7 +404,7 @@ pub async fn submit_to_release_logs(
     trusts: &NamedTrusts,
     (image, evidence_from): (&Reference, &[Repository]),
     log_keys: &ReleaseLogKeys,
-) -> Result<(Verdict, Report), Error> {
+) -> Result<(Verdict, AnchorReport), Error> {
     let context = &JudgingContext::new(registry, policy, trusts, evidence_from).with_unlisted_votes();
     let expected = build_requirements(policy, &image.repository, None, None, VerdictPurpose::Verify)?;
     let raw = fetch_required_manifest(registry, image).await?;
@@ -387,14 +412,14 @@ pub async fn submit_to_release_logs(
     let JudgedImage { gathered, verdict, .. } =
         context.fetch_and_judge((&image.repository).into(), raw, &expected).await?;
     if verdict.approval().is_none() {
-        return Ok((verdict, Report::default()));
+        return Ok((verdict, AnchorReport::default()));
     }
     // Tag rules may need more votes than the quorum, so the log records the highest
     // quorum that the release meets.
     let GatheredImage { candidate, evidence, .. } = &gathered;
     let verdict = decide_strictest_environment(policy, candidate, evidence, clock::now(), &expected);
     let anchored = log_keys.add_to_all_logs(registry, policy, &verdict, &subject).await?;
-    Ok((verdict, Report { anchored, ..Report::default() }))
+    Ok((verdict, AnchorReport { anchored, ..AnchorReport::default() }))
 }
 
 /// Gets witnesses to sign the logs again. Logs without a given key are left out.
@@ -405,7 +430,7 @@ pub async fn renew_release_logs(
     registry: &Registry,
     policy: &Policy,
     log_keys: &ReleaseLogKeys,
-) -> Result<Report, Error> {
+) -> Result<AnchorReport, Error> {
     let (mut logs, mut notes) = (Vec::new(), Vec::new());
     for anchor in policy.release_logs() {
         if !log_keys.has_key_for_any(&[anchor]) {
@@ -416,14 +441,14 @@ pub async fn renew_release_logs(
         notes.append(&mut written.notes);
         logs.push(summarize_release_log(policy, anchor, &written.log));
     }
-    Ok(Report { logs, anchored: Vec::new(), notes })
+    Ok(AnchorReport { logs, anchored: Vec::new(), notes })
 }
 
 /// The state of the logs in a policy.
 ///
 /// # Errors
 /// If a log is missing, invalid or cannot be read.
-pub async fn fetch_release_log_status(registry: &Registry, policy: &Policy) -> Result<Report, Error> {
+pub async fn fetch_release_log_status(registry: &Registry, policy: &Policy) -> Result<AnchorReport, Error> {
     let mut logs = Vec::new();
     for anchor in policy.release_logs() {
         match fetch_release_log(registry, anchor).await {
@@ -440,7 +465,7 @@ pub async fn fetch_release_log_status(registry: &Registry, policy: &Policy) -> R
             }
         }
     }
-    Ok(Report { logs, ..Report::default() })
+    Ok(AnchorReport { logs, ..AnchorReport::default() })
 }
 
 /// Proofs that an image is in the logs that the policy names for it, under their last checkpoints.
@@ -451,7 +476,7 @@ pub async fn fetch_inclusion_proofs(
     registry: &Registry,
     policy: &Policy,
     image: &Reference,
-) -> Result<Report, Error> {
+) -> Result<AnchorReport, Error> {
     let digest: Digest = fetch_required_manifest(registry, image).await?.digest;
     let rules = policy.rules_for_repository(&image.repository);
     let names = rules.iter().flat_map(|rule| rule.accepted_names()).chain([&image.repository]).collect();
@@ -479,17 +504,17 @@ pub async fn fetch_inclusion_proofs(
         })?;
         let (index, size) = (proof.index(), proof.signed_checkpoint().tree_size());
         let held = ReleaseLogEntry { log: anchor.key().name().to_owned(), index, size, seen };
-        anchored.push(Anchored {
+        anchored.push(LoggedReleaseReport {
             held,
-            action: Action::Already,
+            action: ReleaseLogAction::Already,
             proof: Some(proof.to_string()),
             notes: Vec::new(),
         });
     }
-    Ok(Report { anchored, ..Report::default() })
+    Ok(AnchorReport { anchored, ..AnchorReport::default() })
 }
 
-fn summarize_release_log(policy: &Policy, anchor: &ReleaseLogRule, log: &ReleaseLog) -> Shown {
+fn summarize_release_log(policy: &Policy, anchor: &ReleaseLogRule, log: &ReleaseLog) -> ReleaseLogStatus {
     let repositories = policy.image_rules().iter().flat_map(|rule| {
         let own = rule.repository().parse::<Repository>().ok();
         rule.accepted_names().iter().cloned().chain(own).collect::<Vec<_>>()
@@ -505,7 +530,7 @@ fn summarize_release_log(policy: &Policy, anchor: &ReleaseLogRule, log: &Release
         (known.witness.to_string(), signed_at)
     });
     let seen = head.and_then(|head| verify_checkpoint_time(head, anchor).ok());
-    Shown {
+    ReleaseLogStatus {
         log: anchor.key().name().to_owned(),
         place: anchor.reference().clone(),
         seen,

@@ -3,7 +3,7 @@
 use crate::cluster::{AdmissionDecision, ImageCoverage};
 use crate::error::Error;
 use crate::policy::Verdict;
-use crate::report::verdict::in_brief;
+use crate::report::verdict::describe_refusal;
 
 /// The answer if nothing is judged. `None` if the policy decides.
 pub(crate) fn answer_without_verdict(standing: ImageCoverage<'_>) -> Option<(AdmissionDecision, String)> {
@@ -23,7 +23,7 @@ pub(crate) fn answer_from_verdict(verdict: &Verdict) -> (AdmissionDecision, Stri
     if verdict.approval().is_some() {
         (AdmissionDecision::Met(verdict.digest), String::new())
     } else {
-        (AdmissionDecision::Refused(verdict.digest), in_brief(verdict))
+        (AdmissionDecision::Refused(verdict.digest), describe_refusal(verdict))
     }
 }
 

@@ -14,7 +14,7 @@ use crate::oci::release::{self, AssemblyRefusal, ImageFaultCode, ReleaseRequirem
 use crate::oci::{Annotations, ImageIndex, ImageStore, Tag, media_type};
 use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{self, Registry};
-use crate::report::assemble::{Assembled, Report};
+use crate::report::assemble::{AssembleOutcome, AssembledIndex};
 
 /// The annotation for the creation time (image-spec, `annotations.md`).
 pub(crate) const CREATED_ANNOTATION: &str = "org.opencontainers.image.created";
@@ -57,7 +57,7 @@ pub struct AssembleRequest {
 ///
 /// # Errors
 /// When the sources could not be read or the index not be written.
-pub async fn assemble_index(registry: &Registry, request: AssembleRequest) -> Result<Report, Error> {
+pub async fn assemble_index(registry: &Registry, request: AssembleRequest) -> Result<AssembleOutcome, Error> {
     if request.sources.len() > MAX_SOURCE_IMAGES {
         return Err(Error::invalid_request(format!(
             "{} sources were given, but at most {MAX_SOURCE_IMAGES} are allowed",
@@ -73,8 +73,8 @@ pub async fn assemble_index(registry: &Registry, request: AssembleRequest) -> Re
         .hint("one candidate tag is enough to attest and promote an index"));
     }
     match build_and_write_index(registry, request).await {
-        Ok(assembled) => Ok(Report::Assembled(assembled)),
-        Err(RefusalOrError::Refused(refusal)) => Ok(Report::Refused(refusal)),
+        Ok(assembled) => Ok(AssembleOutcome::Assembled(assembled)),
+        Err(RefusalOrError::Refused(refusal)) => Ok(AssembleOutcome::Refused(refusal)),
         Err(RefusalOrError::Failed(error)) => Err(error),
     }
 }
@@ -82,7 +82,7 @@ pub async fn assemble_index(registry: &Registry, request: AssembleRequest) -> Re
 async fn build_and_write_index(
     registry: &Registry,
     request: AssembleRequest,
-) -> Result<Assembled, RefusalOrError> {
+) -> Result<AssembledIndex, RefusalOrError> {
     let AssembleInputs { images, artifacts, recompressed } = read_sources(registry, &request.sources).await?;
     let (mut index, sources) =
         release::assemble_release_index(&images, &request.expected, &request.annotations)?;
@@ -111,7 +111,7 @@ async fn build_and_write_index(
         request.dry_run,
     ))
     .await;
-    let mut assembled = Assembled {
+    let mut assembled = AssembledIndex {
         tags: request.tags.iter().map(|tag| tag.tag().clone()).collect(),
         store: request.store.clone(),
         index,
@@ -148,7 +148,7 @@ async fn store_by_digest(registry: &Registry, images: &[&SourceImage], store: &I
 /// Writes the index. Some registries accept Docker manifests only in a Docker manifest list, which then replaces it.
 async fn write_index_with_fallback(
     registry: &Registry,
-    assembled: &mut Assembled,
+    assembled: &mut AssembledIndex,
     request: &AssembleRequest,
 ) -> Result<(), Error> {
     let has_only_docker_manifests =
@@ -198,7 +198,7 @@ async fn check_layer_content(registry: &Registry, image: &SourceImage) -> Result
 /// Writes the index under all tags, or by digest if there are none. Returns the new version tags.
 async fn write_index_and_tags(
     registry: &Registry,
-    assembled: &Assembled,
+    assembled: &AssembledIndex,
     tags: &[CandidateTag],
 ) -> Result<Vec<Tag>, Error> {
     let repository = match &assembled.store {
@@ -229,7 +229,7 @@ async fn write_index_and_tags(
         Some(error) if written_tags.is_empty() => Err(error),
         Some(error) => Err(Error::undecided(format!(
             "{} is named {written_tags}; whether it is named {failed_tags} is not known",
-            assembled.image()
+            assembled.digest_reference()
         ))
         .caused_by(error)
         .hint("run the same command again: the same images give the same index")),

@@ -11,7 +11,7 @@ use crate::oci::attachment::{
 };
 use crate::oci::{Descriptor, Digest, ImageStore, Repository, media_type};
 use crate::registry::Registry;
-use crate::report::attachments::{AttachmentAction, AttachmentName, AttachmentResult};
+use crate::report::attachments::{AttachmentAction, AttachmentIdentity, AttachmentResult};
 
 /// An attachment that can be copied, or the reason why it cannot.
 pub(super) type FoundAttachment = Result<Attachment, Box<AttachmentResult>>;
@@ -50,7 +50,9 @@ impl<'a> AttachmentSearch<'a> {
         let store = ImageStore::from(repository);
         let mut reads = Vec::new();
         for (&subject, listed) in subjects.iter().zip(lists) {
-            let unlisted = |obstacle| Err(Box::new(AttachmentName::unlisted(subject, None).skip(obstacle)));
+            let unlisted = |obstacle| {
+                Err(Box::new(AttachmentIdentity::without_digest(subject, None).into_skipped(obstacle)))
+            };
             match listed {
                 Err(error) => found.push(unlisted(to_obstacle(error))),
                 Ok(mut listed) => {
@@ -90,11 +92,14 @@ impl<'a> AttachmentSearch<'a> {
                     images,
                 )
             };
-            let name = || AttachmentName {
+            let name = || AttachmentIdentity {
                 index_entry: Some(entry.digest),
-                ..AttachmentName::listed(find_attested_image(entry), entry)
+                ..AttachmentIdentity::from_list_entry(find_attested_image(entry), entry)
             };
-            Some((store.clone(), read.await.map_err(|obstacle| Box::new(name().skip(obstacle))).transpose()?))
+            Some((
+                store.clone(),
+                read.await.map_err(|obstacle| Box::new(name().into_skipped(obstacle))).transpose()?,
+            ))
         });
         let found = join_all(reads).await.into_iter().flatten();
         found
@@ -143,7 +148,9 @@ async fn read_cosign_tags(
     let reads = list_cosign_tags(subject).map(|tag| async move {
         let bytes = registry.fetch_cosign_tag(repository, &tag).await.map_err(to_obstacle).transpose()?;
         let read = bytes.and_then(|bytes| Attachment::parse_tagged(subject, tag.clone(), bytes));
-        Some(read.map_err(|obstacle| Box::new(AttachmentName::unlisted(subject, Some(tag)).skip(obstacle))))
+        Some(read.map_err(|obstacle| {
+            Box::new(AttachmentIdentity::without_digest(subject, Some(tag)).into_skipped(obstacle))
+        }))
     });
     join_all(reads).await.into_iter().flatten().collect()
 }
@@ -156,7 +163,9 @@ async fn read_referrer(
 ) -> FoundAttachment {
     let bytes = read_attachment_manifest(registry, store, &entry).await;
     let read = bytes.and_then(|bytes| Attachment::parse_referrer(subject, bytes));
-    read.map_err(|obstacle| Box::new(AttachmentName::listed(Some(subject), &entry).skip(obstacle)))
+    read.map_err(|obstacle| {
+        Box::new(AttachmentIdentity::from_list_entry(Some(subject), &entry).into_skipped(obstacle))
+    })
 }
 
 async fn read_attachment_manifest(

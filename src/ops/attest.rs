@@ -30,7 +30,9 @@ use crate::policy::collected_votes::RECOMPRESSED_HINT;
 use crate::policy::{AgreementLevel, Policy};
 use crate::reason::{BuildMismatchCode, Reason};
 use crate::registry::{CollectedBundles, RawManifest, Registry};
-use crate::report::attest::{Attached, Attested, Difference, Report, Unfinished};
+use crate::report::attest::{
+    AttachedBundleReport, AttestOutcome, BuildMismatch, SignedVoteReport, UnfinishedVote,
+};
 use crate::sigstore::pending::Pending;
 
 /// The builds to attest, and where their votes go.
@@ -90,7 +92,7 @@ struct PreparedVote {
 enum VotePreparation {
     Ready(PreparedVote),
     /// The build differs, and no dissent is to be signed.
-    Differs(Difference),
+    Differs(BuildMismatch),
 }
 
 /// Attests the builds, if all of them match the pushed image. `warn` gets warnings before votes are attached.
@@ -102,7 +104,7 @@ pub async fn attest_builds(
     signing: &SigningSetup<'_>,
     request: &AttestRequest,
     warn: impl Fn(&str),
-) -> Result<Vec<Report>, Error> {
+) -> Result<Vec<AttestOutcome>, Error> {
     let image = fetch_required_manifest(registry, &request.image).await?;
     let cache = request.reuse_from.as_ref().map(|_| LayerCache::open()).unwrap_or_default();
     let compared = request.builds.iter().map(|build| prepare_vote(registry, &image, request, build, &cache));
@@ -112,7 +114,7 @@ pub async fn attest_builds(
     for compared in compared {
         match compared? {
             VotePreparation::Ready(ready) => prepared_votes.push(ready),
-            VotePreparation::Differs(difference) => differences.push(Report::Differs(difference)),
+            VotePreparation::Differs(difference) => differences.push(AttestOutcome::Differs(difference)),
         }
     }
     if !differences.is_empty() {
@@ -140,9 +142,9 @@ pub async fn attest_builds(
             EarlierVote::Same(..) if request.again => to_sign.push(prepared),
             EarlierVote::Same(attested, bundle) => {
                 write_bundle_file(request, &bundle)?;
-                reports.push(Report::Already(*attested));
+                reports.push(AttestOutcome::Already(*attested));
             }
-            EarlierVote::Contradicts(bundle, content) => differences.push(Report::Differs(
+            EarlierVote::Contradicts(bundle, content) => differences.push(AttestOutcome::Differs(
                 conflicting_vote_mismatch(&prepared.statement, prepared.subject.digest, bundle, content),
             )),
         }
@@ -169,7 +171,7 @@ async fn sign_and_store_vote(
     request: &AttestRequest,
     may_sign: &AcceptedSigner,
     prepared: &PreparedVote,
-) -> Result<Report, Error> {
+) -> Result<AttestOutcome, Error> {
     let mut statement = prepared.statement.clone();
     if let (Some(_), Some(part)) = (&statement.build.remarks.vote, hash_image_leaf(&statement)) {
         let signature = signing.signing_key(None).await?.sign(&vote::contract_vote_message(&part)).await?;
@@ -208,11 +210,15 @@ async fn sign_and_store_vote(
             pending.remove();
         }
         written?;
-        Ok::<_, Error>(Report::Attested(to_signed_vote_report(&attestation, log_index, attached)))
+        Ok::<_, Error>(AttestOutcome::Attested(to_signed_vote_report(&attestation, log_index, attached)))
     };
     let report_unfinished = |error: Error| {
         let (payload, message) = digests;
-        Report::Unfinished(Unfinished { payload, message, error: add_pending_vote_hint(error, &pending) })
+        AttestOutcome::Unfinished(UnfinishedVote {
+            payload,
+            message,
+            error: add_pending_vote_hint(error, &pending),
+        })
     };
     Ok(finish.await.unwrap_or_else(report_unfinished))
 }
@@ -272,7 +278,7 @@ pub async fn attach_signed_bundle(
     registry: &Registry,
     request: &AttachBundleRequest<'_>,
     warn: impl Fn(&str),
-) -> Result<Report, Error> {
+) -> Result<AttestOutcome, Error> {
     let refused = |reason: Reason, detail: String| {
         Error::refusal(format!("the bundle is not attached ({reason}): {detail}"))
             .hint("fix the cause, or sign a new statement with `quorate attest`")
@@ -316,7 +322,7 @@ pub async fn attach_signed_bundle(
             .await?;
     match (difference, &statement.claim) {
         (None, StatementClaim::Build) | (Some(_), StatementClaim::Dissent { .. }) => {}
-        (Some(difference), StatementClaim::Build) => return Ok(Report::Differs(difference)),
+        (Some(difference), StatementClaim::Build) => return Ok(AttestOutcome::Differs(difference)),
         (None, StatementClaim::Dissent { .. }) => {
             let detail = "it disputes an image that matches the build".to_owned();
             return Err(refused(Reason::NothingDisputed, detail)
@@ -339,9 +345,9 @@ pub async fn attach_signed_bundle(
         EarlierVote::Absent { .. } => {}
         EarlierVote::Same(..)
             if request.again && !prepared.attached_votes.bundles.contains(&request.bundle) => {}
-        EarlierVote::Same(attested, _) => return Ok(Report::Already(*attested)),
+        EarlierVote::Same(attested, _) => return Ok(AttestOutcome::Already(*attested)),
         EarlierVote::Contradicts(earlier_bundle, content) => {
-            return Ok(Report::Differs(conflicting_vote_mismatch(
+            return Ok(AttestOutcome::Differs(conflicting_vote_mismatch(
                 statement,
                 prepared.subject.digest,
                 earlier_bundle,
@@ -352,7 +358,7 @@ pub async fn attach_signed_bundle(
     prepared.check_attestation_limit()?;
     let attached =
         prepared.attach_vote(registry, &attestation, vote_repository, &slot, &request.bundle).await?;
-    Ok(Report::Attested(to_signed_vote_report(&attestation, bundle.log_index(), Some(attached))))
+    Ok(AttestOutcome::Attested(to_signed_vote_report(&attestation, bundle.log_index(), Some(attached))))
 }
 
 /// Whether a vote also needs a signature for the contracts of the policy. Contracts only verify P-256 keys.
@@ -434,7 +440,7 @@ impl PreparedVote {
         vote_repository: &Repository,
         slot: &Slot,
         bundle: &[u8],
-    ) -> Result<Attached, Error> {
+    ) -> Result<AttachedBundleReport, Error> {
         let has_referrers_api = self.attached_votes.by_api;
         let target =
             BundleTarget { repository: vote_repository, subject: &self.subject, slot, has_referrers_api };
@@ -524,10 +530,10 @@ async fn compare_build_with_image(
     build: &BuildPredicate,
     manifest: &Manifest,
     cache: &LayerCache,
-) -> Result<Option<Difference>, Error> {
+) -> Result<Option<BuildMismatch>, Error> {
     let BuildContent { config_digest, .. } = build.content;
     let differs = |mismatch: BuildMismatchCode, detail| {
-        Ok(Some(Difference {
+        Ok(Some(BuildMismatch {
             reason: mismatch.code(),
             manifest: manifest.digest(),
             detail,
@@ -580,7 +586,7 @@ async fn compare_build_with_image(
     let store = ImageStore::Repository(repository.clone());
     let layer_check =
         layers::bind_with_cache(registry, &store, manifest, &config, layers::Depth::Bind, cache).await?;
-    Ok(layer_check.into_result().err().map(|unbound| Difference {
+    Ok(layer_check.into_result().err().map(|unbound| BuildMismatch {
         reason: unbound.reason,
         manifest: manifest.digest(),
         detail: unbound.detail,
@@ -641,7 +647,7 @@ enum EarlierVote {
     /// There is none. `first`: no other bundle is attached either.
     Absent { is_first_bundle: bool },
     /// An equal statement, in this bundle.
-    Same(Box<Attested>, Vec<u8>),
+    Same(Box<SignedVoteReport>, Vec<u8>),
     /// Another result of the same build.
     Contradicts(Digest, BuildContent),
 }
@@ -693,9 +699,9 @@ fn conflicting_vote_mismatch(
     manifest: Digest,
     bundle: Digest,
     earlier_content: BuildContent,
-) -> Difference {
+) -> BuildMismatch {
     let new_content = statement.build.content;
-    Difference {
+    BuildMismatch {
         reason: BuildMismatchCode::Equivocation.code(),
         manifest,
         detail: format!(
@@ -713,9 +719,9 @@ fn conflicting_vote_mismatch(
 fn to_signed_vote_report(
     attestation: &Attestation,
     log_index: Option<u64>,
-    attached: Option<Attached>,
-) -> Attested {
-    Attested {
+    attached: Option<AttachedBundleReport>,
+) -> SignedVoteReport {
+    SignedVoteReport {
         statement: attestation.statement().clone(),
         signer: attestation.signer().clone(),
         payload: attestation.payload_digest(),

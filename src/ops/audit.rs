@@ -19,8 +19,8 @@ use crate::error::{Error, ErrorKind};
 use crate::oci::{Digest, Reference, Repository, TagOrDigest};
 use crate::policy::Policy;
 use crate::registry::Registry;
-use crate::report::audit::{Audit, Image};
-use crate::report::verdict::{VerdictNoteCode, Verified};
+use crate::report::audit::{AuditResult, AuditedImage};
+use crate::report::verdict::{VerdictNoteCode, VerifiedImage};
 
 /// The time limit for one image.
 const IMAGE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -71,7 +71,7 @@ pub async fn audit_workloads(
     rules: AuditRules<'_>,
     workloads: Vec<Workload>,
     build_request: impl Fn(&Reference) -> Result<verify::VerifyRequest, Error>,
-) -> Audit {
+) -> AuditResult {
     let checks: BTreeSet<AuditedImageKey> =
         workloads.iter().flat_map(|one| &one.uses).map(AuditedImageKey::from_use).collect();
     let mut auditor =
@@ -84,7 +84,7 @@ pub async fn audit_workloads(
     auditor.judge_all(named_images).await;
     auditor.judge_parent_indexes(&checks).await;
     let current_tags = auditor.resolve_running_tags(&checks).await;
-    let images: Vec<Image> =
+    let images: Vec<AuditedImage> =
         checks.iter().map(|check| auditor.to_image_report(check, &current_tags)).collect();
     let positions: BTreeMap<&AuditedImageKey, usize> = checks.iter().zip(0..).collect();
     let position_of = |image_use: &ImageUse| {
@@ -94,7 +94,7 @@ pub async fn audit_workloads(
         let numbers = workload.uses.iter().map(position_of).collect();
         (workload, numbers)
     });
-    Audit {
+    AuditResult {
         policy: rules.policy.digest(),
         cluster: rules.cluster.map(ClusterSettings::digest),
         workloads: workloads.collect(),
@@ -108,7 +108,7 @@ struct ImageAuditor<'a, F> {
     registry: &'a Registry,
     rules: AuditRules<'a>,
     build_request: F,
-    results: BTreeMap<Reference, Result<Verified, Error>>,
+    results: BTreeMap<Reference, Result<VerifiedImage, Error>>,
     /// For the image of one platform, the indexes that contain it.
     parents: BTreeMap<Reference, Vec<Reference>>,
 }
@@ -174,7 +174,10 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
     }
 
     /// The index that contains the image of one platform: an approved one, if there is any.
-    fn find_parent_index(&self, platform_image: &Verified) -> Option<(&Reference, &Result<Verified, Error>)> {
+    fn find_parent_index(
+        &self,
+        platform_image: &VerifiedImage,
+    ) -> Option<(&Reference, &Result<VerifiedImage, Error>)> {
         let part = platform_image.verdict.repository.at_digest(platform_image.verdict.digest);
         let parents = || self.parents.get(&part).into_iter().flatten();
         let is_approved = |index: &&Reference| {
@@ -215,7 +218,7 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
         &self,
         check: &AuditedImageKey,
         current_tags: &BTreeMap<Reference, Option<Digest>>,
-    ) -> Image {
+    ) -> AuditedImage {
         let AuditedImageKey { image, running, .. } = check;
         let (judged_as, (answer, why)) = match image {
             Ok(image) => self.answer_with_name_check(check, image),
@@ -232,7 +235,7 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
             (_, Some(None)) => Some("its tag is gone: the next Pod may not start".to_owned()),
             _ => None,
         };
-        Image {
+        AuditedImage {
             image: image.as_ref().map_or_else(|(written, _)| written.clone(), ToString::to_string),
             running: running.clone(),
             answer,
@@ -334,10 +337,10 @@ impl<'a, F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor
         &self,
         check: &AuditedImageKey,
         image: &Reference,
-    ) -> Option<(&Reference, &Result<Verified, Error>)> {
+    ) -> Option<(&Reference, &Result<VerifiedImage, Error>)> {
         let first = self.results.get_key_value(&self.select_image_to_judge(check)?)?;
         let named = self.results.get_key_value(image);
-        let contains_running = |verified: &Verified| match &check.running {
+        let contains_running = |verified: &VerifiedImage| match &check.running {
             Some(RunningImageId::Image(digest)) => verified.holds.contains_key(digest),
             Some(RunningImageId::Config(config)) => verified.holds.values().any(|held| held == config),
             _ => true,

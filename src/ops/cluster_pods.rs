@@ -9,8 +9,8 @@ use crate::cluster::Workload;
 use crate::cluster::listed_pod::{ListedPod, PodEvent};
 use crate::error::Error;
 use crate::kubernetes::{KubernetesClient, KubernetesError, ResourceCollection};
-use crate::report::audit::Audit;
-use crate::report::style::count;
+use crate::report::audit::AuditResult;
+use crate::report::style::format_count;
 
 /// The number of Pods in one response, as in `kubectl`.
 const PODS_PER_PAGE: usize = 500;
@@ -55,7 +55,7 @@ impl ClusterPods {
 
     /// Writes an Event for each image of a Pod that may not run. `audit` is the result for [`Self::workloads`].
     /// Returns notes on the Events.
-    pub(crate) async fn write_events(&self, audit: &Audit) -> Vec<String> {
+    pub(crate) async fn write_events(&self, audit: &AuditResult) -> Vec<String> {
         let events = self.plan_events(audit);
         let write = async |event: &PodEvent| {
             let collection = ResourceCollection::new("api/v1", Some(&event.namespace), "events");
@@ -68,7 +68,7 @@ impl ClusterPods {
         if written > 0 {
             notes.push(format!(
                 "wrote {}: `kubectl events -A --types Warning` shows them",
-                count(written, "Event")
+                format_count(written, "Event")
             ));
         }
         if let Some(error) = results.into_iter().find_map(Result::err) {
@@ -82,10 +82,10 @@ impl ClusterPods {
     }
 
     /// The Events of an audit, the most severe first.
-    fn plan_events(&self, audit: &Audit) -> Vec<PodEvent> {
+    fn plan_events(&self, audit: &AuditResult) -> Vec<PodEvent> {
         let now = clock::now();
         let pod_of_each_use = self.pods.iter().flat_map(|pod| pod.workload.uses.iter().map(move |_| pod));
-        let events = pod_of_each_use.zip(audit.uses()).filter_map(|(pod, (image_use, image))| {
+        let events = pod_of_each_use.zip(audit.image_uses()).filter_map(|(pod, (image_use, image))| {
             let event = pod.warning_event(image_use, image.answer, &image.why, now)?;
             Some(((image.answer.severity(), event.name.clone()), event))
         });

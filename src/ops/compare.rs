@@ -18,7 +18,7 @@ use crate::oci::{
     Descriptor, Digest, ImageConfig, ImageIndex, ImageLocation, ImageStore, Manifest, Platform, media_type,
 };
 use crate::registry::Registry;
-use crate::report::split::Split;
+use crate::report::split::PlatformDifferences;
 
 /// Where to read an image or an index.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub async fn compare_images(
     registry: &Registry,
     one: &CompareSource,
     other: &CompareSource,
-) -> Result<Vec<Split>, Error> {
+) -> Result<Vec<PlatformDifferences>, Error> {
     let (ours, theirs) =
         try_join(read_platform_images(registry, one), read_platform_images(registry, other)).await?;
     let platforms: BTreeSet<&Platform> = ours.keys().chain(theirs.keys()).collect();
@@ -71,7 +71,7 @@ pub async fn compare_images(
         };
         let [ours, theirs] =
             sides.map(|side| side.map_or_else(|| Digest::of(b""), |side| side.config.digest));
-        splits.push(Split {
+        splits.push(PlatformDifferences {
             platform: platform.clone(),
             builders: Vec::new(),
             ours,

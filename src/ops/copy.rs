@@ -15,7 +15,7 @@ use crate::image::images;
 #[cfg(feature = "anchor-evm")]
 use crate::oci::Descriptor;
 use crate::oci::{ImageStore, Manifest, Repository, Slot};
-use crate::report::promote::Copied;
+use crate::report::promote::CopySummary;
 
 /// Copies the images of a release, all verified votes on them including dissents, and then the index.
 /// Existing content is not written again.
@@ -27,7 +27,7 @@ pub(super) async fn copy_release(
     source: &Repository,
     destination: &Repository,
     release: &GatheredImage,
-) -> Result<Copied, Error> {
+) -> Result<CopySummary, Error> {
     let children = try_join_all(release.candidate.parsed_manifests().map(|child| async move {
         let proven: Vec<&VerifiedBundle> = release
             .verified_bundles
@@ -47,7 +47,7 @@ pub(super) async fn copy_release(
         let image = Descriptor::from_content(image.media_type(), image.bytes());
         super::contract_votes::copy_release_records(&context.registry, source, destination, &image).await?;
     }
-    Ok(Copied {
+    Ok(CopySummary {
         from: source.clone(),
         images: children.iter().filter(|copied| copied.was_missing).count(),
         attestations: children.iter().map(|copied| copied.new_votes).sum(),

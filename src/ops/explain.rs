@@ -13,7 +13,7 @@ use crate::oci::pack::ImageParts;
 use crate::oci::{Digest, ImageStore, Manifest, Repository};
 use crate::policy::{ImageEvidence, PlatformRow, Policy, Verdict};
 use crate::registry::Registry;
-use crate::report::split::Split;
+use crate::report::split::PlatformDifferences;
 
 const MAX_COMPARED_PER_PLATFORM: usize = 8;
 
@@ -33,7 +33,7 @@ pub(super) async fn explain_disagreements(
     parts: &ImageParts,
     evidence: &ImageEvidence,
     verdict: &Verdict,
-) -> Vec<Split> {
+) -> Vec<PlatformDifferences> {
     let mut splits = Vec::new();
     let store = ImageStore::Repository(repository.clone());
     for row in &verdict.platforms {
@@ -53,7 +53,7 @@ pub(super) async fn explain_disagreements(
             });
             let platform = row.platform.clone();
             let builders = builders.into_iter().map(str::to_owned).collect();
-            splits.push(Split {
+            splits.push(PlatformDifferences {
                 platform,
                 builders,
                 ours: config,

@@ -19,7 +19,9 @@ use crate::oci::{
 };
 use crate::policy::Policy;
 use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry};
-use crate::report::inspect::{Image, Inspected, Node, Seen, Standing, TAG_ANNOTATION};
+use crate::report::inspect::{
+    BundleVerification, COSIGN_TAG_ANNOTATION, ImageSummary, InspectReport, InspectedBundle, ManifestNode,
+};
 
 /// The annotation in which image tools write the commit.
 const REVISION_ANNOTATION: &str = "org.opencontainers.image.revision";
@@ -39,7 +41,7 @@ pub struct InspectRequest {
 ///
 /// # Errors
 /// If a part could not be read.
-pub async fn inspect_image(registry: &Registry, request: &InspectRequest) -> Result<Inspected, Error> {
+pub async fn inspect_image(registry: &Registry, request: &InspectRequest) -> Result<InspectReport, Error> {
     let repository = &request.image.repository;
     let policy_and_trusts = request.policy.as_ref().zip(request.trusts.as_ref());
     let slots = request.policy.as_ref().map(Policy::slots);
@@ -65,9 +67,10 @@ pub async fn inspect_image(registry: &Registry, request: &InspectRequest) -> Res
     };
     let root = if media_type::is_index(&raw.media_type) {
         let (mut root, evidence) = match ImageIndex::parse(raw.bytes) {
-            Err(error) => {
-                (Node { problem: Some(error.to_string()), ..empty_manifest_node(descriptor) }, Vec::new())
-            }
+            Err(error) => (
+                ManifestNode { problem: Some(error.to_string()), ..empty_manifest_node(descriptor) },
+                Vec::new(),
+            ),
             Ok(index) => {
                 let children = index
                     .manifests
@@ -78,7 +81,7 @@ pub async fn inspect_image(registry: &Registry, request: &InspectRequest) -> Res
                 let hidden_count = index.manifests.len().saturating_sub(MAX_INDEX_MANIFESTS);
                 let problem =
                     (hidden_count > 0).then(|| format!("{hidden_count} more manifests are not shown"));
-                let root = Node {
+                let root = ManifestNode {
                     children,
                     others: collected.others.clone(),
                     problem,
@@ -93,7 +96,7 @@ pub async fn inspect_image(registry: &Registry, request: &InspectRequest) -> Res
         let (read, collected) = try_join(inspector.read_manifest_content(raw), collected).await?;
         inspector.build_node(descriptor, read, collected)
     };
-    Ok(Inspected { repository: repository.clone(), root })
+    Ok(InspectReport { repository: repository.clone(), root })
 }
 
 struct ImageInspector<'a> {
@@ -106,14 +109,14 @@ struct ImageInspector<'a> {
 
 /// What a manifest and its configuration describe.
 enum ManifestContent {
-    Image(Image),
+    Image(ImageSummary),
     OtherArtifact,
     /// The reason why the manifest or the configuration could not be read.
     Unreadable(String),
 }
 
-fn empty_manifest_node(descriptor: Descriptor) -> Node {
-    Node {
+fn empty_manifest_node(descriptor: Descriptor) -> ManifestNode {
+    ManifestNode {
         descriptor,
         image: None,
         problem: None,
@@ -124,9 +127,10 @@ fn empty_manifest_node(descriptor: Descriptor) -> Node {
 }
 
 impl ImageInspector<'_> {
-    async fn inspect_child(&self, child: &Descriptor) -> Result<Node, Error> {
-        let problem =
-            |what: &str| Ok(Node { problem: Some(what.to_owned()), ..empty_manifest_node(child.clone()) });
+    async fn inspect_child(&self, child: &Descriptor) -> Result<ManifestNode, Error> {
+        let problem = |what: &str| {
+            Ok(ManifestNode { problem: Some(what.to_owned()), ..empty_manifest_node(child.clone()) })
+        };
         if media_type::is_index(&child.media_type) {
             return problem("an index inside an index is not inspected");
         }
@@ -153,14 +157,19 @@ impl ImageInspector<'_> {
         Ok(self.build_node(Descriptor { artifact_type, ..child.clone() }, read, collected))
     }
 
-    fn build_node(&self, descriptor: Descriptor, read: ManifestContent, collected: CollectedBundles) -> Node {
+    fn build_node(
+        &self,
+        descriptor: Descriptor,
+        read: ManifestContent,
+        collected: CollectedBundles,
+    ) -> ManifestNode {
         let (image, problem) = match read {
             ManifestContent::Image(image) => (Some(image), None),
             ManifestContent::OtherArtifact => (None, None),
             ManifestContent::Unreadable(problem) => (None, Some(problem)),
         };
         let others = collected.others.clone();
-        Node {
+        ManifestNode {
             image,
             problem,
             others,
@@ -202,7 +211,7 @@ impl ImageInspector<'_> {
         };
         Ok(match ImageConfig::parse(&bytes) {
             Err(error) => ManifestContent::Unreadable(error.to_string()),
-            Ok(config) => ManifestContent::Image(Image {
+            Ok(config) => ManifestContent::Image(ImageSummary {
                 config: config.digest,
                 platform: config.platform.to_string(),
                 revision: config
@@ -244,7 +253,7 @@ impl ImageInspector<'_> {
         collected.others.extend(tagged_referrers.into_iter().filter(|entry| !known.contains(&entry.digest)));
         // Only cosign's tags have this annotation in the report.
         for referrer in &mut collected.others {
-            referrer.annotations.remove(TAG_ANNOTATION);
+            referrer.annotations.remove(COSIGN_TAG_ANNOTATION);
         }
         collected.others.extend(cosign_tags);
         Ok(collected)
@@ -255,7 +264,7 @@ impl ImageInspector<'_> {
         let reads = list_cosign_tags(subject).map(|tag| async move {
             let found = self.registry.fetch_cosign_tag(self.repository, &tag).await?;
             Ok::<_, Error>(found.map(|bytes| Descriptor {
-                annotations: [(TAG_ANNOTATION.to_owned(), tag.to_string())].into(),
+                annotations: [(COSIGN_TAG_ANNOTATION.to_owned(), tag.to_string())].into(),
                 ..Descriptor::from_content(&media_type::detect_media_type(&bytes).unwrap_or_default(), &bytes)
             }))
         });
@@ -277,13 +286,13 @@ impl ImageInspector<'_> {
         Ok(self.registry.collect_listed_bundles(self.repository, digest, listed, slots, &types).await?)
     }
 
-    fn check_bundles(&self, collected: CollectedBundles) -> Vec<Seen> {
-        let rejected = |rejection: BundleRejection, statement| Seen {
+    fn check_bundles(&self, collected: CollectedBundles) -> Vec<InspectedBundle> {
+        let rejected = |rejection: BundleRejection, statement| InspectedBundle {
             bundle: rejection.bundle,
             statement,
-            standing: Standing::Rejected { reason: rejection.reason, detail: rejection.detail },
+            standing: BundleVerification::Rejected { reason: rejection.reason, detail: rejection.detail },
         };
-        let mut inspected: Vec<Seen> = collected
+        let mut inspected: Vec<InspectedBundle> = collected
             .bundles
             .iter()
             .map(|bytes| {
@@ -292,23 +301,29 @@ impl ImageInspector<'_> {
                 let bundle = Digest::of(bytes);
                 match (self.policy_and_trusts, parsed) {
                     (None, Err(why)) => rejected(BundleRejection::from_unreadable_bytes(bytes, why), None),
-                    (None, Ok(_)) => Seen { bundle, statement, standing: Standing::Unverified },
+                    (None, Ok(_)) => {
+                        InspectedBundle { bundle, statement, standing: BundleVerification::Unverified }
+                    }
                     (Some((policy, trusts)), _) => match verify_any_bundle(bytes, policy, trusts) {
                         Err(rejection) => rejected(*rejection, statement),
                         Ok(proven) => {
                             let builder = policy.find_builder(proven.statement_digest_and_signer().1);
                             let builder = builder.map(|builder| builder.name.clone()).unwrap_or_default();
                             let time = proven.verified_time_range().map(|(first, _)| first);
-                            Seen { bundle, statement, standing: Standing::Proven { builder, time } }
+                            InspectedBundle {
+                                bundle,
+                                statement,
+                                standing: BundleVerification::Proven { builder, time },
+                            }
                         }
                     },
                 }
             })
             .collect();
-        inspected.extend(collected.skipped.into_iter().map(|skipped| Seen {
+        inspected.extend(collected.skipped.into_iter().map(|skipped| InspectedBundle {
             bundle: skipped.digest,
             statement: None,
-            standing: Standing::Rejected { reason: skipped.reason, detail: skipped.detail },
+            standing: BundleVerification::Rejected { reason: skipped.reason, detail: skipped.detail },
         }));
         inspected
     }

@@ -29,7 +29,7 @@ use crate::oci::{Digest, Repository};
 use crate::policy::Policy;
 use crate::policy::builder::Revocation;
 use crate::registry::Registry;
-use crate::report::monitor::{Broken, Log, Progress, Round};
+use crate::report::monitor::{LogInconsistency, LogScanOutcome, LogScanReport, MonitorReport};
 use crate::sigstore::reader::{Reader, Shown};
 use crate::tlog::merkle::{self, MerkleFrontier};
 
@@ -85,7 +85,7 @@ pub async fn monitor_logs(
     trusts: &NamedTrusts,
     evidence_from: &[Repository],
     request: &MonitorRequest,
-) -> (MonitorState, Round) {
+) -> (MonitorState, MonitorReport) {
     let context = &JudgingContext::new(registry, policy, trusts, evidence_from);
     let (observed, unsupported_logs) = context.trusts.monitored_logs();
     let service = ServiceClient::with_client(registry.http());
@@ -97,10 +97,12 @@ pub async fn monitor_logs(
     // The remaining time is for reading images.
     let read_until = Instant::now() + registry.time_left() / 4 * 3;
     let recently = last_run.max(start - LOG_SWITCHED_OFF_AFTER);
-    let mut logs: Vec<Log> = unsupported_logs
+    let mut logs: Vec<LogScanReport> = unsupported_logs
         .into_iter()
         .filter(|name| context.trusts.is_log_valid_between(name, recently, start))
-        .map(|name| Log::unread(name, &Error::undecided("the type of its key is not supported")))
+        .map(|name| {
+            LogScanReport::from_read_error(name, &Error::undecided("the type of its key is not supported"))
+        })
         .collect();
     let mut skipped_as_v1 = Vec::new();
     for log in &observed {
@@ -130,19 +132,20 @@ pub async fn monitor_logs(
                 if log
                     .valid_until()
                     .is_some_and(|until| start.duration_since(until) > LOG_SWITCHED_OFF_AFTER) => {}
-            Err(error) => logs.push(Log::unread(log.name(), &error)),
+            Err(error) => logs.push(LogScanReport::from_read_error(log.name(), &error)),
         }
     }
     if logs.is_empty() {
         let error = Error::undecided("the policy accepts only a Rekor v2, and no log responds as one")
             .hint("check the address of the log, or set it with `--log-url NAME=URL`");
-        logs.extend(skipped_as_v1.into_iter().map(|name| Log::unread(name, &error)));
+        logs.extend(skipped_as_v1.into_iter().map(|name| LogScanReport::from_read_error(name, &error)));
     }
     let (accounted, mut errors) = account_for_signatures(context, request, &mut state.open).await;
     let now = clock::now();
     // The time only advances if every log was read completely and is consistent.
-    let is_complete =
-        |log: &Log| matches!(log.progress, Progress::Read | Progress::Searched | Progress::Begun);
+    let is_complete = |log: &LogScanReport| {
+        matches!(log.progress, LogScanOutcome::Read | LogScanOutcome::Searched | LogScanOutcome::Begun)
+    };
     if request.state.is_none() || logs.iter().all(is_complete) {
         state.time = start;
     }
@@ -163,7 +166,7 @@ pub async fn monitor_logs(
             ),
         );
     }
-    let round = Round {
+    let round = MonitorReport {
         time: now,
         policy: context.policy.digest(),
         logs,
@@ -270,7 +273,7 @@ impl TransparencyLogScan<'_> {
         &self,
         service: &ServiceClient,
         state: &mut MonitorState,
-    ) -> Result<Option<Vec<Log>>, Error> {
+    ) -> Result<Option<Vec<LogScanReport>>, Error> {
         let name = self.log.name();
         let given = self.request.addresses.get(name);
         let address = match given {
@@ -333,15 +336,15 @@ impl TransparencyLogScan<'_> {
                 let is_its_own = tree.log == id && self.log.is_possible_origin(&tree.origin);
                 is_its_own && !origins.contains(&tree.origin) && (reader.is_v2() || !self.shares_key)
             });
-            logs.extend(known.map(|tree| Log {
+            logs.extend(known.map(|tree| LogScanReport {
                 log: name.to_owned(),
                 origin: Some(tree.origin.clone()),
                 from: tree.frontier.size(),
                 to: 0,
                 checkpoint: last_checkpoint.clone(),
-                progress: Progress::Broken(Broken::Shrunk, tree.checkpoint.clone()),
+                progress: LogScanOutcome::Broken(LogInconsistency::Shrunk, tree.checkpoint.clone()),
             }));
-            let is_broken = logs.iter().any(|log| matches!(log.progress, Progress::Broken(..)));
+            let is_broken = logs.iter().any(|log| matches!(log.progress, LogScanOutcome::Broken(..)));
             if !is_broken || tries == MAX_CONSISTENCY_TRIES {
                 return Ok(Some(logs));
             }
@@ -355,7 +358,7 @@ impl TransparencyLogScan<'_> {
         shard: &Shown,
         head: TreeHead,
         state: &mut MonitorState,
-    ) -> Result<Log, Error> {
+    ) -> Result<LogScanReport, Error> {
         let original_state = state.clone();
         let known_tree = original_state.find_tree(&self.log.id(), &head.origin);
         let is_new = self.is_new_tree(state);
@@ -365,7 +368,7 @@ impl TransparencyLogScan<'_> {
             None => reader.edge(shard, self.request.from.unwrap_or(head.size).min(head.size)).await?,
         };
         let (from, known_head) = (start.size(), known_tree.and_then(TreeProgress::checkpoint_size_and_root));
-        let to_report = |to, progress| Log {
+        let to_report = |to, progress| LogScanReport {
             log: self.log.name().to_owned(),
             origin: Some(head.origin.clone()),
             from: shard.before + from,
@@ -373,23 +376,28 @@ impl TransparencyLogScan<'_> {
             checkpoint: shard.checkpoint.clone(),
             progress,
         };
-        let broken = |broken, before: &str| to_report(head.size, Progress::Broken(broken, before.to_owned()));
+        let broken =
+            |broken, before: &str| to_report(head.size, LogScanOutcome::Broken(broken, before.to_owned()));
         if let (Some(before), Some((size, _))) = (known_tree, known_head)
             && head.size < size
         {
-            return Ok(Log { from: shard.before + size, ..broken(Broken::Shrunk, &before.checkpoint) });
+            return Ok(LogScanReport {
+                from: shard.before + size,
+                ..broken(LogInconsistency::Shrunk, &before.checkpoint)
+            });
         }
         for given in &self.request.checkpoints {
             let Ok(other) = self.log.verify_checkpoint(given) else { continue };
             if other.origin == head.origin && !self.is_consistent(reader, shard, &other, &head).await? {
-                let inconsistency = if other.size > head.size { Broken::Shrunk } else { Broken::Split };
-                return Ok(Log { from: shard.before + other.size, ..broken(inconsistency, given) });
+                let inconsistency =
+                    if other.size > head.size { LogInconsistency::Shrunk } else { LogInconsistency::Split };
+                return Ok(LogScanReport { from: shard.before + other.size, ..broken(inconsistency, given) });
             }
         }
         let report_split_view = |state: &mut MonitorState| {
             state.clone_from(&original_state);
             match known_tree {
-                Some(before) => Ok(broken(Broken::Split, &before.checkpoint)),
+                Some(before) => Ok(broken(LogInconsistency::Split, &before.checkpoint)),
                 // Without an earlier checkpoint, a mismatch does not prove a split view.
                 None => {
                     Err(ServiceFailureKind::Malformed.to_error("its entries do not lead to its checkpoint"))
@@ -406,7 +414,7 @@ impl TransparencyLogScan<'_> {
             self.search_index(reader, shard, &head, shard.before + from, state).await?;
             return Ok(to_report(
                 head.size,
-                if known_tree.is_some() { Progress::Searched } else { Progress::Begun },
+                if known_tree.is_some() { LogScanOutcome::Searched } else { LogScanOutcome::Begun },
             ));
         }
         let mut tree = start;
@@ -445,7 +453,7 @@ impl TransparencyLogScan<'_> {
             if to == head.size {
                 return Ok(to_report(
                     to,
-                    if known_tree.is_some() || is_new { Progress::Read } else { Progress::Begun },
+                    if known_tree.is_some() || is_new { LogScanOutcome::Read } else { LogScanOutcome::Begun },
                 ));
             }
             if let Some(file) = &self.request.progress {
@@ -636,11 +644,11 @@ impl TransparencyLogScan<'_> {
 
 /// The result for a log that was read only in part.
 fn report_partial_read(
-    to_report: impl Fn(u64, Progress) -> Log,
+    to_report: impl Fn(u64, LogScanOutcome) -> LogScanReport,
     tree: &MerkleFrontier,
     head: &TreeHead,
     cause: Option<Error>,
-) -> Log {
+) -> LogScanReport {
     let error = Error::undecided(format!("only {} of {} entries were read", tree.size(), head.size));
     let error = match cause {
         Some(cause) => error.caused_by(cause),
@@ -648,7 +656,7 @@ fn report_partial_read(
     };
     let error =
         error.hint("run the command again to read the remaining entries, or use a longer `--timeout`");
-    to_report(tree.size(), Progress::Unread(Box::new(error)))
+    to_report(tree.size(), LogScanOutcome::Unread(Box::new(error)))
 }
 
 fn scan_entries(first_index: u64, entries: &[Vec<u8>], from: u64, watch: &BuilderWatchList) -> ScannedBatch {

@@ -17,7 +17,7 @@ use crate::oci::{Digest, Manifest, Reference, Repository, TagOrDigest};
 use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictOutcome, VerdictPurpose};
 use crate::reason::Reason;
 use crate::registry::Registry;
-use crate::report::pack::{Packed, Report};
+use crate::report::pack::{OfflineBundleSummary, PackReport};
 use crate::report::verdict::VerdictNoteCode;
 
 /// An offline bundle to make.
@@ -47,7 +47,7 @@ pub(crate) async fn pack_image(
     request: &PackRequest,
     write_bundle: impl FnOnce(&[u8]) -> Result<(), Error>,
     note: impl FnOnce(VerdictNoteCode),
-) -> Result<Report, Error> {
+) -> Result<PackReport, Error> {
     let repository = &request.image.repository;
     let expected = build_requirements(
         policy,
@@ -84,13 +84,13 @@ pub(crate) async fn pack_image(
     check_quorum_not_lowered(policy, repository, &expected, &verdict)?;
     parts.bundles.retain(is_from_known_signer);
     if !matches!(verdict.outcome, VerdictOutcome::Met(_)) {
-        return Ok(Report { verdict, packed: None });
+        return Ok(PackReport { verdict, packed: None });
     }
     let logs = RunLogCache::default();
     let source = RegistryLogSource { context, logs: &logs };
     let ReleaseLogCheck { verdict, .. } = check_release_logs(&source, policy, tag, verdict).await?;
     if verdict.approval().is_none() {
-        return Ok(Report { verdict, packed: None });
+        return Ok(PackReport { verdict, packed: None });
     }
     for proof in source.collect_offline_proofs(policy, &verdict).await? {
         parts
@@ -111,7 +111,11 @@ pub(crate) async fn pack_image(
     } else {
         None
     };
-    let packed =
-        Packed { digest: pack.digest(), size: pack.bytes().len(), bundles: parts.bundles.len(), tag };
-    Ok(Report { verdict, packed: Some(packed) })
+    let packed = OfflineBundleSummary {
+        digest: pack.digest(),
+        size: pack.bytes().len(),
+        bundles: parts.bundles.len(),
+        tag,
+    };
+    Ok(PackReport { verdict, packed: Some(packed) })
 }

@@ -11,7 +11,7 @@ use crate::policy::version::ReleaseVersion;
 use crate::reason::Reason;
 use crate::registry::Registry;
 use crate::registry::tag_writer::is_attachment_tag;
-use crate::report::verdict::Verified;
+use crate::report::verdict::VerifiedImage;
 
 /// The most tags of a repository that are read.
 const MAX_TAGS_SEARCHED: usize = 200;
@@ -21,7 +21,7 @@ const MAX_PARENT_INDEXES: usize = 8;
 const MAX_CONCURRENT_TAGS: usize = 8;
 
 /// Whether an image was refused because it is the image of one platform, and for nothing else.
-pub(crate) fn is_refused_as_platform_image(verified: &Verified) -> bool {
+pub(crate) fn is_refused_as_platform_image(verified: &VerifiedImage) -> bool {
     let refusals = &verified.verdict.refusals;
     matches!(verified.verdict.outcome, VerdictOutcome::Refused)
         && refusals.iter().all(|refusal| refusal.reason == Reason::NotAnIndex)

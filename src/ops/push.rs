@@ -17,16 +17,16 @@ use crate::oci::release::{AssemblyRefusal, ImageFaultCode};
 use crate::oci::{ImageConfig, NixSystem, Repository, Tag};
 use crate::registry::Registry;
 use crate::registry::tag_writer::CandidateTag;
-use crate::report::push::{Pushed, Report, Target};
+use crate::report::push::{PushOutcome, PushTargetReport, PushedImage};
 
 /// Sends the image to every target, also after one has failed.
 ///
 /// # Errors
 /// When there is no image, or a tag is not for candidates.
-pub async fn push_image(registry: &Registry, request: &PushRequest) -> Result<Report, Error> {
+pub async fn push_image(registry: &Registry, request: &PushRequest) -> Result<PushOutcome, Error> {
     match prepare_and_send_image(registry, request).await {
-        Ok(pushed) => Ok(Report::Pushed(Box::new(pushed))),
-        Err(RefusalOrError::Refused(refusal)) => Ok(Report::Refused(refusal)),
+        Ok(pushed) => Ok(PushOutcome::Pushed(Box::new(pushed))),
+        Err(RefusalOrError::Refused(refusal)) => Ok(PushOutcome::Refused(refusal)),
         Err(RefusalOrError::Failed(error)) => Err(error),
     }
 }
@@ -34,7 +34,7 @@ pub async fn push_image(registry: &Registry, request: &PushRequest) -> Result<Re
 async fn prepare_and_send_image(
     registry: &Registry,
     request: &PushRequest,
-) -> Result<Pushed, RefusalOrError> {
+) -> Result<PushedImage, RefusalOrError> {
     let outgoing =
         Outgoing::of(registry, &request.source, &How { gzip: false, ..request.how.clone() }).await?;
     let must_compress = request.how.gzip || request.zstd;
@@ -62,7 +62,7 @@ async fn prepare_and_send_image(
     } else {
         ImageToPush::Built(outgoing)
     };
-    let mut targets: Vec<Target> = Vec::new();
+    let mut targets: Vec<PushTargetReport> = Vec::new();
     for destination in &destinations {
         let mount_sources: Vec<Repository> = targets
             .iter()
@@ -76,10 +76,15 @@ async fn prepare_and_send_image(
         };
         let tags = destination.tags.iter().map(|tag| tag.tag().clone()).collect();
         let (sent, new_versions) = sent.map_or_else(|error| (Err(error), Vec::new()), |new| (Ok(()), new));
-        targets.push(Target { repository: destination.repository.clone(), tags, sent, new_versions });
+        targets.push(PushTargetReport {
+            repository: destination.repository.clone(),
+            tags,
+            sent,
+            new_versions,
+        });
     }
     let manifest = image.manifest().clone();
-    Ok(Pushed { manifest, config, system, targets, dry_run: request.dry_run })
+    Ok(PushedImage { manifest, config, system, targets, dry_run: request.dry_run })
 }
 
 /// The system of the image. `stated` decides if the configuration matches several systems.

@@ -17,7 +17,7 @@ use crate::oci::{Descriptor, Digest};
 use crate::policy::{Approval, Builder, Candidate, Policy};
 use crate::reason::Reason;
 use crate::registry::CollectedBundles;
-use crate::report::promote::Record;
+use crate::report::promote::PromotionRecordOutcome;
 use crate::sigstore::pending::Pending;
 
 /// The slot of the record in registries without the referrers API.
@@ -42,7 +42,7 @@ pub(super) async fn sign_and_attach_record(
     recording: &PromotionRecordSigner<'_>,
     dry_run: bool,
     warn: impl Fn(&str),
-) -> Result<Record, Error> {
+) -> Result<PromotionRecordOutcome, Error> {
     let record_error = |error: Error| {
         if error.kind() == ErrorKind::Request {
             return error;
@@ -82,10 +82,10 @@ pub(super) async fn sign_and_attach_record(
             listed => listed,
         };
         if let Some(record) = existing {
-            return Ok(Record::Already { bundle: record.bundle, time: record.time });
+            return Ok(PromotionRecordOutcome::Already { bundle: record.bundle, time: record.time });
         }
         if dry_run {
-            return Ok(Record::Planned);
+            return Ok(PromotionRecordOutcome::Planned);
         }
         if collected.bundles.is_empty() && collected.others.is_empty() {
             warn_of_legacy_signatures(registry, repository, subject.digest, &warn).await?;
@@ -97,7 +97,7 @@ pub(super) async fn sign_and_attach_record(
             BundleTarget { repository, subject: &subject, slot: &slot, has_referrers_api: collected.by_api };
         let attached = attach_bundle(registry, target, &bundle, SUMMARY_V1, record.time).await?;
         let VerifiedPromotionRecord { bundle, time, log_index, .. } = record;
-        Ok(Record::Attached { bundle, time, log_index, attached })
+        Ok(PromotionRecordOutcome::Attached { bundle, time, log_index, attached })
     };
     recorded.await.map_err(record_error)
 }

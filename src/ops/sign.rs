@@ -18,7 +18,7 @@ use crate::http::service::ServiceClient;
 use crate::oci::{Descriptor, Digest, Repository, Slot, Tag};
 use crate::reason::Reason;
 use crate::registry::{BundleLocation, Registry};
-use crate::report::attest::Attached;
+use crate::report::attest::AttachedBundleReport;
 use crate::sigstore::fulcio::{Certified, Keyless};
 use crate::sigstore::log::{Log, Logged};
 use crate::sigstore::pending::Pending;
@@ -323,7 +323,7 @@ pub(super) async fn attach_bundle(
     bundle: &[u8],
     predicate_type: &str,
     time: Option<Timestamp>,
-) -> Result<Attached, Error> {
+) -> Result<AttachedBundleReport, Error> {
     let annotations = [
         ("dev.sigstore.bundle.content".to_owned(), "dsse-envelope".to_owned()),
         ("dev.sigstore.bundle.predicateType".to_owned(), predicate_type.to_owned()),
@@ -336,7 +336,7 @@ pub(super) async fn attach_bundle(
     let attached = registry
         .attach_bundle(has_referrers_api, repository, subject, slot, bundle, annotations.collect())
         .await?;
-    Ok(Attached {
+    Ok(AttachedBundleReport {
         manifest: attached.manifest,
         place: match attached.place {
             BundleLocation::Referrers => "referrers".to_owned(),

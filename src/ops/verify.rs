@@ -26,7 +26,7 @@ use crate::oci::{Digest, ImageLocation, ImageStore, Platform, Reference, Reposit
 use crate::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictPurpose, decide};
 use crate::reason::Reason;
 use crate::registry::Registry;
-use crate::report::verdict::{VerdictNoteCode, Verified};
+use crate::report::verdict::{VerdictNoteCode, VerifiedImage};
 
 /// An image to verify.
 #[derive(Debug)]
@@ -66,7 +66,7 @@ const MAX_CONCURRENT_IMAGES: usize = 8;
 
 /// The first attempt to judge one of several images.
 enum SharedMemoryAttempt {
-    Done(Result<Verified, Error>),
+    Done(Result<VerifiedImage, Error>),
     /// The image needs more than its share of the memory, so it is judged again on its own.
     OverMemoryShare(VerifyRequest),
 }
@@ -79,7 +79,7 @@ pub async fn verify_images(
     trusts: &NamedTrusts,
     requests: Vec<Result<VerifyRequest, Error>>,
     image_timeout: Duration,
-) -> Vec<Result<Verified, Error>> {
+) -> Vec<Result<VerifiedImage, Error>> {
     let concurrent = MAX_CONCURRENT_IMAGES.min(requests.len());
     let logs = RunLogCache::default();
     let client_with_share = |share_count| {
@@ -119,7 +119,7 @@ pub(crate) async fn verify_image(
     trusts: &NamedTrusts,
     request: &VerifyRequest,
     logs: &RunLogCache,
-) -> Result<Verified, Error> {
+) -> Result<VerifiedImage, Error> {
     let verified = verify_once(registry, policy, trusts, request, logs).await?;
     let is_outdated = verified.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagOutdated);
     if is_outdated && registry.fetch_current_digest(&request.image).await? != Some(verified.verdict.digest) {
@@ -134,7 +134,7 @@ async fn verify_once(
     trusts: &NamedTrusts,
     request: &VerifyRequest,
     logs: &RunLogCache,
-) -> Result<Verified, Error> {
+) -> Result<VerifiedImage, Error> {
     let VerifyRequest { image, platforms, .. } = request;
     let repository = &image.repository;
     let expected = build_requirements(
@@ -244,7 +244,7 @@ async fn verify_once(
     } else {
         None
     };
-    Ok(Verified { tag, split, ..Verified::new(&gathered.candidate, log_check, notes) })
+    Ok(VerifiedImage { tag, split, ..VerifiedImage::new(&gathered.candidate, log_check, notes) })
 }
 
 /// The offline bundle that is attached to an image.

@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::oci::Repository;
 use crate::oci::pack::ImageParts;
 use crate::policy::{Policy, ReleaseExpectations, TrustedRootSource};
-use crate::report::verdict::{VerdictNoteCode, Verified};
+use crate::report::verdict::{VerdictNoteCode, VerifiedImage};
 
 /// The start tag of the element with the data. The number is the version of [`PageData`].
 const DATA_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
@@ -51,7 +51,7 @@ pub(crate) struct Base64(pub Vec<u8>);
 
 /// The result of the check, and the inputs that it used.
 pub(crate) struct Checked {
-    pub verified: Verified,
+    pub verified: VerifiedImage,
     pub proven: Vec<VerifiedBundle>,
     pub policy: Policy,
     pub roots: BTreeSet<Vec<u8>>,
@@ -110,7 +110,7 @@ impl PageData {
             expected: &ReleaseExpectations::default(),
             now,
         })?;
-        let verified = Verified::new(&gathered.candidate, logs, vec![VerdictNoteCode::PackAlone]);
+        let verified = VerifiedImage::new(&gathered.candidate, logs, vec![VerdictNoteCode::PackAlone]);
         Ok(Checked {
             verified,
             proven: gathered.verified_bundles,

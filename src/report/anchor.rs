@@ -6,37 +6,38 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::json::{document, json_types, optional};
-use super::render::Render;
-use super::style::{Style, commit, count, wrap};
+use super::json::{json_types, to_json_document, to_optional_string};
+use super::render::RenderReport;
+use super::style::{TextStyle, format_commit, format_count, push_wrapped_line};
 
 use crate::anchor::{ReleaseLogEntry, ReleaseRecord};
+pub use crate::compat::renamed::report::anchor::*;
 use crate::oci::{Reference, Repository};
 use crate::text::to_printable_line;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.anchor.v1+json";
 /// The number of releases in the text, beginning with the last one.
-const SHOWN_RELEASES: usize = 10;
+const MAX_SHOWN_RELEASES: usize = 10;
 
 /// The result of `anchor`.
 #[derive(Debug, Default)]
-pub struct Report {
+pub struct AnchorReport {
     /// The logs.
-    pub logs: Vec<Shown>,
+    pub logs: Vec<ReleaseLogStatus>,
     /// The releases that were written.
-    pub anchored: Vec<Anchored>,
+    pub anchored: Vec<LoggedReleaseReport>,
     /// Further notes.
     pub notes: Vec<String>,
 }
 
 /// A release in a release log.
 #[derive(Debug, Clone)]
-pub struct Anchored {
+pub struct LoggedReleaseReport {
     /// The entry of the release.
     pub held: ReleaseLogEntry,
     /// The action.
-    pub action: Action,
+    pub action: ReleaseLogAction,
     /// The proof of inclusion, if there is one.
     pub proof: Option<String>,
     /// The witnesses that did not sign, with the reason.
@@ -45,7 +46,7 @@ pub struct Anchored {
 
 /// The action on a release log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Action {
+pub enum ReleaseLogAction {
     /// The release was added.
     Added,
     /// The log already had the release.
@@ -58,7 +59,7 @@ pub enum Action {
 
 /// The state of a release log.
 #[derive(Debug)]
-pub struct Shown {
+pub struct ReleaseLogStatus {
     /// The name of the log.
     pub log: String,
     /// The place of the log in the registry.
@@ -75,7 +76,7 @@ pub struct Shown {
     pub releases: Vec<(ReleaseRecord, Option<Repository>)>,
 }
 
-impl Action {
+impl ReleaseLogAction {
     /// The action as in JSON.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -88,26 +89,28 @@ impl Action {
 }
 
 /// The entry of a release, with the time of the witnesses' signatures.
-pub(super) fn entry(ReleaseLogEntry { log, index, size, seen }: &ReleaseLogEntry) -> String {
+pub(super) fn describe_log_entry(ReleaseLogEntry { log, index, size, seen }: &ReleaseLogEntry) -> String {
     format!("release log {}: entry {index} of {size}, witnessed {seen}", to_printable_line(log))
 }
 
-impl Anchored {
+impl LoggedReleaseReport {
     /// The release in its log, in one line.
-    pub(super) fn text(&self) -> String {
+    pub(super) fn format_line(&self) -> String {
         match self.action {
-            Action::Planned => {
+            ReleaseLogAction::Planned => {
                 format!("- release log {}: the release would be added", to_printable_line(&self.held.log))
             }
-            Action::Already => format!("= {}", entry(&self.held)),
-            Action::Added | Action::Renewed => format!("✓ {}", entry(&self.held)),
+            ReleaseLogAction::Already => format!("= {}", describe_log_entry(&self.held)),
+            ReleaseLogAction::Added | ReleaseLogAction::Renewed => {
+                format!("✓ {}", describe_log_entry(&self.held))
+            }
         }
     }
 
     /// The release as JSON. A planned entry has no position yet.
-    pub(super) fn to_json(&self) -> AnchoredJson {
-        let written = Some(&self.held).filter(|_| self.action != Action::Planned);
-        AnchoredJson {
+    pub(super) fn to_json(&self) -> LoggedReleaseJson {
+        let written = Some(&self.held).filter(|_| self.action != ReleaseLogAction::Planned);
+        LoggedReleaseJson {
             log: self.held.log.clone(),
             index: written.map(|held| held.index),
             size: written.map(|held| held.size),
@@ -118,13 +121,13 @@ impl Anchored {
 }
 
 /// The report as text.
-pub fn text(report: &Report) -> String {
+pub fn render_anchor_text(report: &AnchorReport) -> String {
     let mut text = String::new();
     for anchored in &report.anchored {
-        let _ = writeln!(text, "{}", anchored.text());
+        let _ = writeln!(text, "{}", anchored.format_line());
     }
-    for shown in report.logs.iter().filter(|_| report.anchored.is_empty()) {
-        let Shown { log, place, seen, is_stale, witnesses, settled, releases } = shown;
+    for status in report.logs.iter().filter(|_| report.anchored.is_empty()) {
+        let ReleaseLogStatus { log, place, seen, is_stale, witnesses, settled, releases } = status;
         let seen = match seen {
             Some(seen) if *is_stale => {
                 format!("witnessed {seen}, which is too long ago: run `quorate anchor renew`")
@@ -132,34 +135,40 @@ pub fn text(report: &Report) -> String {
             Some(seen) => format!("witnessed {seen}"),
             None => "too few witnesses have signed it".to_owned(),
         };
-        wrap(
+        push_wrapped_line(
             &mut text,
             "",
             2,
-            &format!("{}: {}, {seen}", to_printable_line(log), count(releases.len(), "release")),
+            &format!("{}: {}, {seen}", to_printable_line(log), format_count(releases.len(), "release")),
         );
         let _ = writeln!(text, "  stored as {place}");
-        for (witness, at) in witnesses {
-            let at = at.map_or("has not signed".to_owned(), |at| format!("signed {at}"));
-            wrap(&mut text, "  ", 4, &format!("witness {} {at}", to_printable_line(witness)));
+        for (witness, signed_at) in witnesses {
+            let signature =
+                signed_at.map_or("has not signed".to_owned(), |signature| format!("signed {signature}"));
+            push_wrapped_line(
+                &mut text,
+                "  ",
+                4,
+                &format!("witness {} {signature}", to_printable_line(witness)),
+            );
         }
-        for (index, (release, repository)) in releases.iter().enumerate().rev().take(SHOWN_RELEASES) {
+        for (index, (release, repository)) in releases.iter().enumerate().rev().take(MAX_SHOWN_RELEASES) {
             let repository = repository.as_ref().map_or("unknown repository".to_owned(), ToString::to_string);
             let git_ref = release
                 .git_ref()
                 .map(|git_ref| format!(", {}", to_printable_line(git_ref)))
                 .unwrap_or_default();
             let state = if index < *settled { "" } else { " (new: tags may still move)" };
-            let commit = commit(release.commit(), release.sequence());
+            let commit = format_commit(release.commit(), release.sequence());
             let _ = writeln!(text, "  {index:>4}  {repository}{state}");
-            wrap(&mut text, "        ", 8, &format!("{commit}{git_ref}"));
+            push_wrapped_line(&mut text, "        ", 8, &format!("{commit}{git_ref}"));
             let _ = writeln!(text, "        {}", release.index_digest());
         }
-        if releases.len() > SHOWN_RELEASES {
+        if releases.len() > MAX_SHOWN_RELEASES {
             let _ = writeln!(
                 text,
                 "        `-o json` also shows the {} older releases",
-                releases.len() - SHOWN_RELEASES
+                releases.len() - MAX_SHOWN_RELEASES
             );
         }
     }
@@ -167,9 +176,9 @@ pub fn text(report: &Report) -> String {
 }
 
 json_types! {
-    pub(super) struct AnchorJson { anchored: Vec<ProvenJson>, logs: Vec<ReleaseLogJson> }
+    pub(super) struct AnchorJson { anchored: Vec<ReleaseWithProofJson>, logs: Vec<ReleaseLogJson> }
     #[serde(rename = "Anchored")]
-    pub(super) struct AnchoredJson {
+    pub(super) struct LoggedReleaseJson {
         /// The name of the log.
         log: String,
         /// The position of the release in the log, from 0.
@@ -180,9 +189,9 @@ json_types! {
         action: &'static str as Words(&["added", "already", "renewed", "planned"]),
     }
     #[serde(rename = "Proven")]
-    struct ProvenJson {
+    struct ReleaseWithProofJson {
         #[serde(flatten)]
-        entry: AnchoredJson,
+        entry: LoggedReleaseJson,
         /// A C2SP tlog-proof that includes the record of the release.
         proof: Option<String>,
     }
@@ -219,28 +228,32 @@ json_types! {
 }
 
 /// The JSON document of `anchor`.
-pub fn json(report: &Report) -> Value {
-    let anchored =
-        report.anchored.iter().map(|one| ProvenJson { entry: one.to_json(), proof: one.proof.clone() });
-    let logs = report.logs.iter().map(log_json).collect();
-    document(MEDIA_TYPE, AnchorJson { anchored: anchored.collect(), logs })
+pub fn render_anchor_json(report: &AnchorReport) -> Value {
+    let anchored = report
+        .anchored
+        .iter()
+        .map(|one| ReleaseWithProofJson { entry: one.to_json(), proof: one.proof.clone() });
+    let logs = report.logs.iter().map(to_release_log_json).collect();
+    to_json_document(MEDIA_TYPE, AnchorJson { anchored: anchored.collect(), logs })
 }
 
-fn log_json(shown: &Shown) -> ReleaseLogJson {
-    let witnesses =
-        shown.witnesses.iter().map(|(name, at)| WitnessJson { name: name.clone(), seen: optional(*at) });
+fn to_release_log_json(status: &ReleaseLogStatus) -> ReleaseLogJson {
+    let witnesses = status
+        .witnesses
+        .iter()
+        .map(|(name, at)| WitnessJson { name: name.clone(), seen: to_optional_string(*at) });
     ReleaseLogJson {
-        log: shown.log.clone(),
-        place: shown.place.to_string(),
-        seen: optional(shown.seen),
-        stale: shown.is_stale,
+        log: status.log.clone(),
+        place: status.place.to_string(),
+        seen: to_optional_string(status.seen),
+        stale: status.is_stale,
         witnesses: witnesses.collect(),
-        settled: shown.settled,
-        releases: shown.releases.iter().enumerate().map(release_json).collect(),
+        settled: status.settled,
+        releases: status.releases.iter().enumerate().map(to_release_json).collect(),
     }
 }
 
-fn release_json(
+fn to_release_json(
     (index, (release, repository)): (usize, &(ReleaseRecord, Option<Repository>)),
 ) -> ReleaseJson {
     let images = release.images().values().map(|image| SystemJson {
@@ -251,36 +264,36 @@ fn release_json(
     ReleaseJson {
         index,
         root: release.merkle_root().to_string(),
-        repository: optional(repository.as_ref()),
+        repository: to_optional_string(repository.as_ref()),
         image: release.index_digest().to_string(),
         commit: release.commit().to_string(),
         sequence: release.sequence(),
-        target: optional(release.target()),
-        r#ref: optional(release.git_ref()),
+        target: to_optional_string(release.target()),
+        r#ref: to_optional_string(release.git_ref()),
         systems: release.images().keys().cloned().zip(images).collect(),
     }
 }
 
-impl Render for Report {
-    fn text(&self, _: Style) -> String {
-        text(self)
+impl RenderReport for AnchorReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        render_anchor_text(self)
     }
 
-    fn json(&self) -> Value {
-        json(self)
+    fn render_json(&self) -> Value {
+        render_anchor_json(self)
     }
 }
 
 /// The result of `anchor proof`.
-pub(crate) struct ProofReport(pub(crate) Report);
+pub(crate) struct InclusionProofReport(pub(crate) AnchorReport);
 
-impl Render for ProofReport {
-    fn bytes(&self) -> Option<Vec<u8>> {
+impl RenderReport for InclusionProofReport {
+    fn raw_output(&self) -> Option<Vec<u8>> {
         let proofs: Vec<&str> = self.0.anchored.iter().filter_map(|one| one.proof.as_deref()).collect();
         Some(proofs.join("\n").into_bytes())
     }
 
-    fn json(&self) -> Value {
-        json(&self.0)
+    fn render_json(&self) -> Value {
+        render_anchor_json(&self.0)
     }
 }

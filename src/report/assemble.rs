@@ -5,11 +5,14 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::attachments::{self, AttachmentJson, AttachmentResult, describe_skipped};
-use super::json::{DescriptorJson, ImageJson, RefusedJson, document, json_types, strings, value};
+use super::attachments::{self, AttachmentJson, AttachmentResult, describe_skipped_attachments};
+use super::json::{
+    DescriptorJson, ImageJson, RefusedJson, json_types, to_json_document, to_json_value, to_strings,
+};
 use super::markdown;
-use super::render::{Render, StepOutputs};
-use super::style::{Style, short, shortened, wrap};
+use super::render::{RenderReport, StepOutputs};
+use super::style::{TextStyle, format_short_digest, push_wrapped_line, shorten_digests};
+pub use crate::compat::renamed::report::assemble::*;
 use crate::oci::release::AssemblyRefusal;
 use crate::oci::{
     Descriptor, Digest, ImageIndex, ImageLocation, ImageStore, Platform, Reference, Tag, TagOrDigest,
@@ -21,16 +24,16 @@ pub const MEDIA_TYPE: &str = "application/vnd.quorate.assemble.v1+json";
 
 /// The result of `assemble`.
 #[derive(Debug)]
-pub enum Report {
+pub enum AssembleOutcome {
     /// The index was written, or with `--dry-run` would be.
-    Assembled(Assembled),
+    Assembled(AssembledIndex),
     /// The images do not fit together.
     Refused(AssemblyRefusal),
 }
 
 /// An assembled index.
 #[derive(Debug)]
-pub struct Assembled {
+pub struct AssembledIndex {
     /// The repository or layout that has the index.
     pub store: ImageStore,
     /// The tags that name the index.
@@ -53,8 +56,8 @@ pub struct Assembled {
     pub(crate) warnings: Vec<String>,
 }
 
-impl Assembled {
-    fn children(&self) -> impl Iterator<Item = (String, &Descriptor, &ImageLocation)> {
+impl AssembledIndex {
+    fn platform_entries(&self) -> impl Iterator<Item = (String, &Descriptor, &ImageLocation)> {
         self.index.manifests.iter().zip(&self.sources).map(|(child, source)| {
             (child.platform.as_ref().map(Platform::to_string).unwrap_or_default(), child, source)
         })
@@ -62,62 +65,70 @@ impl Assembled {
 
     /// Notes on new version tags, and on problems that did not stop the command.
     pub(crate) fn notes(&self) -> impl Iterator<Item = String> {
-        let versions = self.new_versions.iter().map(super::unapproved);
-        versions.chain(self.warnings.iter().cloned()).chain(describe_skipped(&self.attachments))
+        let versions = self.new_versions.iter().map(super::describe_unapproved_version_tag);
+        versions.chain(self.warnings.iter().cloned()).chain(describe_skipped_attachments(&self.attachments))
     }
 
     /// The reference of the index by digest.
-    pub fn image(&self) -> String {
+    pub fn digest_reference(&self) -> String {
         format!("{}@{}", self.store, self.index.digest())
     }
 }
 
 /// The result as text. The first line is the reference of the index by digest, for scripts.
-pub fn text(report: &Report) -> String {
-    let done = match report {
-        Report::Refused(refused) => {
+pub fn render_assemble_text(report: &AssembleOutcome) -> String {
+    let assembled = match report {
+        AssembleOutcome::Refused(refused) => {
             let mut text = String::new();
             let line = format!("refused: {}: {}", refused.fault.code(), to_printable_line(&refused.detail));
-            wrap(&mut text, "✗ ", 2, &shortened(&line));
+            push_wrapped_line(&mut text, "✗ ", 2, &shorten_digests(&line));
             return text;
         }
-        Report::Assembled(done) => done,
+        AssembleOutcome::Assembled(assembled) => assembled,
     };
-    let mut text = format!("{}\n", done.image());
-    for (platform, child, source) in done.children() {
-        let is_here = source.store() == done.store;
-        let place = match source {
-            ImageLocation::Registry(Reference { target: TagOrDigest::Tag(tag), .. }) if is_here => {
+    let mut text = format!("{}\n", assembled.digest_reference());
+    for (platform, child, source) in assembled.platform_entries() {
+        let is_at_destination = source.store() == assembled.store;
+        let origin = match source {
+            ImageLocation::Registry(Reference { target: TagOrDigest::Tag(tag), .. }) if is_at_destination => {
                 format!("  tag {tag}")
             }
             // The line has the digest already.
-            ImageLocation::Registry(Reference { target: TagOrDigest::Digest(_), .. }) if is_here => {
+            ImageLocation::Registry(Reference { target: TagOrDigest::Digest(_), .. })
+                if is_at_destination =>
+            {
                 String::new()
             }
             source => format!("  from {source}"),
         };
-        wrap(&mut text, "  ", 4, &format!("{platform}  {}{}", short(child.digest), shortened(&place)));
+        push_wrapped_line(
+            &mut text,
+            "  ",
+            4,
+            &format!("{platform}  {}{}", format_short_digest(child.digest), shorten_digests(&origin)),
+        );
     }
-    for digest in &done.left_out {
-        if done.recompressed.contains(digest) {
+    for digest in &assembled.left_out {
+        if assembled.recompressed.contains(digest) {
             let _ = writeln!(
                 text,
                 "  left out {}: its source has the same image with gzip layers",
-                short(digest)
+                format_short_digest(digest)
             );
-        } else if !done.attachments.iter().any(|attachment| attachment.name.index_entry == Some(*digest)) {
+        } else if !assembled.attachments.iter().any(|attachment| attachment.name.index_entry == Some(*digest))
+        {
             let _ = writeln!(
                 text,
                 "  left out {}, an artifact that belongs to no image of the index",
-                short(digest)
+                format_short_digest(digest)
             );
         }
     }
-    attachments::write_text(&mut text, 2, &done.attachments);
-    if !done.tags.is_empty() {
-        let tags: Vec<&str> = done.tags.iter().map(Tag::as_str).collect();
-        let verb = if done.dry_run { "would be tagged" } else { "tagged" };
-        wrap(&mut text, "  ", 4, &format!("{verb} {}", tags.join(", ")));
+    attachments::render_attachments_text(&mut text, 2, &assembled.attachments);
+    if !assembled.tags.is_empty() {
+        let tags: Vec<&str> = assembled.tags.iter().map(Tag::as_str).collect();
+        let verb = if assembled.dry_run { "would be tagged" } else { "tagged" };
+        push_wrapped_line(&mut text, "  ", 4, &format!("{verb} {}", tags.join(", ")));
     }
     text
 }
@@ -140,7 +151,7 @@ json_types! {
         annotations: BTreeMap<String, String> as Annotations,
         source: String,
     }
-    struct MetadataJson {
+    struct BuildxMetadataJson {
         #[serde(rename = "containerimage.descriptor")]
         descriptor: DescriptorJson,
         #[serde(rename = "containerimage.digest")]
@@ -151,103 +162,105 @@ json_types! {
 }
 
 /// The JSON document of `assemble`.
-pub fn json(report: &Report) -> Value {
-    let done = match report {
-        Report::Refused(refused) => return document(MEDIA_TYPE, RefusedJson::from(refused)),
-        Report::Assembled(done) => done,
+pub fn render_assemble_json(report: &AssembleOutcome) -> Value {
+    let assembled = match report {
+        AssembleOutcome::Refused(refused) => return to_json_document(MEDIA_TYPE, RefusedJson::from(refused)),
+        AssembleOutcome::Assembled(assembled) => assembled,
     };
-    let manifests = done.children().map(|(platform, child, source)| ChildJson {
+    let manifests = assembled.platform_entries().map(|(platform, child, source)| ChildJson {
         platform,
         descriptor: child.into(),
         annotations: child.annotations.clone(),
         source: source.to_string(),
     });
     let body = AssembleJson {
-        outcome: if done.dry_run { "dry-run" } else { "assembled" },
-        image: ImageJson::new(&done.store, done.index.digest()),
-        size: done.index.bytes().len(),
-        tags: strings(&done.tags),
-        annotations: done.index.annotations.clone(),
+        outcome: if assembled.dry_run { "dry-run" } else { "assembled" },
+        image: ImageJson::new(&assembled.store, assembled.index.digest()),
+        size: assembled.index.bytes().len(),
+        tags: to_strings(&assembled.tags),
+        annotations: assembled.index.annotations.clone(),
         manifests: manifests.collect(),
-        left_out: strings(&done.left_out),
-        attachments: done.attachments.iter().map(AttachmentJson::from).collect(),
+        left_out: to_strings(&assembled.left_out),
+        attachments: assembled.attachments.iter().map(AttachmentJson::from).collect(),
     };
-    document(MEDIA_TYPE, body)
+    to_json_document(MEDIA_TYPE, body)
 }
 
 /// The result in Markdown.
-pub fn markdown(report: &Report) -> String {
+pub fn render_assemble_markdown(report: &AssembleOutcome) -> String {
     match report {
-        Report::Refused(refused) => format!(
+        AssembleOutcome::Refused(refused) => format!(
             "### ✗ Not assembled: `{}`\n\n{}\n\n{}\n",
             refused.fault.code(),
-            markdown::escape(&refused.detail),
-            markdown::escape(refused.fault.hint())
+            markdown::escape_markdown(&refused.detail),
+            markdown::escape_markdown(refused.fault.hint())
         ),
-        Report::Assembled(done) => {
-            let verb = if done.dry_run { "Would assemble" } else { "Assembled" };
-            let mut text = format!("### {verb} `{}`\n\n", done.image());
+        AssembleOutcome::Assembled(assembled) => {
+            let verb = if assembled.dry_run { "Would assemble" } else { "Assembled" };
+            let mut text = format!("### {verb} `{}`\n\n", assembled.digest_reference());
             text.push_str("| platform | digest | source |\n|---|---|---|\n");
-            for (platform, child, source) in done.children() {
+            for (platform, child, source) in assembled.platform_entries() {
                 let _ = writeln!(text, "| `{platform}` | `{}` | `{source}` |", child.digest);
             }
-            if !done.tags.is_empty() {
-                let tags: Vec<String> = done.tags.iter().map(|tag| format!("`{tag}`")).collect();
+            if !assembled.tags.is_empty() {
+                let tags: Vec<String> = assembled.tags.iter().map(|tag| format!("`{tag}`")).collect();
                 let _ = writeln!(text, "\nTags: {}", tags.join(", "));
             }
-            attachments::write_markdown(&mut text, &done.attachments);
+            attachments::render_attachments_markdown(&mut text, &assembled.attachments);
             text
         }
     }
 }
 
 /// The metadata file, in the format of `docker buildx`.
-pub fn metadata(done: &Assembled) -> Value {
-    let descriptor = done.index.descriptor();
-    let names: Vec<String> = done.tags.iter().map(|tag| format!("{}:{tag}", done.store)).collect();
-    value(MetadataJson {
+pub fn render_buildx_metadata(assembled: &AssembledIndex) -> Value {
+    let descriptor = assembled.index.descriptor();
+    let names: Vec<String> = assembled.tags.iter().map(|tag| format!("{}:{tag}", assembled.store)).collect();
+    to_json_value(BuildxMetadataJson {
         descriptor: (&descriptor).into(),
         digest: descriptor.digest.to_string(),
-        name: if names.is_empty() { done.store.to_string() } else { names.join(",") },
+        name: if names.is_empty() { assembled.store.to_string() } else { names.join(",") },
     })
 }
 
 /// The result of `assemble`, with the options that change its output.
 pub(crate) struct AssembleReport {
-    pub(crate) result: Report,
+    pub(crate) result: AssembleOutcome,
     /// Whether to print the index itself.
-    pub(crate) raw: bool,
+    pub(crate) prints_raw_index: bool,
     /// Whether the index and all files are written, so that later steps of a job can use them.
     pub(crate) is_written: bool,
 }
 
-impl Render for AssembleReport {
-    fn text(&self, _: Style) -> String {
-        text(&self.result)
+impl RenderReport for AssembleReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        render_assemble_text(&self.result)
     }
 
-    fn bytes(&self) -> Option<Vec<u8>> {
+    fn raw_output(&self) -> Option<Vec<u8>> {
         match &self.result {
-            Report::Assembled(done) if self.raw => Some(done.index.bytes().to_vec()),
+            AssembleOutcome::Assembled(assembled) if self.prints_raw_index => {
+                Some(assembled.index.bytes().to_vec())
+            }
             _ => None,
         }
     }
 
-    fn json(&self) -> Value {
-        json(&self.result)
+    fn render_json(&self) -> Value {
+        render_assemble_json(&self.result)
     }
 
-    fn markdown(&self) -> Option<String> {
-        Some(markdown(&self.result))
+    fn render_markdown(&self) -> Option<String> {
+        Some(render_assemble_markdown(&self.result))
     }
 
     fn step_outputs(&self) -> StepOutputs {
         match &self.result {
-            Report::Assembled(done) if self.is_written => {
-                let tags: Vec<&str> = done.tags.iter().map(Tag::as_str).collect();
+            AssembleOutcome::Assembled(assembled) if self.is_written => {
+                let tags: Vec<&str> = assembled.tags.iter().map(Tag::as_str).collect();
                 vec![
-                    ("image", done.image()),
-                    ("digest", done.index.digest().to_string()),
+                    ("image", assembled.digest_reference()),
+                    ("digest", assembled.index.digest().to_string()),
                     ("tags", tags.join("\n")),
                 ]
             }

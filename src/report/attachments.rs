@@ -1,8 +1,8 @@
 //! The attachments that `assemble` and `promote --to` copy, as a part of their reports.
 
-use super::json::{json_types, optional};
+use super::json::{json_types, to_optional_string};
 use super::markdown;
-use super::style::{count, short, shortened, wrap};
+use super::style::{format_count, format_short_digest, push_wrapped_line, shorten_digests};
 use crate::oci::attachment::{
     Attachment, AttachmentError, PREDICATE_TYPE_ANNOTATION, to_referrer_descriptor,
 };
@@ -10,18 +10,18 @@ use crate::oci::{Descriptor, Digest, Tag};
 use crate::text::{self, to_printable_line};
 
 /// Text and Markdown name this many attachments, and then only their number. JSON lists all.
-const MAX_SHOWN: usize = 20;
+const MAX_SHOWN_ATTACHMENTS: usize = 20;
 
 /// An attachment, and what happened to it.
 #[derive(Debug, Clone)]
 pub(crate) struct AttachmentResult {
-    pub name: AttachmentName,
+    pub name: AttachmentIdentity,
     pub action: AttachmentAction,
 }
 
 /// What is known about an attachment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct AttachmentName {
+pub(crate) struct AttachmentIdentity {
     /// The manifest or index that the attachment belongs to. `None` for an unreadable entry of a source index.
     pub subject: Option<Digest>,
     /// `None` for attachments that were not listed.
@@ -45,9 +45,9 @@ pub(crate) enum AttachmentAction {
     Skipped(AttachmentError),
 }
 
-impl AttachmentName {
+impl AttachmentIdentity {
     /// Attachments of `subject` whose digests are not known.
-    pub(crate) fn unlisted(subject: Digest, tag: Option<Tag>) -> Self {
+    pub(crate) fn without_digest(subject: Digest, tag: Option<Tag>) -> Self {
         Self {
             subject: Some(subject),
             digest: None,
@@ -59,7 +59,7 @@ impl AttachmentName {
     }
 
     /// An attachment that is only known from a list.
-    pub(crate) fn listed(subject: Option<Digest>, entry: &Descriptor) -> Self {
+    pub(crate) fn from_list_entry(subject: Option<Digest>, entry: &Descriptor) -> Self {
         Self {
             subject,
             digest: Some(entry.digest),
@@ -80,12 +80,14 @@ impl AttachmentName {
             (None, [], Some(artifact_type)) => artifact_type.clone(),
             (None, [], None) => (if self.digest.is_some() { "artifact" } else { "referrers" }).to_owned(),
         };
-        let digest = self.digest.map(|digest| format!(" {}", short(digest))).unwrap_or_default();
-        let subject = self.subject.map(|subject| format!(" of {}", short(subject))).unwrap_or_default();
+        let digest =
+            self.digest.map(|digest| format!(" {}", format_short_digest(digest))).unwrap_or_default();
+        let subject =
+            self.subject.map(|subject| format!(" of {}", format_short_digest(subject))).unwrap_or_default();
         format!("{}{digest}{subject}", text::truncate_explanation(to_printable_line(&kind)))
     }
 
-    pub(crate) fn skip(self, obstacle: AttachmentError) -> AttachmentResult {
+    pub(crate) fn into_skipped(self, obstacle: AttachmentError) -> AttachmentResult {
         AttachmentResult { name: self, action: AttachmentAction::Skipped(obstacle) }
     }
 }
@@ -93,7 +95,7 @@ impl AttachmentName {
 impl AttachmentResult {
     pub(crate) fn new(attachment: &Attachment, action: AttachmentAction) -> Self {
         let entry = to_referrer_descriptor(attachment.manifest());
-        let name = AttachmentName {
+        let name = AttachmentIdentity {
             subject: Some(attachment.subject()),
             digest: Some(entry.digest),
             index_entry: attachment.index_entry(),
@@ -125,7 +127,7 @@ pub(super) fn include_earlier_copies(results: &mut [AttachmentResult], earlier: 
 }
 
 /// A heading and its lines for each action. Attachments that the target had before are only counted.
-fn group_lines(results: &[AttachmentResult]) -> Vec<(String, Vec<String>)> {
+fn group_lines_by_action(results: &[AttachmentResult]) -> Vec<(String, Vec<String>)> {
     let (mut copied, mut planned, mut skipped, mut present) = (Vec::new(), Vec::new(), Vec::new(), 0);
     for AttachmentResult { name, action } in results {
         match action {
@@ -136,52 +138,52 @@ fn group_lines(results: &[AttachmentResult]) -> Vec<(String, Vec<String>)> {
                 skipped.push(format!(
                     "{}: {}",
                     name.describe(),
-                    shortened(&to_printable_line(&obstacle.to_string()))
+                    shorten_digests(&to_printable_line(&obstacle.to_string()))
                 ));
             }
         }
     }
     let mut groups = vec![
-        (format!("copied {}, not verified:", count(copied.len(), "attachment")), copied),
-        (format!("would copy {}, not verified:", count(planned.len(), "attachment")), planned),
+        (format!("copied {}, not verified:", format_count(copied.len(), "attachment")), copied),
+        (format!("would copy {}, not verified:", format_count(planned.len(), "attachment")), planned),
         ("not copied:".to_owned(), skipped),
     ];
     groups.retain(|(_, lines)| !lines.is_empty());
-    for (_, lines) in groups.iter_mut().filter(|(_, lines)| lines.len() > MAX_SHOWN) {
-        let hidden = lines.split_off(MAX_SHOWN).len();
+    for (_, lines) in groups.iter_mut().filter(|(_, lines)| lines.len() > MAX_SHOWN_ATTACHMENTS) {
+        let hidden = lines.split_off(MAX_SHOWN_ATTACHMENTS).len();
         lines.push(format!("and {hidden} more; `-o json` lists all"));
     }
     if present > 0 {
-        groups.push((format!("the target already has {}", count(present, "attachment")), Vec::new()));
+        groups.push((format!("the target already has {}", format_count(present, "attachment")), Vec::new()));
     }
     groups
 }
 
 /// Adds the attachments to a text report, indented by `indent` spaces.
-pub(super) fn write_text(text: &mut String, indent: usize, results: &[AttachmentResult]) {
-    for (heading, lines) in group_lines(results) {
-        wrap(text, &" ".repeat(indent), indent + 2, &heading);
+pub(super) fn render_attachments_text(text: &mut String, indent: usize, results: &[AttachmentResult]) {
+    for (heading, lines) in group_lines_by_action(results) {
+        push_wrapped_line(text, &" ".repeat(indent), indent + 2, &heading);
         for line in lines {
-            wrap(text, &" ".repeat(indent + 2), indent + 4, &line);
+            push_wrapped_line(text, &" ".repeat(indent + 2), indent + 4, &line);
         }
     }
 }
 
 /// Adds the attachments to a Markdown report.
-pub(super) fn write_markdown(text: &mut String, results: &[AttachmentResult]) {
-    for (heading, lines) in group_lines(results) {
-        text.extend(["\n", &markdown::escape(&heading), "\n"]);
+pub(super) fn render_attachments_markdown(text: &mut String, results: &[AttachmentResult]) {
+    for (heading, lines) in group_lines_by_action(results) {
+        text.extend(["\n", &markdown::escape_markdown(&heading), "\n"]);
         if !lines.is_empty() {
             text.push('\n');
         }
         for line in lines {
-            text.extend(["- ", &markdown::escape(&line), "\n"]);
+            text.extend(["- ", &markdown::escape_markdown(&line), "\n"]);
         }
     }
 }
 
 /// The note for stderr, if an attachment was not copied.
-pub(crate) fn describe_skipped(results: &[AttachmentResult]) -> Option<String> {
+pub(crate) fn describe_skipped_attachments(results: &[AttachmentResult]) -> Option<String> {
     let obstacles = results.iter().filter_map(|result| match &result.action {
         AttachmentAction::Skipped(obstacle) => Some(obstacle),
         _ => None,
@@ -223,14 +225,14 @@ impl From<&AttachmentResult> for AttachmentJson {
             AttachmentAction::Skipped(obstacle) => ("skipped", Some(obstacle)),
         };
         Self {
-            subject: optional(name.subject),
-            digest: optional(name.digest),
-            tag: optional(name.tag.as_ref()),
+            subject: to_optional_string(name.subject),
+            digest: to_optional_string(name.digest),
+            tag: to_optional_string(name.tag.as_ref()),
             artifact_type: name.artifact_type.clone(),
             predicate_types: name.predicate_types.clone(),
             action,
             reason: obstacle.map(AttachmentError::code),
-            detail: optional(obstacle),
+            detail: to_optional_string(obstacle),
         }
     }
 }

@@ -6,10 +6,13 @@ use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::json::{ErrorJson, Typed, document, json_types, optional, typed};
-use super::render::{Render, StepOutputs};
-use super::style::{Style, commit, short, shortened, wrap};
+use super::json::{
+    ErrorJson, WithMediaType, json_types, to_json_document, to_optional_string, with_media_type,
+};
+use super::render::{RenderReport, StepOutputs};
+use super::style::{TextStyle, format_commit, format_short_digest, push_wrapped_line, shorten_digests};
 use crate::attestation::{Signer, Statement, StatementClaim};
+pub use crate::compat::renamed::report::attest::*;
 use crate::error::Error;
 use crate::oci::Digest;
 use crate::text::to_printable_line;
@@ -19,20 +22,20 @@ pub const MEDIA_TYPE: &str = "application/vnd.quorate.attest.v1+json";
 
 /// The result for the build of one system.
 #[derive(Debug)]
-pub enum Report {
+pub enum AttestOutcome {
     /// The vote was signed, and attached unless `--no-attach` is given.
-    Attested(Attested),
+    Attested(SignedVoteReport),
     /// This signer has attached the same vote before. Nothing was signed.
-    Already(Attested),
+    Already(SignedVoteReport),
     /// The build differs from the pushed image. Nothing was signed.
-    Differs(Difference),
+    Differs(BuildMismatch),
     /// The vote is not attached because of an error. It may be signed and logged.
-    Unfinished(Unfinished),
+    Unfinished(UnfinishedVote),
 }
 
 /// A vote that is not attached. A log entry has one of its digests.
 #[derive(Debug)]
-pub struct Unfinished {
+pub struct UnfinishedVote {
     /// The SHA-256 of the statement.
     pub payload: Digest,
     /// The SHA-256 of the signed message.
@@ -43,7 +46,7 @@ pub struct Unfinished {
 
 /// A signed statement.
 #[derive(Debug)]
-pub struct Attested {
+pub struct SignedVoteReport {
     /// The statement.
     pub statement: Statement,
     /// The signer.
@@ -59,13 +62,13 @@ pub struct Attested {
     /// The verified time of the signature.
     pub time: Option<Timestamp>,
     /// The place in the registry, if this run attached the statement.
-    pub attached: Option<Attached>,
+    pub attached: Option<AttachedBundleReport>,
 }
 
 /// The place of a vote in the registry.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Attached"))]
-pub struct Attached {
+pub struct AttachedBundleReport {
     /// The manifest that carries the bundle.
     #[cfg_attr(test, schemars(with = "String", transform = super::json::forms::FieldForm::Digest))]
     pub manifest: Digest,
@@ -77,7 +80,7 @@ pub struct Attached {
 
 /// A difference between the build and the pushed image.
 #[derive(Debug)]
-pub struct Difference {
+pub struct BuildMismatch {
     /// The stable reason code.
     pub reason: &'static str,
     /// The manifest of the pushed image.
@@ -89,13 +92,13 @@ pub struct Difference {
 }
 
 /// The result of each build as text.
-pub fn text(reports: &[Report]) -> String {
-    reports.iter().map(one_text).collect()
+pub fn render_attest_text(reports: &[AttestOutcome]) -> String {
+    reports.iter().map(render_build_outcome).collect()
 }
 
-fn one_text(report: &Report) -> String {
+fn render_build_outcome(report: &AttestOutcome) -> String {
     let (headline, attested) = match report {
-        Report::Attested(attested) => {
+        AttestOutcome::Attested(attested) => {
             let verb = match (&attested.statement.claim, &attested.attached) {
                 (StatementClaim::Build, Some(_)) => "attested",
                 (StatementClaim::Build, None) => "signed, not attached:",
@@ -104,16 +107,16 @@ fn one_text(report: &Report) -> String {
             };
             (format!("✓ {verb}"), attested)
         }
-        Report::Already(attested) => ("= already attested".to_owned(), attested),
-        Report::Differs(difference) => {
+        AttestOutcome::Already(attested) => ("= already attested".to_owned(), attested),
+        AttestOutcome::Differs(difference) => {
             let mut text = String::new();
             let line = format!("{}: {}", difference.reason, to_printable_line(&difference.detail));
-            wrap(&mut text, "✗ ", 2, &shortened(&line));
+            push_wrapped_line(&mut text, "✗ ", 2, &shorten_digests(&line));
             let _ = writeln!(text, "  image {}", difference.manifest);
             return text;
         }
         // The error is printed on stderr.
-        Report::Unfinished(_) => return String::new(),
+        AttestOutcome::Unfinished(_) => return String::new(),
     };
     let build = &attested.statement.build;
     let mut text = format!("{headline} {}, {}\n", attested.statement.name, build.system);
@@ -122,37 +125,37 @@ fn one_text(report: &Report) -> String {
         text,
         "  builder {}, {}",
         to_printable_line(&build.builder),
-        commit(&build.commit, build.sequence)
+        format_commit(&build.commit, build.sequence)
     );
     if let Signer::Certificate(identity) = &attested.signer {
-        wrap(&mut text, "  signer ", 4, &to_printable_line(&identity.to_string()));
+        push_wrapped_line(&mut text, "  signer ", 4, &to_printable_line(&identity.to_string()));
     }
     let _ = writeln!(text, "  narHash {}", build.content.nar_hash);
-    let _ = writeln!(text, "  configuration {}", short(build.content.config_digest));
-    let mut bundle = format!("bundle {}", short(attested.bundle));
+    let _ = writeln!(text, "  configuration {}", format_short_digest(build.content.config_digest));
+    let mut bundle = format!("bundle {}", format_short_digest(attested.bundle));
     if let Some(index) = attested.log_index {
         let _ = write!(bundle, ", log entry {index}");
     }
     if let Some(time) = attested.time {
         let _ = write!(bundle, ", signed {time}");
     }
-    wrap(&mut text, "  ", 4, &bundle);
+    push_wrapped_line(&mut text, "  ", 4, &bundle);
     text
 }
 
 json_types! {
     #[serde(untagged)]
     pub(super) enum AttestJson<'a> {
-        One(BuildJson<'a>),
+        One(AttestOutcomeJson<'a>),
         Several {
             outcome: &'static str as Words(&["attested", "already", "differs"]),
-            builds: Vec<Typed<BuildJson<'a>>> as WithoutField("error"),
+            builds: Vec<WithMediaType<AttestOutcomeJson<'a>>> as WithoutField("error"),
         },
-        Unfinished { error: ErrorJson, builds: Vec<Typed<BuildJson<'a>>> as WithoutField("reason") },
+        Unfinished { error: ErrorJson, builds: Vec<WithMediaType<AttestOutcomeJson<'a>>> as WithoutField("reason") },
     }
     #[serde(untagged, rename_all_fields = "camelCase")]
     #[cfg_attr(test, schemars(inline))]
-    pub(super) enum BuildJson<'a> {
+    pub(super) enum AttestOutcomeJson<'a> {
         Signed {
             outcome: &'static str as Words(&["attested", "already"]),
             name: String,
@@ -171,7 +174,7 @@ json_types! {
             bundle: String as Digest,
             log_index: Option<u64>,
             time: Option<String>,
-            attached: Option<&'a Attached>,
+            attached: Option<&'a AttachedBundleReport>,
         },
         Differs {
             outcome: &'static str as Word("differs"),
@@ -195,22 +198,23 @@ json_types! {
 }
 
 /// The JSON document of `attest`: one build, or a list of several.
-pub fn json(reports: &[Report]) -> Value {
+pub fn render_attest_json(reports: &[AttestOutcome]) -> Value {
     let unfinished = reports.iter().find_map(|report| match report {
-        Report::Unfinished(unfinished) => Some(&unfinished.error),
+        AttestOutcome::Unfinished(unfinished) => Some(&unfinished.error),
         _ => None,
     });
-    let builds = reports.iter().map(|report| typed(MEDIA_TYPE, build_json(report))).collect();
-    let outcome = reports.iter().map(Report::outcome).max().unwrap_or_default();
+    let builds =
+        reports.iter().map(|report| with_media_type(MEDIA_TYPE, to_attest_outcome_json(report))).collect();
+    let outcome = reports.iter().map(AttestOutcome::outcome).max().unwrap_or_default();
     let body = match (reports, unfinished) {
-        ([report], _) => AttestJson::One(build_json(report)),
+        ([report], _) => AttestJson::One(to_attest_outcome_json(report)),
         (_, Some(error)) => AttestJson::Unfinished { error: error.into(), builds },
         _ => AttestJson::Several { outcome, builds },
     };
-    document(MEDIA_TYPE, body)
+    to_json_document(MEDIA_TYPE, body)
 }
 
-impl Report {
+impl AttestOutcome {
     /// The outcome as in JSON. The outcome of several builds is the alphabetically last one.
     fn outcome(&self) -> &'static str {
         match self {
@@ -222,12 +226,12 @@ impl Report {
     }
 }
 
-fn build_json(report: &Report) -> BuildJson<'_> {
+fn to_attest_outcome_json(report: &AttestOutcome) -> AttestOutcomeJson<'_> {
     let outcome = report.outcome();
     match report {
-        Report::Attested(attested) | Report::Already(attested) => {
+        AttestOutcome::Attested(attested) | AttestOutcome::Already(attested) => {
             let build = &attested.statement.build;
-            BuildJson::Signed {
+            AttestOutcomeJson::Signed {
                 outcome,
                 name: attested.statement.name.to_string(),
                 predicate_type: attested.statement.predicate_type(),
@@ -249,35 +253,39 @@ fn build_json(report: &Report) -> BuildJson<'_> {
                 message: attested.message.to_string(),
                 bundle: attested.bundle.to_string(),
                 log_index: attested.log_index,
-                time: optional(attested.time),
+                time: to_optional_string(attested.time),
                 attached: attested.attached.as_ref(),
             }
         }
-        Report::Differs(Difference { reason, manifest, detail, .. }) => {
-            BuildJson::Differs { outcome, manifest: manifest.to_string(), reason, detail }
+        AttestOutcome::Differs(BuildMismatch { reason, manifest, detail, .. }) => {
+            AttestOutcomeJson::Differs { outcome, manifest: manifest.to_string(), reason, detail }
         }
-        Report::Unfinished(Unfinished { payload, message, error }) => BuildJson::Unfinished {
-            error: error.into(),
-            statement: payload.to_string(),
-            message: message.to_string(),
-        },
+        AttestOutcome::Unfinished(UnfinishedVote { payload, message, error }) => {
+            AttestOutcomeJson::Unfinished {
+                error: error.into(),
+                statement: payload.to_string(),
+                message: message.to_string(),
+            }
+        }
     }
 }
 
-impl Render for Vec<Report> {
-    fn text(&self, _: Style) -> String {
-        text(self)
+impl RenderReport for Vec<AttestOutcome> {
+    fn render_text(&self, _: TextStyle) -> String {
+        render_attest_text(self)
     }
 
-    fn json(&self) -> Value {
-        json(self)
+    fn render_json(&self) -> Value {
+        render_attest_json(self)
     }
 
     /// One line for each build, if all builds have a vote.
     fn step_outputs(&self) -> StepOutputs {
         let (mut manifests, mut bundles) = (Vec::new(), Vec::new());
         for report in self {
-            let (Report::Attested(attested) | Report::Already(attested)) = report else { return Vec::new() };
+            let (AttestOutcome::Attested(attested) | AttestOutcome::Already(attested)) = report else {
+                return Vec::new();
+            };
             manifests.push(attested.statement.manifest_digest().to_string());
             bundles.push(attested.bundle.to_string());
         }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::json::json_types;
-use super::style::{count, shortened, wrap};
+use super::style::{format_count, push_wrapped_line, shorten_digests};
 use crate::diagnosis::{CauseEvidence, CauseGroup, DifferenceCause, DifferingEntry, SuggestedFix};
 use crate::text::to_printable_line;
 
@@ -46,7 +46,7 @@ impl CausesText<'_> {
 
     fn add_values(&mut self, depth: usize, entry: &DifferingEntry) {
         for (side, value) in self.sides.into_iter().zip([&entry.ours, &entry.theirs]) {
-            self.add_line(depth, &format!("{side} {}", shortened(value)));
+            self.add_line(depth, &format!("{side} {}", shorten_digests(value)));
         }
     }
 
@@ -74,21 +74,26 @@ impl CausesText<'_> {
 
     fn add_explained(&mut self, group: &CauseGroup) {
         let place = match (group.layer, &group.step) {
-            (Some(layer), Some(step)) => format!("{} in {layer}, {step}", count(group.count, "file")),
-            (Some(layer), None) => format!("{} in {layer}", count(group.count, "file")),
-            (None, _) => count(group.count, "field"),
+            (Some(layer), Some(step)) => format!("{} in {layer}, {step}", format_count(group.count, "file")),
+            (Some(layer), None) => format!("{} in {layer}", format_count(group.count, "file")),
+            (None, _) => format_count(group.count, "field"),
         };
         self.add_line(0, &format!("≠ {}  {place}", group.cause.code()));
         let evidence = group.cause.evidence();
         let caution = match (evidence, group.programs) {
             (CauseEvidence::Path, _) => " This is a hint: only the paths were checked.".to_owned(),
             (CauseEvidence::Metadata, programs @ 1..) => {
-                format!(" The content of {} was not checked.", count(programs, "changed program"))
+                format!(" The content of {} was not checked.", format_count(programs, "changed program"))
             }
             _ => String::new(),
         };
         let margin = self.indent + 4;
-        wrap(&mut self.text, &" ".repeat(margin), margin, &format!("{}{caution}", group.cause.meaning()));
+        push_wrapped_line(
+            &mut self.text,
+            &" ".repeat(margin),
+            margin,
+            &format!("{}{caution}", group.cause.meaning()),
+        );
         let is_unchecked = evidence == CauseEvidence::Metadata;
         let programs = if is_unchecked { group.programs.min(PRINTED_UNCHECKED_PROGRAMS) } else { 0 };
         let printed = group.entries.len().min(programs.max(PRINTED_EXPLAINED_FILES));

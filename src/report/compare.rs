@@ -3,29 +3,32 @@
 use serde_json::Value;
 
 use super::causes::{CauseJson, list_causes};
-use super::json::{document, json_types};
-use super::render::Render;
-use super::split::{Split, describe_differences};
-use super::style::{Style, wrap};
+use super::json::{json_types, to_json_document};
+use super::render::RenderReport;
+use super::split::{PlatformDifferences, describe_differences};
+use super::style::{TextStyle, push_wrapped_line};
+pub use crate::compat::renamed::report::compare::*;
 use crate::oci::difference::DifferenceCauseCode;
 
 /// Whether both images run the same files with the same configuration. Compression may differ.
-pub fn is_same(split: &Split) -> bool {
+pub fn has_same_content(split: &PlatformDifferences) -> bool {
     let may_change_files = |cause| matches!(cause, DifferenceCauseCode::Unknown | DifferenceCauseCode::Files);
     split.ours == split.theirs && !split.differences.iter().any(|found| may_change_files(found.cause))
 }
 
 /// The differences of each platform as text.
-pub fn text(compared: &[Split]) -> String {
+pub fn render_compare_text(compared: &[PlatformDifferences]) -> String {
     let mut text = String::new();
     for split in compared {
         let platform = &split.platform;
-        let (sign, line) = match (is_same(split), split.differences.is_empty()) {
+        let (sign, line) = match (has_same_content(split), split.differences.is_empty()) {
             (true, true) => ("=", "the images are the same".to_owned()),
             (true, false) => ("=", "the images are the same, only packed differently".to_owned()),
-            (false, _) => ("≠", format!("{}: {}", split.cause().code(), split.cause().text())),
+            (false, _) => {
+                ("≠", format!("{}: {}", split.most_severe_cause().code(), split.most_severe_cause().text()))
+            }
         };
-        wrap(&mut text, &format!("{sign} {platform}  "), 2, &line);
+        push_wrapped_line(&mut text, &format!("{sign} {platform}  "), 2, &line);
         text.push_str(&describe_differences(split, ["one  ", "other"]));
     }
     text.trim_end().to_owned()
@@ -57,7 +60,7 @@ json_types! {
 }
 
 /// The JSON document of `compare`.
-pub fn json(compared: &[Split]) -> Value {
+pub fn render_compare_json(compared: &[PlatformDifferences]) -> Value {
     let platforms = compared.iter().map(|split| {
         let differences = split.differences.iter().map(|found| ChangeJson {
             cause: found.cause.code(),
@@ -67,26 +70,26 @@ pub fn json(compared: &[Split]) -> Value {
         });
         ComparedJson {
             platform: split.platform.to_string(),
-            same: is_same(split),
-            cause: (!split.differences.is_empty()).then(|| split.cause().code()),
+            same: has_same_content(split),
+            cause: (!split.differences.is_empty()).then(|| split.most_severe_cause().code()),
             config_digest: PairJson { one: split.ours.to_string(), other: split.theirs.to_string() },
             differences: differences.collect(),
             causes: list_causes(&split.causes),
         }
     });
-    let body = CompareJson { same: compared.iter().all(is_same), platforms: platforms.collect() };
-    document("application/vnd.quorate.compare.v1+json", body)
+    let body = CompareJson { same: compared.iter().all(has_same_content), platforms: platforms.collect() };
+    to_json_document("application/vnd.quorate.compare.v1+json", body)
 }
 
 /// The result of `compare`, for each platform.
-pub(crate) struct CompareReport(pub(crate) Vec<Split>);
+pub(crate) struct CompareReport(pub(crate) Vec<PlatformDifferences>);
 
-impl Render for CompareReport {
-    fn text(&self, _: Style) -> String {
-        text(&self.0)
+impl RenderReport for CompareReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        render_compare_text(&self.0)
     }
 
-    fn json(&self) -> Value {
-        json(&self.0)
+    fn render_json(&self) -> Value {
+        render_compare_json(&self.0)
     }
 }

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::json::{document, json_types};
-use super::render::Render;
+use super::json::{json_types, to_json_document};
+use super::render::RenderReport;
 
 json_types! {
     pub(super) struct CompletionsJson<'a> { shell: &'a str, script: &'a str }
@@ -15,13 +15,13 @@ pub(crate) struct CompletionScript {
     pub(crate) script: String,
 }
 
-impl Render for CompletionScript {
-    fn bytes(&self) -> Option<Vec<u8>> {
+impl RenderReport for CompletionScript {
+    fn raw_output(&self) -> Option<Vec<u8>> {
         Some(self.script.clone().into_bytes())
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let Self { shell, script } = self;
-        document("application/vnd.quorate.completions.v1+json", CompletionsJson { shell, script })
+        to_json_document("application/vnd.quorate.completions.v1+json", CompletionsJson { shell, script })
     }
 }

@@ -1,9 +1,9 @@
 //! A verdict for people, in no particular format. `text`, `markdown` and `html` only lay it out and escape it.
 
-use super::anchor::entry;
-use super::split::Split;
-use super::style::{COLUMNS, Headline, Mark, commit};
-use super::verdict::{Verified, gap, headline, refusal};
+use super::anchor::describe_log_entry;
+use super::split::PlatformDifferences;
+use super::style::{ReportHeadline, ResultTone, TERMINAL_COLUMNS, format_commit};
+use super::verdict::{VerifiedImage, find_missing_votes, to_refusal_error, verdict_headline};
 use crate::attestation::BuildContent;
 use crate::error::Error;
 use crate::oci::{Digest, Reference, Tag};
@@ -11,8 +11,8 @@ use crate::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 use crate::reason::Reason;
 
 /// Everything that a report shows about a verdict. All text in it is untrusted.
-pub(super) struct Document<'a> {
-    pub headline: Headline,
+pub(super) struct VerdictDocument<'a> {
+    pub headline: ReportHeadline,
     /// The judged image, by digest.
     pub image: Reference,
     pub digest: Digest,
@@ -20,46 +20,46 @@ pub(super) struct Document<'a> {
     pub tag: Option<&'a Tag>,
     pub policy: Digest,
     /// Lines about the build: commit, source and environment.
-    pub build: Vec<String>,
+    pub build_lines: Vec<String>,
     /// Why the image is not approved, and the next step.
     pub problem: Option<Error>,
     /// The problems of the image itself.
     pub refusals: Vec<String>,
     /// A row for each platform, with its quorum and a column for each builder.
-    pub votes: Table,
+    pub votes: ReportTable,
     /// The votes and statements that the table does not explain.
-    pub remarks: Vec<Remark>,
+    pub remarks: Vec<VoteRemark>,
     /// For each platform with too few votes, the command of each builder that can still vote.
-    pub commands: Vec<Vec<String>>,
-    pub splits: &'a [Split],
+    pub attest_commands: Vec<Vec<String>>,
+    pub splits: &'a [PlatformDifferences],
     /// Release logs, and limits of the check.
     pub notes: Vec<String>,
 }
 
 /// Rows of equal length. The first row and the first column are headers.
 #[derive(Default)]
-pub(super) struct Table(pub Vec<Vec<Field>>);
+pub(super) struct ReportTable(pub Vec<Vec<TableCell>>);
 
 /// The content of one table cell.
 #[derive(Clone, Default)]
-pub(super) struct Field {
+pub(super) struct TableCell {
     pub text: String,
     /// Whether the text is a digest, a tag or another identifier.
     pub is_code: bool,
-    pub mark: Option<Mark>,
+    pub mark: Option<ResultTone>,
     pub reason: Option<&'static str>,
     /// A second line, if the format has room for it.
     pub detail: Option<String>,
 }
 
 /// A sentence about one vote or statement.
-pub(super) struct Remark {
+pub(super) struct VoteRemark {
     pub text: String,
-    pub disagreement: Option<Disagreement>,
+    pub disagreement: Option<BuildDisagreement>,
 }
 
 /// Different results of one build.
-pub(super) struct Disagreement {
+pub(super) struct BuildDisagreement {
     pub title: String,
     /// Each result, with its builder or statement.
     pub sides: Vec<(String, BuildContent)>,
@@ -67,44 +67,48 @@ pub(super) struct Disagreement {
     pub statements: Vec<Digest>,
 }
 
-impl<'a> Document<'a> {
-    pub(super) fn of(verdict: &Verdict) -> Self {
-        let short = verdict.platforms.iter().filter(|row| gap(verdict, row).is_some());
+impl<'a> VerdictDocument<'a> {
+    pub(super) fn from_verdict(verdict: &Verdict) -> Self {
+        let rows_lacking_votes =
+            verdict.platforms.iter().filter(|row| find_missing_votes(verdict, row).is_some());
         Self {
-            headline: headline(verdict),
+            headline: verdict_headline(verdict),
             image: verdict.repository.at_digest(verdict.digest),
             digest: verdict.digest,
             tag: None,
             policy: verdict.policy,
-            build: build(verdict),
-            problem: refusal(verdict),
+            build_lines: describe_build(verdict),
+            problem: to_refusal_error(verdict),
             refusals: verdict.refusals.iter().map(|one| format!("{}: {}", one.reason, one.detail)).collect(),
-            votes: votes(verdict),
-            remarks: remarks(verdict),
-            commands: short.map(|row| commands(verdict, row)).filter(|all| !all.is_empty()).collect(),
+            votes: build_vote_table(verdict),
+            remarks: collect_vote_remarks(verdict),
+            attest_commands: rows_lacking_votes
+                .map(|row| suggest_attest_commands(verdict, row))
+                .filter(|all| !all.is_empty())
+                .collect(),
             splits: &[],
             notes: Vec::new(),
         }
     }
 
-    pub(super) fn of_verified(verified: &'a Verified) -> Self {
+    pub(super) fn from_verified(verified: &'a VerifiedImage) -> Self {
         let splits = verified.split.as_deref();
         let mut notes = Vec::new();
         if let Some([]) = splits {
             notes.push("all builders that voted got this image".to_owned());
         }
-        notes.extend(verified.anchors.iter().map(entry));
+        notes.extend(verified.anchors.iter().map(describe_log_entry));
         notes.extend(verified.notes.iter().map(|note| format!("note: {}", note.text())));
         Self {
             tag: verified.tag.as_ref(),
             splits: splits.unwrap_or_default(),
             notes,
-            ..Self::of(&verified.verdict)
+            ..Self::from_verdict(&verified.verdict)
         }
     }
 }
 
-impl Table {
+impl ReportTable {
     /// The table with rows and columns swapped.
     pub(super) fn transposed(&self) -> Self {
         let column = |at| self.0.iter().filter_map(|row| row.get(at)).cloned().collect();
@@ -112,7 +116,7 @@ impl Table {
     }
 }
 
-impl Field {
+impl TableCell {
     pub(super) fn plain(text: impl Into<String>) -> Self {
         Self { text: text.into(), ..Self::default() }
     }
@@ -122,21 +126,21 @@ impl Field {
     }
 
     /// How the vote of a builder counts, as a symbol and a word.
-    pub(super) fn vote(cell: &BuilderCell) -> Self {
+    pub(super) fn from_vote(cell: &BuilderCell) -> Self {
         let (symbol, mark) = match cell.status {
-            VoteStatus::Counted => ("✓", Some(Mark::Good)),
+            VoteStatus::Counted => ("✓", Some(ResultTone::Good)),
             VoteStatus::Missing | VoteStatus::Waived => ("·", None),
-            VoteStatus::Rejected | VoteStatus::Dissent => ("✗", Some(Mark::Bad)),
-            VoteStatus::Equivocation => ("!", Some(Mark::Bad)),
+            VoteStatus::Rejected | VoteStatus::Dissent => ("✗", Some(ResultTone::Bad)),
+            VoteStatus::Equivocation => ("!", Some(ResultTone::Bad)),
         };
         let text = format!("{symbol} {}", cell.status.as_str());
         Self { mark, reason: cell.reason.map(Reason::code), ..Self::plain(text) }
     }
 }
 
-impl Disagreement {
+impl BuildDisagreement {
     /// The fields of a build result: the name, whether the sides differ, and the value of each side.
-    pub(super) fn fields(&self) -> [(&'static str, bool, Vec<String>); 2] {
+    pub(super) fn compared_fields(&self) -> [(&'static str, bool, Vec<String>); 2] {
         let field = |name, value: fn(&BuildContent) -> String| {
             let values: Vec<String> = self.sides.iter().map(|(_, content)| value(content)).collect();
             (name, values.windows(2).any(|pair| pair.first() != pair.last()), values)
@@ -148,22 +152,22 @@ impl Disagreement {
     }
 
     /// The results side by side.
-    pub(super) fn table(&self) -> Table {
-        let sides = self.sides.iter().map(|(side, _)| Field::plain(side));
-        let mut rows = vec![[Field::plain("result")].into_iter().chain(sides).collect()];
-        for (name, differs, values) in self.fields() {
+    pub(super) fn to_table(&self) -> ReportTable {
+        let sides = self.sides.iter().map(|(side, _)| TableCell::plain(side));
+        let mut rows = vec![[TableCell::plain("result")].into_iter().chain(sides).collect()];
+        for (name, differs, values) in self.compared_fields() {
             let name = if differs { format!("{name} ≠ differs") } else { name.to_owned() };
-            let name = Field { mark: differs.then_some(Mark::Bad), ..Field::plain(name) };
-            rows.push([name].into_iter().chain(values.iter().map(Field::code)).collect());
+            let name = TableCell { mark: differs.then_some(ResultTone::Bad), ..TableCell::plain(name) };
+            rows.push([name].into_iter().chain(values.iter().map(TableCell::code)).collect());
         }
-        Table(rows)
+        ReportTable(rows)
     }
 }
 
-fn build(verdict: &Verdict) -> Vec<String> {
+fn describe_build(verdict: &Verdict) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(group) = &verdict.group {
-        lines.push(commit(&group.commit, group.sequence));
+        lines.push(format_commit(&group.commit, group.sequence));
         match (&group.source, &group.target) {
             (Some(source), Some(target)) => lines.push(format!("source {source}, target {target}")),
             (Some(source), None) => lines.push(format!("source {source}")),
@@ -175,19 +179,23 @@ fn build(verdict: &Verdict) -> Vec<String> {
     lines
 }
 
-fn votes(verdict: &Verdict) -> Table {
-    let Some(first) = verdict.platforms.first() else { return Table::default() };
-    let builder =
-        |cell: &BuilderCell| Field { detail: Some(cell.operator.clone()), ..Field::plain(&cell.builder) };
-    let header = ["platform", "quorum"].map(Field::plain).into_iter().chain(first.cells.iter().map(builder));
+fn build_vote_table(verdict: &Verdict) -> ReportTable {
+    let Some(first) = verdict.platforms.first() else { return ReportTable::default() };
+    let builder = |cell: &BuilderCell| TableCell {
+        detail: Some(cell.operator.clone()),
+        ..TableCell::plain(&cell.builder)
+    };
+    let header =
+        ["platform", "quorum"].map(TableCell::plain).into_iter().chain(first.cells.iter().map(builder));
     let rows = verdict.platforms.iter().map(|row| {
-        let start = [Field::code(&row.platform), Field::plain(format!("{} of {}", row.have, row.need))];
-        start.into_iter().chain(row.cells.iter().map(Field::vote)).collect()
+        let start =
+            [TableCell::code(&row.platform), TableCell::plain(format!("{} of {}", row.have, row.need))];
+        start.into_iter().chain(row.cells.iter().map(TableCell::from_vote)).collect()
     });
-    Table([header.collect()].into_iter().chain(rows).collect())
+    ReportTable([header.collect()].into_iter().chain(rows).collect())
 }
 
-fn remarks(verdict: &Verdict) -> Vec<Remark> {
+fn collect_vote_remarks(verdict: &Verdict) -> Vec<VoteRemark> {
     let has_remark = |cell: &&BuilderCell| {
         cell.reason.is_some() || cell.status == VoteStatus::Counted && cell.detail.is_some()
     };
@@ -197,7 +205,7 @@ fn remarks(verdict: &Verdict) -> Vec<Remark> {
             let reason = cell.reason.map(|reason| format!("{reason}: ")).unwrap_or_default();
             let detail = cell.detail.as_deref().unwrap_or_default();
             let text = format!("{} {}: {reason}{detail}", row.platform, cell.builder);
-            remarks.push(Remark { text, disagreement: disagreement(row, cell) });
+            remarks.push(VoteRemark { text, disagreement: find_disagreement(row, cell) });
         }
     }
     let waived = verdict
@@ -206,20 +214,20 @@ fn remarks(verdict: &Verdict) -> Vec<Remark> {
         .map(|one| format!("waived {} of {}: {}", one.statement, one.builder, one.detail));
     let ignored =
         verdict.ignored.iter().map(|one| format!("ignored {}: {}: {}", one.bundle, one.reason, one.detail));
-    remarks.extend(waived.chain(ignored).map(|text| Remark { text, disagreement: None }));
+    remarks.extend(waived.chain(ignored).map(|text| VoteRemark { text, disagreement: None }));
     remarks
 }
 
-fn disagreement(row: &PlatformRow, cell: &BuilderCell) -> Option<Disagreement> {
-    let sides = Some(sides(row, cell)).filter(|sides| !sides.is_empty())?;
+fn find_disagreement(row: &PlatformRow, cell: &BuilderCell) -> Option<BuildDisagreement> {
+    let sides = Some(list_differing_results(row, cell)).filter(|sides| !sides.is_empty())?;
     let verb = if cell.status == VoteStatus::Equivocation { "has conflicting votes" } else { "disagrees" };
     let title = format!("{}: {} {verb}", row.platform, cell.builder);
-    Some(Disagreement { title, sides, statements: cell.statements.keys().copied().collect() })
+    Some(BuildDisagreement { title, sides, statements: cell.statements.keys().copied().collect() })
 }
 
 /// The different results behind a disagreement, each with its builder or statement. Empty for every other cell.
-fn sides(row: &PlatformRow, cell: &BuilderCell) -> Vec<(String, BuildContent)> {
-    let with = |status| row.cells.iter().filter(move |cell| cell.status == status);
+fn list_differing_results(row: &PlatformRow, cell: &BuilderCell) -> Vec<(String, BuildContent)> {
+    let cells_with = |status| row.cells.iter().filter(move |cell| cell.status == status);
     match (cell.status, cell.content) {
         (VoteStatus::Equivocation, _) => {
             let mut sides: Vec<(String, BuildContent)> = Vec::new();
@@ -232,11 +240,11 @@ fn sides(row: &PlatformRow, cell: &BuilderCell) -> Vec<(String, BuildContent)> {
             sides
         }
         (VoteStatus::Dissent, Some(content)) => {
-            let agreed = with(VoteStatus::Counted).find_map(|other| other.content);
+            let agreed = cells_with(VoteStatus::Counted).find_map(|other| other.content);
             let others = match agreed {
                 Some(agreed) => vec![("the others".to_owned(), agreed)],
                 // Without an agreed result, each builder is compared with each other one.
-                None => with(VoteStatus::Dissent)
+                None => cells_with(VoteStatus::Dissent)
                     .filter(|other| other.builder != cell.builder)
                     .filter_map(|other| Some((other.builder.clone(), other.content?)))
                     .collect(),
@@ -248,14 +256,14 @@ fn sides(row: &PlatformRow, cell: &BuilderCell) -> Vec<(String, BuildContent)> {
 }
 
 /// The command for each builder that can still vote for a platform, with a line end wherever a terminal needs one.
-fn commands(verdict: &Verdict, row: &PlatformRow) -> Vec<String> {
+fn suggest_attest_commands(verdict: &Verdict, row: &PlatformRow) -> Vec<String> {
     let (Some(system), Some(digest)) = (row.system, row.digest) else { return Vec::new() };
     // Users copy the command: only names that a shell does not interpret.
-    let plain =
+    let is_shell_safe =
         |name: &str| name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'));
     let is_plain_ref = |git_ref: &&str| {
         let rest = git_ref.strip_prefix("refs/");
-        rest.is_some_and(|rest| rest.split(['/', '+', '@']).all(plain))
+        rest.is_some_and(|rest| rest.split(['/', '+', '@']).all(is_shell_safe))
     };
     let is_due = |cell: &&BuilderCell| {
         cell.status == VoteStatus::Missing || cell.reason == Some(Reason::VersionMissing)
@@ -263,10 +271,10 @@ fn commands(verdict: &Verdict, row: &PlatformRow) -> Vec<String> {
     let due = row.cells.iter().filter(|cell| cell.able).filter(is_due);
     // All builders must vote for the same target.
     let target = verdict.group.as_ref().and_then(|group| group.target.as_deref());
-    let target = target.filter(|name| plain(name) && !name.starts_with('-'));
+    let target = target.filter(|name| is_shell_safe(name) && !name.starts_with('-'));
     // Without the git tag, the release lacks its version.
     let git_ref = verdict.git_ref.as_deref().filter(is_plain_ref);
-    let command = |cell: &BuilderCell| {
+    let format_command = |cell: &BuilderCell| {
         let options = [
             Some(format!("--builder {}", cell.builder)),
             Some(format!("--system {system}")),
@@ -278,7 +286,7 @@ fn commands(verdict: &Verdict, row: &PlatformRow) -> Vec<String> {
         let mut command = format!("quorate attest {}@\\\n{digest}", verdict.repository);
         let mut line = String::new();
         for option in options.into_iter().flatten() {
-            if line.is_empty() || line.len() + option.len() + 3 > COLUMNS {
+            if line.is_empty() || line.len() + option.len() + 3 > TERMINAL_COLUMNS {
                 command.push_str(&line);
                 command.push_str(" \\\n");
                 " ".clone_into(&mut line);
@@ -288,5 +296,5 @@ fn commands(verdict: &Verdict, row: &PlatformRow) -> Vec<String> {
         }
         command + &line
     };
-    due.filter(|cell| plain(&cell.builder)).map(command).collect()
+    due.filter(|cell| is_shell_safe(&cell.builder)).map(format_command).collect()
 }

@@ -4,40 +4,40 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::json::{document, json_types};
-use super::render::Render;
-use super::style::{Style, wrap};
+use super::json::{json_types, to_json_document};
+use super::render::RenderReport;
+use super::style::{TextStyle, push_wrapped_line};
 use crate::reason::{CodeExplanation, all_topics};
 
 /// The explanations of one code, or the list of all codes.
 pub(crate) struct ExplainReport {
     /// Each explanation with the title of its topic.
     codes: Vec<(&'static str, &'static CodeExplanation)>,
-    is_list: bool,
+    lists_all_codes: bool,
 }
 
 impl ExplainReport {
     pub(crate) fn list_all() -> Self {
         let codes = all_topics().flat_map(|topic| topic.codes.iter().map(|one| (topic.title, one)));
-        Self { codes: codes.collect(), is_list: true }
+        Self { codes: codes.collect(), lists_all_codes: true }
     }
 
     /// The explanations of `code`, if it exists. Some codes have a meaning for each of several commands.
     pub(crate) fn find(code: &str) -> Option<Self> {
         let mut codes = Self::list_all().codes;
         codes.retain(|(_, one)| one.code == code);
-        (!codes.is_empty()).then_some(Self { codes, is_list: false })
+        (!codes.is_empty()).then_some(Self { codes, lists_all_codes: false })
     }
 
     fn describe_in_full(&self) -> String {
         let texts = self.codes.iter().map(|(topic, CodeExplanation { code, meaning, cause, fix, .. })| {
             let mut text = String::new();
             let topic = if self.codes.len() > 1 { format!(" ({topic})") } else { String::new() };
-            wrap(&mut text, "", 2, &format!("{code}{topic}: {meaning}"));
+            push_wrapped_line(&mut text, "", 2, &format!("{code}{topic}: {meaning}"));
             if let Some(cause) = cause {
-                wrap(&mut text, "  cause: ", 9, cause);
+                push_wrapped_line(&mut text, "  cause: ", 9, cause);
             }
-            wrap(&mut text, "  fix:   ", 9, fix);
+            push_wrapped_line(&mut text, "  fix:   ", 9, fix);
             text
         });
         texts.collect::<Vec<_>>().join("\n")
@@ -45,16 +45,16 @@ impl ExplainReport {
 
     fn list_by_topic(&self) -> String {
         let width = self.codes.iter().map(|(_, one)| one.code.len()).max().unwrap_or(0) + 4;
-        let (mut text, mut last) = (String::new(), "");
+        let (mut text, mut last_topic) = (String::new(), "");
         for &(topic, CodeExplanation { code, meaning, .. }) in &self.codes {
-            if topic != last {
-                if !last.is_empty() {
+            if topic != last_topic {
+                if !last_topic.is_empty() {
                     text.push('\n');
                 }
                 let _ = writeln!(text, "{topic}");
-                last = topic;
+                last_topic = topic;
             }
-            wrap(&mut text, &format!("  {code:<0$}", width - 2), width, meaning);
+            push_wrapped_line(&mut text, &format!("  {code:<0$}", width - 2), width, meaning);
         }
         text
     }
@@ -72,30 +72,30 @@ json_types! {
     }
 }
 
-impl Render for ExplainReport {
-    fn text(&self, _: Style) -> String {
-        if self.is_list { self.list_by_topic() } else { self.describe_in_full() }
+impl RenderReport for ExplainReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        if self.lists_all_codes { self.list_by_topic() } else { self.describe_in_full() }
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let codes = self.codes.iter().map(|&(topic, &CodeExplanation { code, meaning, cause, fix, .. })| {
             ExplanationJson { code, topic, meaning, cause, fix }
         });
-        document("application/vnd.quorate.explain.v1+json", ExplainJson { codes: codes.collect() })
+        to_json_document("application/vnd.quorate.explain.v1+json", ExplainJson { codes: codes.collect() })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::style::COLUMNS;
+    use crate::report::style::TERMINAL_COLUMNS;
 
     #[test]
     fn every_explanation_fits_a_terminal_and_names_no_page() {
         for (_, one) in ExplainReport::list_all().codes {
             let text = ExplainReport::find(one.code).unwrap().describe_in_full();
             assert!(!text.contains("](") && !text.contains(".md"), "{text}");
-            assert!(text.lines().all(|line| line.chars().count() <= COLUMNS), "{text}");
+            assert!(text.lines().all(|line| line.chars().count() <= TERMINAL_COLUMNS), "{text}");
         }
     }
 }

@@ -5,11 +5,15 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::json::{DescriptorJson, ImageJson, document, json_types, optional};
-use super::render::Render;
-use super::style::{COLUMNS, Style, commit, count, short, shortened, wrap_to_width};
+use super::json::{DescriptorJson, ImageJson, json_types, to_json_document, to_optional_string};
+use super::render::RenderReport;
+use super::style::{
+    TERMINAL_COLUMNS, TextStyle, format_commit, format_count, format_short_digest, push_line_wrapped_at,
+    shorten_digests,
+};
 
 use crate::attestation::{Statement, StatementClaim};
+pub use crate::compat::renamed::report::inspect::*;
 use crate::oci::attachment::{PREDICATE_TYPE_ANNOTATION, find_attested_image};
 use crate::oci::{Descriptor, Digest, Repository};
 use crate::reason::Reason;
@@ -18,31 +22,31 @@ use crate::text::to_printable_line;
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.inspect.v1+json";
 
-/// The annotation of an entry in [`Node::others`] with the tag under which cosign stored it.
-pub(crate) const TAG_ANNOTATION: &str = "org.opencontainers.image.ref.name";
+/// The annotation of an entry in [`ManifestNode::others`] with the tag under which cosign stored it.
+pub(crate) const COSIGN_TAG_ANNOTATION: &str = "org.opencontainers.image.ref.name";
 
 /// An image as the registry has it.
 #[derive(Debug)]
-pub struct Inspected {
+pub struct InspectReport {
     /// The repository.
     pub repository: Repository,
     /// The index, or the manifest of a single image.
-    pub root: Node,
+    pub root: ManifestNode,
 }
 
 /// An index or a manifest with its images, votes and other attachments.
 #[derive(Debug)]
-pub struct Node {
+pub struct ManifestNode {
     /// The descriptor in the parent.
     pub descriptor: Descriptor,
     /// The image, if this is a manifest.
-    pub image: Option<Image>,
+    pub image: Option<ImageSummary>,
     /// Why the content could not be read.
     pub problem: Option<String>,
     /// The entries of an index, in its order.
-    pub children: Vec<Node>,
+    pub children: Vec<ManifestNode>,
     /// The attached votes and attestations.
-    pub evidence: Vec<Seen>,
+    pub evidence: Vec<InspectedBundle>,
     /// Other attachments: referrers, and the manifests under cosign's tags. Such a manifest has its tag in the annotation
     /// `org.opencontainers.image.ref.name`.
     pub others: Vec<Descriptor>,
@@ -51,7 +55,7 @@ pub struct Node {
 /// An image of one platform.
 #[derive(Debug, serde::Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "PlatformImage"))]
-pub struct Image {
+pub struct ImageSummary {
     /// The digest of the configuration.
     #[serde(rename = "configDigest")]
     #[cfg_attr(test, schemars(with = "String", transform = super::json::forms::FieldForm::Digest))]
@@ -68,18 +72,18 @@ pub struct Image {
 
 /// A bundle that is attached to a manifest.
 #[derive(Debug)]
-pub struct Seen {
+pub struct InspectedBundle {
     /// The digest of the bundle, or of its manifest if the bundle is missing.
     pub bundle: Digest,
     /// The statement, if it could be read.
     pub statement: Option<Statement>,
     /// Whether the statement is verified.
-    pub standing: Standing,
+    pub standing: BundleVerification,
 }
 
 /// Whether a statement is verified.
 #[derive(Debug)]
-pub enum Standing {
+pub enum BundleVerification {
     /// No policy was given.
     Unverified,
     /// Signed by a builder of the policy, with a valid log entry and time.
@@ -99,26 +103,26 @@ pub enum Standing {
 }
 
 /// The tree as text.
-pub fn text(found: &Inspected) -> String {
-    let root = &found.root.descriptor;
-    let mut text = format!("{}\n{}\n", found.repository, root.digest);
+pub fn render_inspect_text(report: &InspectReport) -> String {
+    let root = &report.root.descriptor;
+    let mut text = format!("{}\n{}\n", report.repository, root.digest);
     let _ = writeln!(text, "{}, {} bytes", to_printable_line(&root.media_type), root.size);
-    branches(&mut text, "", &found.root);
+    render_tree_branches(&mut text, "", &report.root);
     text
 }
 
-fn branches(text: &mut String, indent: &str, node: &Node) {
-    let mut lines: Vec<(String, Option<&Node>)> = Vec::new();
+fn render_tree_branches(text: &mut String, indent: &str, node: &ManifestNode) {
+    let mut lines: Vec<(String, Option<&ManifestNode>)> = Vec::new();
     if let Some(problem) = &node.problem {
         lines.push((format!("✗ {problem}"), None));
     }
     if let Some(image) = &node.image {
         let revision = image.revision.as_deref().unwrap_or("unknown");
         lines.push((format!("revision {revision}"), None));
-        lines.push((format!("{}, {} bytes", count(image.layers, "layer"), image.size), None));
+        lines.push((format!("{}, {} bytes", format_count(image.layers, "layer"), image.size), None));
         lines.push((format!("configuration {} for {}", image.config, image.platform), None));
     }
-    lines.extend(node.evidence.iter().map(|seen| (sentence(seen), None)));
+    lines.extend(node.evidence.iter().map(|bundle| (describe_bundle(bundle), None)));
     lines.extend(
         node.others.iter().map(|other| (format!("{}  {}", describe_attachment(other), other.digest), None)),
     );
@@ -133,24 +137,26 @@ fn branches(text: &mut String, indent: &str, node: &Node) {
         lines.push((kind, Some(child)));
     }
     let last = lines.len().saturating_sub(1);
-    for (at, (line, below)) in lines.iter().enumerate() {
-        let (branch, trunk) = if at == last { ("└─ ", "   ") } else { ("├─ ", "│  ") };
+    for (position, (line, below)) in lines.iter().enumerate() {
+        let (branch, trunk) = if position == last { ("└─ ", "   ") } else { ("├─ ", "│  ") };
         let mut wrapped = String::new();
-        let columns = COLUMNS.saturating_sub(indent.chars().count() + branch.chars().count());
-        wrap_to_width(&mut wrapped, "", 2, &shortened(&to_printable_line(line)), columns);
+        let columns = TERMINAL_COLUMNS.saturating_sub(indent.chars().count() + branch.chars().count());
+        push_line_wrapped_at(&mut wrapped, "", 2, &shorten_digests(&to_printable_line(line)), columns);
         for (number, part) in wrapped.lines().enumerate() {
             let _ = writeln!(text, "{indent}{}{}", if number == 0 { branch } else { trunk }, part.trim_end());
         }
         if let Some(below) = below {
             let _ = writeln!(text, "{indent}{trunk}{}", below.descriptor.digest);
-            branches(text, &format!("{indent}{trunk}"), below);
+            render_tree_branches(text, &format!("{indent}{trunk}"), below);
         }
     }
 }
 
 /// The kind of an attachment: cosign's tag, or its type with the predicate type of a bundle.
 fn describe_attachment(other: &Descriptor) -> String {
-    if let Some((_, ending)) = other.annotations.get(TAG_ANNOTATION).and_then(|tag| tag.rsplit_once('.')) {
+    if let Some((_, ending)) =
+        other.annotations.get(COSIGN_TAG_ANNOTATION).and_then(|tag| tag.rsplit_once('.'))
+    {
         return format!("cosign's tag .{ending}");
     }
     let kind = other.artifact_type.as_deref().unwrap_or(&other.media_type);
@@ -160,35 +166,40 @@ fn describe_attachment(other: &Descriptor) -> String {
     }
 }
 
-fn sentence(seen: &Seen) -> String {
-    let about = |builder: &str| match &seen.statement {
-        None if builder.is_empty() => format!("bundle {}", short(seen.bundle)),
-        None => format!("provenance of {builder}, bundle {}", short(seen.bundle)),
+fn describe_bundle(bundle: &InspectedBundle) -> String {
+    let describe_statement = |builder: &str| match &bundle.statement {
+        None if builder.is_empty() => format!("bundle {}", format_short_digest(bundle.bundle)),
+        None => format!("provenance of {builder}, bundle {}", format_short_digest(bundle.bundle)),
         Some(statement) => {
             let kind = if statement.claim == StatementClaim::Build { "vote" } else { "dissent" };
-            format!("{kind} of {builder}, {}", commit(&statement.build.commit, statement.build.sequence))
+            format!(
+                "{kind} of {builder}, {}",
+                format_commit(&statement.build.commit, statement.build.sequence)
+            )
         }
     };
-    let named = seen.statement.as_ref().map_or("", |statement| &statement.build.builder);
-    match &seen.standing {
-        Standing::Unverified => format!("? not verified: {}", about(named)),
-        Standing::Proven { builder, .. } => format!("✓ {}", about(builder)),
-        Standing::Rejected { reason, detail } => format!("✗ {} ({reason}: {detail})", about(named)),
+    let stated_builder = bundle.statement.as_ref().map_or("", |statement| &statement.build.builder);
+    match &bundle.standing {
+        BundleVerification::Unverified => format!("? not verified: {}", describe_statement(stated_builder)),
+        BundleVerification::Proven { builder, .. } => format!("✓ {}", describe_statement(builder)),
+        BundleVerification::Rejected { reason, detail } => {
+            format!("✗ {} ({reason}: {detail})", describe_statement(stated_builder))
+        }
     }
 }
 
 json_types! {
-    pub(super) struct InspectJson<'a> { image: ImageJson, root: TreeJson<'a> }
+    pub(super) struct InspectJson<'a> { image: ImageJson, root: ManifestNodeJson<'a> }
     #[serde(rename = "Node")]
-    struct TreeJson<'a> {
+    struct ManifestNodeJson<'a> {
         #[serde(flatten)]
         descriptor: DescriptorJson,
         platform: Option<String> as Platform,
         problem: Option<&'a str>,
-        image: Option<&'a Image>,
-        evidence: Vec<SeenJson<'a>>,
+        image: Option<&'a ImageSummary>,
+        evidence: Vec<InspectedBundleJson<'a>>,
         referrers: Vec<ReferrerJson<'a>>,
-        manifests: Vec<TreeJson<'a>>,
+        manifests: Vec<ManifestNodeJson<'a>>,
     }
     struct ReferrerJson<'a> {
         #[serde(flatten)]
@@ -200,7 +211,7 @@ json_types! {
         tag: Option<&'a String> as AddedLater,
     }
     #[serde(rename = "Seen")]
-    struct SeenJson<'a> {
+    struct InspectedBundleJson<'a> {
         bundle: String as Digest,
         standing: &'static str as Words(&["unverified", "proven", "rejected"]),
         builder: Option<&'a String>,
@@ -225,36 +236,40 @@ json_types! {
 }
 
 /// The JSON document of `inspect`.
-pub fn json(found: &Inspected) -> Value {
-    let image = ImageJson::new(&found.repository, found.root.descriptor.digest);
-    document(MEDIA_TYPE, InspectJson { image, root: tree_json(&found.root) })
+pub fn render_inspect_json(report: &InspectReport) -> Value {
+    let image = ImageJson::new(&report.repository, report.root.descriptor.digest);
+    to_json_document(MEDIA_TYPE, InspectJson { image, root: to_manifest_node_json(&report.root) })
 }
 
-fn tree_json(node: &Node) -> TreeJson<'_> {
+fn to_manifest_node_json(node: &ManifestNode) -> ManifestNodeJson<'_> {
     let referrers = node.others.iter().map(|other| ReferrerJson {
         descriptor: other.into(),
         artifact_type: other.artifact_type.as_deref(),
         predicate_type: other.annotations.get(PREDICATE_TYPE_ANNOTATION),
-        tag: other.annotations.get(TAG_ANNOTATION),
+        tag: other.annotations.get(COSIGN_TAG_ANNOTATION),
     });
-    TreeJson {
+    ManifestNodeJson {
         descriptor: (&node.descriptor).into(),
-        platform: optional(node.descriptor.platform.as_ref()),
+        platform: to_optional_string(node.descriptor.platform.as_ref()),
         problem: node.problem.as_deref(),
         image: node.image.as_ref(),
-        evidence: node.evidence.iter().map(seen_json).collect(),
+        evidence: node.evidence.iter().map(to_inspected_bundle_json).collect(),
         referrers: referrers.collect(),
-        manifests: node.children.iter().map(tree_json).collect(),
+        manifests: node.children.iter().map(to_manifest_node_json).collect(),
     }
 }
 
-fn seen_json(seen: &Seen) -> SeenJson<'_> {
-    let (standing, builder, time, reason, detail) = match &seen.standing {
-        Standing::Unverified => ("unverified", None, None, None, None),
-        Standing::Proven { builder, time } => ("proven", Some(builder), optional(*time), None, None),
-        Standing::Rejected { reason, detail } => ("rejected", None, None, Some(reason.code()), Some(detail)),
+fn to_inspected_bundle_json(inspected: &InspectedBundle) -> InspectedBundleJson<'_> {
+    let (standing, builder, time, reason, detail) = match &inspected.standing {
+        BundleVerification::Unverified => ("unverified", None, None, None, None),
+        BundleVerification::Proven { builder, time } => {
+            ("proven", Some(builder), to_optional_string(*time), None, None)
+        }
+        BundleVerification::Rejected { reason, detail } => {
+            ("rejected", None, None, Some(reason.code()), Some(detail))
+        }
     };
-    let statement = seen.statement.as_ref().map(|statement| StatementJson {
+    let statement = inspected.statement.as_ref().map(|statement| StatementJson {
         name: statement.name.to_string(),
         predicate_type: statement.predicate_type(),
         system: statement.build.system.as_str(),
@@ -267,15 +282,23 @@ fn seen_json(seen: &Seen) -> SeenJson<'_> {
         nar_hash: statement.build.content.nar_hash.to_string(),
         config_digest: statement.build.content.config_digest.to_string(),
     });
-    SeenJson { bundle: seen.bundle.to_string(), standing, builder, time, reason, detail, statement }
+    InspectedBundleJson {
+        bundle: inspected.bundle.to_string(),
+        standing,
+        builder,
+        time,
+        reason,
+        detail,
+        statement,
+    }
 }
 
-impl Render for Inspected {
-    fn text(&self, _: Style) -> String {
-        text(self)
+impl RenderReport for InspectReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        render_inspect_text(self)
     }
 
-    fn json(&self) -> Value {
-        json(self)
+    fn render_json(&self) -> Value {
+        render_inspect_json(self)
     }
 }

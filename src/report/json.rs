@@ -69,7 +69,7 @@ pub(super) use json_types;
 json_types! {
     // A whole document: the fields of `body`, and the media type that names their schema.
     #[cfg_attr(test, schemars(inline))]
-    pub(super) struct Typed<T> {
+    pub(super) struct WithMediaType<T> {
         media_type: String as MediaType,
         #[serde(flatten)]
         body: T,
@@ -81,10 +81,10 @@ json_types! {
         #[serde(flatten)]
         more: T,
     }
-    pub(super) struct NoFields {}
-    pub(super) struct NoVerdict { pub verdict: () }
-    pub(super) struct NoAnswer { pub answer: () }
-    pub(super) struct NoPromotion {
+    pub(super) struct NoExtraFields {}
+    pub(super) struct NullVerdictJson { pub verdict: () }
+    pub(super) struct NullAnswerJson { pub answer: () }
+    pub(super) struct UndecidedPromotionJson {
         pub verdict: (),
         pub outcome: &'static str as Word("undecided"),
         pub tags: [(); 0],
@@ -103,32 +103,32 @@ json_types! {
     pub(super) struct DescriptorJson { media_type: String, digest: String as Digest, size: u64 }
     /// A policy or a cluster file.
     #[serde(rename = "FileDigest")]
-    pub(super) struct DigestJson { digest: String as Digest }
+    pub(super) struct FileDigestJson { digest: String as Digest }
     pub(super) struct NoteJson { pub code: &'static str as Reason, pub detail: String }
 }
 
 /// A document that is part of another document.
-pub(super) fn typed<T>(media_type: &str, body: T) -> Typed<T> {
-    Typed { media_type: media_type.to_owned(), body }
+pub(super) fn with_media_type<T>(media_type: &str, body: T) -> WithMediaType<T> {
+    WithMediaType { media_type: media_type.to_owned(), body }
 }
 
 /// The document that a command prints.
-pub(super) fn document(media_type: &str, body: impl Serialize) -> Value {
-    value(typed(media_type, body))
+pub(super) fn to_json_document(media_type: &str, body: impl Serialize) -> Value {
+    to_json_value(with_media_type(media_type, body))
 }
 
 /// The JSON of a report type. The conversion cannot fail, because all keys of these types are strings.
-pub(super) fn value(of: impl Serialize) -> Value {
-    serde_json::to_value(of).unwrap_or_default()
+pub(super) fn to_json_value(report: impl Serialize) -> Value {
+    serde_json::to_value(report).unwrap_or_default()
 }
 
 /// A JSON string, or null.
-pub(super) fn optional(value: Option<impl ToString>) -> Option<String> {
+pub(super) fn to_optional_string(value: Option<impl ToString>) -> Option<String> {
     value.map(|value| value.to_string())
 }
 
 /// A JSON array of strings.
-pub(super) fn strings(values: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
+pub(super) fn to_strings(values: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
     values.into_iter().map(|value| value.to_string()).collect()
 }
 
@@ -146,7 +146,11 @@ impl ImageJson {
 
 impl From<&Error> for ErrorJson {
     fn from(error: &Error) -> Self {
-        Self { message: error.to_string(), causes: error.causes(), hint: optional(error.hint_text()) }
+        Self {
+            message: error.to_string(),
+            causes: error.causes(),
+            hint: to_optional_string(error.hint_text()),
+        }
     }
 }
 
@@ -162,7 +166,7 @@ impl From<&Descriptor> for DescriptorJson {
     }
 }
 
-impl From<Digest> for DigestJson {
+impl From<Digest> for FileDigestJson {
     fn from(digest: Digest) -> Self {
         Self { digest: digest.to_string() }
     }

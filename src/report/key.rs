@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::json::{document, json_types};
-use super::render::Render;
-use super::style::Style;
+use super::json::{json_types, to_json_document};
+use super::render::RenderReport;
+use super::style::TextStyle;
 use crate::attestation::PublicKey;
 
 json_types! {
@@ -28,8 +28,8 @@ pub(crate) enum KeyReport {
     Log { key: PublicKey, private_file: String, line: String },
 }
 
-impl Render for KeyReport {
-    fn text(&self, _: Style) -> String {
+impl RenderReport for KeyReport {
+    fn render_text(&self, _: TextStyle) -> String {
         match self {
             Self::Generated { private_file, public_file, .. } => format!("{private_file}\n{public_file}\n"),
             Self::Public(key) => key.to_pem(),
@@ -37,14 +37,14 @@ impl Render for KeyReport {
         }
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let (key, private_key, log_key) = match self {
             Self::Generated { key, private_file, .. } => (key, Some(private_file.as_str()), None),
             Self::Public(key) => (key, None, None),
             Self::Log { key, private_file, line } => (key, Some(private_file.as_str()), Some(line.as_str())),
         };
         let (public_key, fingerprint) = (key.to_pem(), key.fingerprint().to_string());
-        document(
+        to_json_document(
             "application/vnd.quorate.key.v1+json",
             KeyJson { private_key, public_key, fingerprint, log_key },
         )

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::json::{document, json_types};
-use super::render::Render;
-use super::style::Style;
+use super::json::{json_types, to_json_document};
+use super::render::RenderReport;
+use super::style::TextStyle;
 
 json_types! {
     pub(super) struct ManJson<'a> { pages: &'a [ManPage] }
@@ -20,16 +20,16 @@ json_types! {
 /// The one page that is printed, or the pages that were written to files.
 pub(crate) struct ManReport(pub(crate) Vec<ManPage>);
 
-impl Render for ManReport {
-    fn text(&self, _: Style) -> String {
+impl RenderReport for ManReport {
+    fn render_text(&self, _: TextStyle) -> String {
         self.0.iter().map(|page| page.file.as_str()).collect::<Vec<_>>().join("\n")
     }
 
-    fn bytes(&self) -> Option<Vec<u8>> {
+    fn raw_output(&self) -> Option<Vec<u8>> {
         self.0.first()?.text.clone().map(String::into_bytes)
     }
 
-    fn json(&self) -> Value {
-        document("application/vnd.quorate.man.v1+json", ManJson { pages: &self.0 })
+    fn render_json(&self) -> Value {
+        to_json_document("application/vnd.quorate.man.v1+json", ManJson { pages: &self.0 })
     }
 }

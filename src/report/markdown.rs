@@ -2,14 +2,15 @@
 
 use std::fmt::Write as _;
 
-use super::document::{Document, Field, Table};
-use super::style::Headline;
+use super::document::{ReportTable, TableCell, VerdictDocument};
+use super::style::ReportHeadline;
+pub use crate::compat::renamed::report::markdown::*;
 use crate::error::Error;
 use crate::policy::Verdict;
 use crate::text::is_hidden_char;
 
 /// Text in one line, without any effect as markup, link or HTML.
-pub fn escape(text: &str) -> String {
+pub fn escape_markdown(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         match c {
@@ -24,77 +25,78 @@ pub fn escape(text: &str) -> String {
 }
 
 /// An error with its causes and its hint.
-pub fn error(error: &Error) -> String {
-    let mut text = format!("### ✗ {}\n\n", escape(&error.to_string()));
+pub fn render_error_markdown(error: &Error) -> String {
+    let mut text = format!("### ✗ {}\n\n", escape_markdown(&error.to_string()));
     for cause in error.causes() {
-        let _ = writeln!(text, "- caused by: {}", escape(&cause));
+        let _ = writeln!(text, "- caused by: {}", escape_markdown(&cause));
     }
     if let Some(hint) = error.hint_text() {
-        let _ = writeln!(text, "\n{}", escape(hint));
+        let _ = writeln!(text, "\n{}", escape_markdown(hint));
     }
     text
 }
 
-impl Headline {
-    pub(super) fn markdown(&self) -> String {
-        format!("### {} {}\n", self.symbol(), escape(&self.result))
+impl ReportHeadline {
+    pub(super) fn to_markdown(&self) -> String {
+        format!("### {} {}\n", self.symbol(), escape_markdown(&self.result))
     }
 }
 
 /// The result in Markdown: the headline, the next step, the table, and the reason of each rejected vote.
 #[doc(hidden)]
-pub fn render_verdict(verdict: &Verdict) -> String {
-    render(&Document::of(verdict))
+pub fn render_verdict_markdown(verdict: &Verdict) -> String {
+    render_document_markdown(&VerdictDocument::from_verdict(verdict))
 }
 
 /// Adds the error of a run and its hint to a summary, unless the summary has this hint.
 pub(crate) fn add_next_step(mut summary: String, error: &Error) -> String {
-    if let Some(hint) = error.hint_text().map(escape).filter(|hint| !summary.contains(hint)) {
-        let _ = writeln!(summary, "\n**{}** Next: {hint}", escape(&error.to_string()));
+    if let Some(hint) = error.hint_text().map(escape_markdown).filter(|hint| !summary.contains(hint)) {
+        let _ = writeln!(summary, "\n**{}** Next: {hint}", escape_markdown(&error.to_string()));
     }
     summary
 }
 
 /// A verdict for the summary of a CI job.
-pub(super) fn render(document: &Document) -> String {
-    let mut text = format!("{}\n`{}`\n", document.headline.markdown(), document.image);
+pub(super) fn render_document_markdown(document: &VerdictDocument) -> String {
+    let mut text = format!("{}\n`{}`\n", document.headline.to_markdown(), document.image);
     if let Some(problem) = &document.problem {
-        let next = escape(problem.hint_text().unwrap_or_default());
-        let _ = writeln!(text, "\n**{}** Next: {next}", escape(&problem.to_string()));
+        let hint = escape_markdown(problem.hint_text().unwrap_or_default());
+        let _ = writeln!(text, "\n**{}** Next: {hint}", escape_markdown(&problem.to_string()));
     }
-    list(&mut text, &document.refusals);
-    table(&mut text, &document.votes);
-    list(&mut text, document.remarks.iter().map(|remark| &remark.text));
-    for found in document.remarks.iter().filter_map(|remark| remark.disagreement.as_ref()) {
-        let _ = writeln!(text, "\n#### {}", escape(&found.title));
-        table(&mut text, &found.table());
+    render_markdown_list(&mut text, &document.refusals);
+    render_markdown_table(&mut text, &document.votes);
+    render_markdown_list(&mut text, document.remarks.iter().map(|remark| &remark.text));
+    for disagreement in document.remarks.iter().filter_map(|remark| remark.disagreement.as_ref()) {
+        let _ = writeln!(text, "\n#### {}", escape_markdown(&disagreement.title));
+        render_markdown_table(&mut text, &disagreement.to_table());
     }
-    list(&mut text, &document.build);
+    render_markdown_list(&mut text, &document.build_lines);
     let _ = writeln!(text, "- policy `{}`", document.policy);
     text
 }
 
-fn list<'a>(text: &mut String, items: impl IntoIterator<Item = &'a String>) {
+fn render_markdown_list<'a>(text: &mut String, items: impl IntoIterator<Item = &'a String>) {
     text.push('\n');
     for item in items {
-        let _ = writeln!(text, "- {}", escape(item));
+        let _ = writeln!(text, "- {}", escape_markdown(item));
     }
 }
 
-pub(super) fn table(text: &mut String, table: &Table) {
+pub(super) fn render_markdown_table(text: &mut String, table: &ReportTable) {
     text.push('\n');
     for (number, row) in table.0.iter().enumerate() {
-        let _ = writeln!(text, "| {} |", row.iter().map(field).collect::<Vec<_>>().join(" | "));
+        let _ =
+            writeln!(text, "| {} |", row.iter().map(format_markdown_cell).collect::<Vec<_>>().join(" | "));
         if number == 0 {
             let _ = writeln!(text, "|{}", "---|".repeat(row.len()));
         }
     }
 }
 
-fn field(Field { text, is_code, reason, .. }: &Field) -> String {
+fn format_markdown_cell(TableCell { text, is_code, reason, .. }: &TableCell) -> String {
     // A code span has no escapes.
     let is_span = *is_code && !text.contains(|c| matches!(c, '`' | '|') || is_hidden_char(c));
-    let text = if is_span { format!("`{text}`") } else { escape(text) };
+    let text = if is_span { format!("`{text}`") } else { escape_markdown(text) };
     match reason {
         Some(reason) => format!("{text} `{reason}`"),
         None => text,
@@ -108,7 +110,7 @@ mod tests {
     #[test]
     fn markup_is_shown_and_not_obeyed() {
         assert_eq!(
-            escape("a|b\n\n# <img\u{202e} src=x>\u{200b} [y](z) `c`\u{1b}[31m"),
+            escape_markdown("a|b\n\n# <img\u{202e} src=x>\u{200b} [y](z) `c`\u{1b}[31m"),
             r"a\|b  \# \<img src\=x\> \[y\]\(z\) \`c\`\[31m"
         );
     }

@@ -1,6 +1,6 @@
 //! Results as text, JSON, Markdown and HTML: one file for each command.
 //!
-//! Each report implements `Render`. A verdict becomes one `document`, which `text`, `markdown` and `html` render.
+//! Each report implements `RenderReport`. A verdict becomes one `document`, which `text`, `markdown` and `html` render.
 //! JSON is derived from types (`json`).
 
 pub mod anchor;
@@ -46,10 +46,13 @@ use serde_json::Value;
 
 #[cfg(test)]
 pub(crate) use self::json::schemas::generate_schemas;
-use self::json::{NoAnswer, NoFields, NoPromotion, NoVerdict, UndecidedJson, document};
-pub(crate) use self::render::Render;
+use self::json::{
+    NoExtraFields, NullAnswerJson, NullVerdictJson, UndecidedJson, UndecidedPromotionJson, to_json_document,
+};
+pub(crate) use self::render::RenderReport;
 #[cfg(feature = "cli")]
-pub(crate) use self::render::{ServiceEnded, to_pretty_json};
+pub(crate) use self::render::{ServiceEndedReport, to_pretty_json};
+pub use crate::compat::renamed::report::root::*;
 use crate::error::Error;
 use crate::oci::Tag;
 
@@ -57,38 +60,40 @@ use crate::oci::Tag;
 pub(crate) const ERROR_MEDIA_TYPE: &str = "application/vnd.quorate.error.v1+json";
 
 /// The report of a run without a result.
-pub(crate) struct Failure {
+pub(crate) struct UndecidedReport {
     pub(crate) media_type: &'static str,
     pub(crate) error: Error,
 }
 
-impl Render for Failure {
-    fn json(&self) -> Value {
-        undecided(self.media_type, &self.error)
+impl RenderReport for UndecidedReport {
+    fn render_json(&self) -> Value {
+        render_undecided_json(self.media_type, &self.error)
     }
 
-    fn html(&self) -> Option<String> {
-        Some(html::undecided(&self.error))
+    fn render_html(&self) -> Option<String> {
+        Some(html::render_undecided_html(&self.error))
     }
 }
 
 /// The JSON document of a run without a result. Fields such as `verdict` are null.
-pub fn undecided(media_type: &str, error: &Error) -> Value {
+pub fn render_undecided_json(media_type: &str, error: &Error) -> Value {
     match media_type {
         verdict::MEDIA_TYPE | verdict::LIST_MEDIA_TYPE | pack::MEDIA_TYPE => {
-            document(media_type, UndecidedJson::new(error, NoVerdict { verdict: () }))
+            to_json_document(media_type, UndecidedJson::new(error, NullVerdictJson { verdict: () }))
         }
         promote::MEDIA_TYPE => {
-            let more = NoPromotion { verdict: (), outcome: "undecided", tags: [] };
-            document(media_type, UndecidedJson::new(error, more))
+            let more = UndecidedPromotionJson { verdict: (), outcome: "undecided", tags: [] };
+            to_json_document(media_type, UndecidedJson::new(error, more))
         }
-        audit::MEDIA_TYPE => document(media_type, UndecidedJson::new(error, NoAnswer { answer: () })),
-        _ => document(media_type, UndecidedJson::new(error, NoFields {})),
+        audit::MEDIA_TYPE => {
+            to_json_document(media_type, UndecidedJson::new(error, NullAnswerJson { answer: () }))
+        }
+        _ => to_json_document(media_type, UndecidedJson::new(error, NoExtraFields {})),
     }
 }
 
 /// The note on a version tag that a command other than `promote` created.
-fn unapproved(tag: &Tag) -> String {
+fn describe_unapproved_version_tag(tag: &Tag) -> String {
     format!(
         "`{tag}` is a new version tag without a vote; use `quorate promote` to tag approved releases only"
     )

@@ -6,10 +6,11 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::json::{DigestJson, ErrorJson, document, json_types, optional};
+use super::json::{ErrorJson, FileDigestJson, json_types, to_json_document, to_optional_string};
 use super::markdown;
-use super::render::{Render, StepOutputs};
-use super::style::{Style, shortened, wrap};
+use super::render::{RenderReport, StepOutputs};
+use super::style::{TextStyle, push_wrapped_line, shorten_digests};
+pub use crate::compat::renamed::report::monitor::*;
 use crate::error::Error;
 use crate::monitor::state::OpenSignatureStatus;
 use crate::monitor::{OpenSignature, SignedDigest};
@@ -21,17 +22,17 @@ use crate::text::to_printable_line;
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.monitor.v1+json";
 
 /// The media type of the metrics for Prometheus.
-pub const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub const METRICS_MEDIA_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// The result of one run.
 #[derive(Debug)]
-pub struct Round {
+pub struct MonitorReport {
     /// The time of the run.
     pub time: Timestamp,
     /// The policy that names the builders.
     pub policy: Digest,
     /// The logs.
-    pub logs: Vec<Log>,
+    pub logs: Vec<LogScanReport>,
     /// The signatures that are not explained by a release or a record.
     pub open: Vec<(OpenSignatureStatus, OpenSignature)>,
     /// The operator of each builder.
@@ -48,7 +49,7 @@ pub struct Round {
 
 /// The result for one log.
 #[derive(Debug)]
-pub struct Log {
+pub struct LogScanReport {
     /// The name of the log.
     pub log: String,
     /// The origin in the checkpoint of the log.
@@ -60,12 +61,12 @@ pub struct Log {
     /// The signed checkpoint.
     pub checkpoint: String,
     /// Whether the log could be read.
-    pub progress: Progress,
+    pub progress: LogScanOutcome,
 }
 
 /// Whether a log could be read.
 #[derive(Debug)]
-pub enum Progress {
+pub enum LogScanOutcome {
     /// The log contains everything that it had before.
     Read,
     /// The log contains everything that it had before. Its index was searched instead of reading all new entries.
@@ -75,103 +76,107 @@ pub enum Progress {
     /// The log could not be read.
     Unread(Box<Error>),
     /// The log contradicts this earlier checkpoint.
-    Broken(Broken, String),
+    Broken(LogInconsistency, String),
 }
 
 /// How a log contradicts its earlier checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Broken {
+pub enum LogInconsistency {
     /// The log has fewer entries than before.
     Shrunk,
     /// The log has other entries than before.
     Split,
 }
 
-impl Log {
+impl LogScanReport {
     /// A log that could not be read.
-    pub fn unread(name: &str, error: &Error) -> Self {
-        let progress = Progress::Unread(Box::new(error.duplicate()));
+    pub fn from_read_error(name: &str, error: &Error) -> Self {
+        let progress = LogScanOutcome::Unread(Box::new(error.duplicate()));
         Self { log: name.to_owned(), origin: None, from: 0, to: 0, checkpoint: String::new(), progress }
     }
 
-    fn word(&self) -> &'static str {
+    fn outcome_code(&self) -> &'static str {
         match self.progress {
-            Progress::Read => "read",
-            Progress::Searched => "searched",
-            Progress::Begun => "begun",
-            Progress::Unread(_) => "unread",
-            Progress::Broken(Broken::Shrunk, _) => FindingCode::Shrunk.code(),
-            Progress::Broken(Broken::Split, _) => FindingCode::Split.code(),
+            LogScanOutcome::Read => "read",
+            LogScanOutcome::Searched => "searched",
+            LogScanOutcome::Begun => "begun",
+            LogScanOutcome::Unread(_) => "unread",
+            LogScanOutcome::Broken(LogInconsistency::Shrunk, _) => FindingCode::Shrunk.code(),
+            LogScanOutcome::Broken(LogInconsistency::Split, _) => FindingCode::Split.code(),
         }
     }
 }
 
-impl Round {
+impl MonitorReport {
     /// The signatures with this state.
-    fn of(&self, standing: OpenSignatureStatus) -> impl Iterator<Item = &OpenSignature> {
-        self.open.iter().filter(move |(is, _)| *is == standing).map(|(_, open)| open)
+    fn signatures_with(&self, standing: OpenSignatureStatus) -> impl Iterator<Item = &OpenSignature> {
+        self.open.iter().filter(move |(state, _)| *state == standing).map(|(_, open)| open)
     }
 
     fn findings(&self) -> impl Iterator<Item = (OpenSignatureStatus, &OpenSignature)> {
         [OpenSignatureStatus::Unknown, OpenSignatureStatus::Alone]
             .into_iter()
-            .flat_map(|is| self.of(is).map(move |open| (is, open)))
+            .flat_map(|state| self.signatures_with(state).map(move |open| (state, open)))
     }
 
-    fn broken(&self) -> impl Iterator<Item = &Log> {
-        self.logs.iter().filter(|log| matches!(log.progress, Progress::Broken(..)))
+    fn inconsistent_logs(&self) -> impl Iterator<Item = &LogScanReport> {
+        self.logs.iter().filter(|log| matches!(log.progress, LogScanOutcome::Broken(..)))
     }
 
     /// A name for each finding that stays the same in later runs.
-    pub fn names(&self) -> BTreeSet<String> {
+    pub fn finding_ids(&self) -> BTreeSet<String> {
         let signatures =
-            self.findings().map(|(is, open)| format!("{} {} {}", is.as_str(), open.log, open.index));
-        signatures.chain(self.broken().map(|log| format!("{} {}", log.word(), log.log))).collect()
+            self.findings().map(|(state, open)| format!("{} {} {}", state.as_str(), open.log, open.index));
+        signatures
+            .chain(self.inconsistent_logs().map(|log| format!("{} {}", log.outcome_code(), log.log)))
+            .collect()
     }
 
     /// The number of findings.
-    pub fn found(&self) -> usize {
-        self.findings().count() + self.broken().count() + usize::try_from(self.left_out).unwrap_or(usize::MAX)
+    pub fn count_findings(&self) -> usize {
+        self.findings().count()
+            + self.inconsistent_logs().count()
+            + usize::try_from(self.left_out).unwrap_or(usize::MAX)
     }
 
     /// The number of logs and services that could not be read.
-    pub fn unread(&self) -> usize {
-        let logs = self.logs.iter().filter(|log| matches!(log.progress, Progress::Unread(_)));
-        logs.count() + self.begun().count() + self.trouble.len()
+    pub fn count_unread(&self) -> usize {
+        let logs = self.logs.iter().filter(|log| matches!(log.progress, LogScanOutcome::Unread(_)));
+        logs.count() + self.logs_without_state().count() + self.trouble.len()
     }
 
     /// The logs without saved state, unless `--first` is given.
-    pub fn begun(&self) -> impl Iterator<Item = &Log> {
-        self.logs.iter().filter(|log| !self.first && matches!(log.progress, Progress::Begun))
+    pub fn logs_without_state(&self) -> impl Iterator<Item = &LogScanReport> {
+        self.logs.iter().filter(|log| !self.first && matches!(log.progress, LogScanOutcome::Begun))
     }
 
     /// The outcome as in JSON.
     pub fn outcome(&self) -> &'static str {
-        match (self.found(), self.unread()) {
+        match (self.count_findings(), self.count_unread()) {
             (0, 0) => "clear",
             (0, _) => "unread",
             _ => "found",
         }
     }
 
-    fn entries(&self) -> u64 {
+    fn count_new_entries(&self) -> u64 {
         self.logs.iter().map(|log| log.to.saturating_sub(log.from)).sum()
     }
 
     /// The totals in one line.
-    pub fn sum(&self) -> String {
+    pub fn describe_totals(&self) -> String {
         let mut text = format!(
             "{} found, {} waiting for other votes, {} explained, {} not read",
-            self.found(),
-            self.of(OpenSignatureStatus::Waiting).count(),
+            self.count_findings(),
+            self.signatures_with(OpenSignatureStatus::Waiting).count(),
             self.accounted,
-            self.unread()
+            self.count_unread()
         );
-        let _ = write!(text, "; {} new log entries", self.entries());
+        let _ = write!(text, "; {} new log entries", self.count_new_entries());
         text
     }
 
-    fn signer(&self, open: &OpenSignature) -> String {
+    fn format_signer(&self, open: &OpenSignature) -> String {
         let operator = self.operators.get(&open.builder).map_or("", String::as_str);
         let builder = to_printable_line(&open.builder);
         // A builder that is no longer in the policy has no operator.
@@ -179,7 +184,7 @@ impl Round {
     }
 }
 
-fn detail(standing: OpenSignatureStatus, open: &OpenSignature) -> String {
+fn describe_open_signature(standing: OpenSignatureStatus, open: &OpenSignature) -> String {
     match (standing, &open.image) {
         (OpenSignatureStatus::Unknown, _) => "signed something that is not attached to any image".to_owned(),
         (_, Some(image)) => format!("voted for {image}, but no other operator agrees"),
@@ -188,24 +193,24 @@ fn detail(standing: OpenSignatureStatus, open: &OpenSignature) -> String {
 }
 
 /// What to do about a finding.
-const ASK: &str = "Ask the owner of the key. If the signature is right, add the digest to a `--record`. If not, revoke the key.";
+const FINDING_ADVICE: &str = "Ask the owner of the key. If the signature is right, add the digest to a `--record`. If not, revoke the key.";
 
 /// The result as text: the logs, the findings and the totals.
-pub fn text(round: &Round, style: Style) -> String {
+pub fn render_monitor_text(report: &MonitorReport, style: TextStyle) -> String {
     let mut text = String::new();
-    for log in &round.logs {
+    for log in &report.logs {
         let line = match &log.progress {
-            Progress::Read if log.from == log.to => {
+            LogScanOutcome::Read if log.from == log.to => {
                 format!("= {}  no new entries after {}", to_printable_line(&log.log), log.to)
             }
-            Progress::Read => {
+            LogScanOutcome::Read => {
                 format!("= {}  entries {} to {}", to_printable_line(&log.log), log.from, log.to)
             }
-            Progress::Searched => {
+            LogScanOutcome::Searched => {
                 let (from, to) = (log.from, log.to);
                 format!("= {}  entries {from} to {to}, searched by key and name", to_printable_line(&log.log))
             }
-            Progress::Begun => {
+            LogScanOutcome::Begun => {
                 format!(
                     "= {}  new log, read from entry {} of {}",
                     to_printable_line(&log.log),
@@ -213,49 +218,55 @@ pub fn text(round: &Round, style: Style) -> String {
                     log.to
                 )
             }
-            Progress::Unread(error) => {
+            LogScanOutcome::Unread(error) => {
                 let why = [vec![error.to_string()], error.causes()].concat().join(": ");
                 style.paint(
                     "33",
                     &format!("? {}  not read: {}", to_printable_line(&log.log), to_printable_line(&why)),
                 )
             }
-            Progress::Broken(broken, _) => {
+            LogScanOutcome::Broken(broken, _) => {
                 let why = match broken {
-                    Broken::Shrunk => format!("had {} entries, now has {}", log.from, log.to),
-                    Broken::Split => "has shown two histories".to_owned(),
+                    LogInconsistency::Shrunk => format!("had {} entries, now has {}", log.from, log.to),
+                    LogInconsistency::Split => "has shown two histories".to_owned(),
                 };
-                style.paint("31", &format!("✗ {}  {}: {why}", to_printable_line(&log.log), log.word()))
+                style
+                    .paint("31", &format!("✗ {}  {}: {why}", to_printable_line(&log.log), log.outcome_code()))
             }
         };
         let _ = writeln!(text, "{line}");
-        if let Progress::Unread(error) = &log.progress
+        if let LogScanOutcome::Unread(error) = &log.progress
             && let Some(hint) = error.hint_text()
         {
-            wrap(&mut text, "  hint: ", 4, &to_printable_line(hint));
+            push_wrapped_line(&mut text, "  hint: ", 4, &to_printable_line(hint));
         }
     }
-    for error in &round.trouble {
+    for error in &report.trouble {
         let why = [vec![error.to_string()], error.causes()].concat().join(": ");
         let _ = writeln!(text, "{}", style.paint("33", &format!("? {}", to_printable_line(&why))));
     }
-    for log in round.broken() {
-        if let Progress::Broken(_, before) = &log.progress {
+    for log in report.inconsistent_logs() {
+        if let LogScanOutcome::Broken(_, before) = &log.progress {
             let _ = writeln!(text, "\nThe log signed both checkpoints:");
             for line in before.lines().chain([""]).chain(log.checkpoint.lines()) {
                 let _ = writeln!(text, "  {}", to_printable_line(line));
             }
         }
     }
-    for (standing, open) in round.findings() {
+    for (standing, open) in report.findings() {
         let _ = writeln!(
             text,
             "\n{}",
-            style.paint("31", &format!("✗ {}: {}", standing.as_str(), round.signer(open)))
+            style.paint("31", &format!("✗ {}: {}", standing.as_str(), report.format_signer(open)))
         );
-        wrap(&mut text, "  ", 2, &shortened(&to_printable_line(&detail(standing, open))));
-        wrap(&mut text, "  signed by ", 4, &to_printable_line(&open.signer));
-        wrap(
+        push_wrapped_line(
+            &mut text,
+            "  ",
+            2,
+            &shorten_digests(&to_printable_line(&describe_open_signature(standing, open))),
+        );
+        push_wrapped_line(&mut text, "  signed by ", 4, &to_printable_line(&open.signer));
+        push_wrapped_line(
             &mut text,
             "  ",
             4,
@@ -264,14 +275,14 @@ pub fn text(round: &Round, style: Style) -> String {
         let (SignedDigest::Message(digest) | SignedDigest::Statement(digest)) = open.signed;
         let _ = writeln!(text, "  {digest}");
     }
-    if round.findings().next().is_some() {
+    if report.findings().next().is_some() {
         text.push('\n');
-        wrap(&mut text, "", 0, ASK);
+        push_wrapped_line(&mut text, "", 0, FINDING_ADVICE);
     }
-    if round.left_out > 0 {
-        let _ = writeln!(text, "\n✗ and {} more signatures beyond the limit", round.left_out);
+    if report.left_out > 0 {
+        let _ = writeln!(text, "\n✗ and {} more signatures beyond the limit", report.left_out);
     }
-    let _ = writeln!(text, "\n{}", round.sum());
+    let _ = writeln!(text, "\n{}", report.describe_totals());
     text.trim_start().to_owned()
 }
 
@@ -279,7 +290,7 @@ json_types! {
     pub(super) struct MonitorJson<'a> {
         outcome: &'static str as Words(&["clear", "unread", "found"]),
         time: String,
-        policy: DigestJson,
+        policy: FileDigestJson,
         logs: Vec<LogJson<'a>>,
         findings: Vec<SignatureJson<'a>>,
         open: Vec<SignatureJson<'a>>,
@@ -303,142 +314,152 @@ json_types! {
         signer: &'a str,
         log: &'a str,
         index: u64,
-        signed: SignedJson,
+        signed: SignedDigestJson,
         since: String,
         image: Option<String>,
         detail: String,
     }
     #[serde(untagged)]
     #[serde(rename = "Signed")]
-    enum SignedJson { Message { message: String as Digest }, Statement { statement: String as Digest } }
+    enum SignedDigestJson { Message { message: String as Digest }, Statement { statement: String as Digest } }
     struct TotalsJson { found: usize, waiting: usize, accounted: usize, unread: usize, entries: u64, left_out: u64 }
 
     pub(super) struct MonitorEndedJson { outcome: &'static str as Word("ended") }
 }
 
 /// The JSON document.
-pub fn json(round: &Round) -> Value {
-    let logs = round.logs.iter().map(|log| LogJson {
+pub fn render_monitor_json(report: &MonitorReport) -> Value {
+    let logs = report.logs.iter().map(|log| LogJson {
         log: &log.log,
-        state: log.word(),
+        state: log.outcome_code(),
         origin: log.origin.as_deref(),
         from: log.from,
         to: log.to,
         checkpoint: &log.checkpoint,
-        before: if let Progress::Broken(_, before) = &log.progress { Some(before) } else { None },
-        error: if let Progress::Unread(error) = &log.progress { Some((&**error).into()) } else { None },
+        before: if let LogScanOutcome::Broken(_, before) = &log.progress { Some(before) } else { None },
+        error: if let LogScanOutcome::Unread(error) = &log.progress { Some((&**error).into()) } else { None },
     });
     let open = [OpenSignatureStatus::Waiting, OpenSignatureStatus::Unread].into_iter();
-    let open = open.flat_map(|is| round.of(is).map(move |open| signature_json(round, is, open)));
+    let open = open.flat_map(|state| {
+        report.signatures_with(state).map(move |open| to_signature_json(report, state, open))
+    });
     let body = MonitorJson {
-        outcome: round.outcome(),
-        time: round.time.to_string(),
-        policy: round.policy.into(),
+        outcome: report.outcome(),
+        time: report.time.to_string(),
+        policy: report.policy.into(),
         logs: logs.collect(),
-        findings: round.findings().map(|(is, open)| signature_json(round, is, open)).collect(),
+        findings: report.findings().map(|(state, open)| to_signature_json(report, state, open)).collect(),
         open: open.collect(),
         totals: TotalsJson {
-            found: round.found(),
-            waiting: round.of(OpenSignatureStatus::Waiting).count(),
-            accounted: round.accounted,
-            unread: round.unread(),
-            entries: round.entries(),
-            left_out: round.left_out,
+            found: report.count_findings(),
+            waiting: report.signatures_with(OpenSignatureStatus::Waiting).count(),
+            accounted: report.accounted,
+            unread: report.count_unread(),
+            entries: report.count_new_entries(),
+            left_out: report.left_out,
         },
-        errors: round.trouble.iter().map(Into::into).collect(),
+        errors: report.trouble.iter().map(Into::into).collect(),
     };
-    document(MEDIA_TYPE, body)
+    to_json_document(MEDIA_TYPE, body)
 }
 
-fn signature_json<'a>(
-    round: &'a Round,
+fn to_signature_json<'a>(
+    report: &'a MonitorReport,
     standing: OpenSignatureStatus,
     open: &'a OpenSignature,
 ) -> SignatureJson<'a> {
     SignatureJson {
         what: standing.as_str(),
         builder: &open.builder,
-        operator: round.operators.get(&open.builder),
+        operator: report.operators.get(&open.builder),
         signer: &open.signer,
         log: &open.log,
         index: open.index,
         signed: match open.signed {
-            SignedDigest::Message(digest) => SignedJson::Message { message: digest.to_string() },
-            SignedDigest::Statement(digest) => SignedJson::Statement { statement: digest.to_string() },
+            SignedDigest::Message(digest) => SignedDigestJson::Message { message: digest.to_string() },
+            SignedDigest::Statement(digest) => SignedDigestJson::Statement { statement: digest.to_string() },
         },
         since: open.since.to_string(),
-        image: optional(open.image.as_ref()),
-        detail: detail(standing, open),
+        image: to_optional_string(open.image.as_ref()),
+        detail: describe_open_signature(standing, open),
     }
 }
 
 /// The JSON document of a run that was ended by a signal.
-pub fn ended() -> Value {
-    document(MEDIA_TYPE, MonitorEndedJson { outcome: "ended" })
+pub fn render_monitor_ended_json() -> Value {
+    to_json_document(MEDIA_TYPE, MonitorEndedJson { outcome: "ended" })
 }
 
 /// The metrics in the text format of Prometheus. Names are not labels, because there is no limit to their number.
-pub fn metrics(round: &Round) -> String {
+pub fn render_monitor_metrics(report: &MonitorReport) -> String {
     let mut text = String::new();
-    let mut gauge = |name: &str, about: &str, values: &[(&str, i64)]| {
-        let _ = write!(text, "# HELP quorate_monitor_{name} {about}\n# TYPE quorate_monitor_{name} gauge\n");
+    let mut add_gauge = |name: &str, help: &str, values: &[(&str, i64)]| {
+        let _ = write!(text, "# HELP quorate_monitor_{name} {help}\n# TYPE quorate_monitor_{name} gauge\n");
         for (labels, value) in values {
             let _ = writeln!(text, "quorate_monitor_{name}{labels} {value}");
         }
     };
-    let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
-    let broken = |code: FindingCode| round.broken().filter(|log| log.word() == code.code()).count();
+    let to_i64 = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
+    let count_inconsistent = |code: FindingCode| {
+        report.inconsistent_logs().filter(|log| log.outcome_code() == code.code()).count()
+    };
     let findings = [
-        (FindingCode::Alone, round.of(OpenSignatureStatus::Alone).count()),
-        (FindingCode::Unknown, round.of(OpenSignatureStatus::Unknown).count()),
-        (FindingCode::Shrunk, broken(FindingCode::Shrunk)),
-        (FindingCode::Split, broken(FindingCode::Split)),
+        (FindingCode::Alone, report.signatures_with(OpenSignatureStatus::Alone).count()),
+        (FindingCode::Unknown, report.signatures_with(OpenSignatureStatus::Unknown).count()),
+        (FindingCode::Shrunk, count_inconsistent(FindingCode::Shrunk)),
+        (FindingCode::Split, count_inconsistent(FindingCode::Split)),
     ];
-    let findings = findings.map(|(code, count)| (format!("{{what=\"{code}\"}}"), number(count)));
-    gauge(
+    let findings = findings.map(|(code, count)| (format!("{{what=\"{code}\"}}"), to_i64(count)));
+    add_gauge(
         "findings",
         "Findings by kind",
         &findings.each_ref().map(|(labels, count)| (labels.as_str(), *count)),
     );
-    gauge(
+    add_gauge(
         "waiting",
         "Signatures that wait for other votes",
-        &[("", number(round.of(OpenSignatureStatus::Waiting).count()))],
+        &[("", to_i64(report.signatures_with(OpenSignatureStatus::Waiting).count()))],
     );
-    gauge("unread", "Logs and repositories that could not be read", &[("", number(round.unread()))]);
-    gauge("last_run_timestamp_seconds", "Time of the last run", &[("", round.time.as_second())]);
+    add_gauge(
+        "unread",
+        "Logs and repositories that could not be read",
+        &[("", to_i64(report.count_unread()))],
+    );
+    add_gauge("last_run_timestamp_seconds", "Time of the last run", &[("", report.time.as_second())]);
     text
 }
 
 /// The result in Markdown.
-pub fn summary(round: &Round) -> String {
-    let symbol = if round.outcome() == "clear" { "✓" } else { "✗" };
-    let mut text = format!("### {symbol} {}\n", round.sum());
-    if round.findings().next().is_some() {
+pub fn render_monitor_markdown(report: &MonitorReport) -> String {
+    let symbol = if report.outcome() == "clear" { "✓" } else { "✗" };
+    let mut text = format!("### {symbol} {}\n", report.describe_totals());
+    if report.findings().next().is_some() {
         text.push_str("\n| what | builder | log entry | |\n|---|---|---|---|\n");
     }
-    for (standing, open) in round.findings() {
+    for (standing, open) in report.findings() {
         let [signer, log, detail] =
-            [&round.signer(open), &open.log, &detail(standing, open)].map(|text| markdown::escape(text));
+            [&report.format_signer(open), &open.log, &describe_open_signature(standing, open)]
+                .map(|text| markdown::escape_markdown(text));
         let _ = writeln!(text, "| {} | {signer} | {} of {log} | {detail} |", standing.as_str(), open.index);
     }
-    for log in round.broken() {
-        let _ = writeln!(text, "\nThe log {} is {}.", markdown::escape(&log.log), log.word());
+    for log in report.inconsistent_logs() {
+        let _ =
+            writeln!(text, "\nThe log {} is {}.", markdown::escape_markdown(&log.log), log.outcome_code());
     }
     text
 }
 
-impl Render for Round {
-    fn text(&self, style: Style) -> String {
-        text(self, style)
+impl RenderReport for MonitorReport {
+    fn render_text(&self, style: TextStyle) -> String {
+        render_monitor_text(self, style)
     }
 
-    fn json(&self) -> Value {
-        json(self)
+    fn render_json(&self) -> Value {
+        render_monitor_json(self)
     }
 
-    fn markdown(&self) -> Option<String> {
-        Some(summary(self))
+    fn render_markdown(&self) -> Option<String> {
+        Some(render_monitor_markdown(self))
     }
 
     fn step_outputs(&self) -> StepOutputs {

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::json::{document, json_types};
-use super::render::Render;
-use super::style::Style;
+use super::json::{json_types, to_json_document};
+use super::render::RenderReport;
+use super::style::TextStyle;
 use crate::nix::NarHash;
 
 json_types! {
@@ -17,14 +17,14 @@ pub(crate) struct NarHashReport {
     pub(crate) hash: NarHash,
 }
 
-impl Render for NarHashReport {
-    fn text(&self, _: Style) -> String {
+impl RenderReport for NarHashReport {
+    fn render_text(&self, _: TextStyle) -> String {
         self.hash.to_string()
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let Self { path, hash } = self;
         let body = NarHashJson { path, nar_hash: hash.to_string(), base32: hash.to_base32() };
-        document("application/vnd.quorate.nar-hash.v1+json", body)
+        to_json_document("application/vnd.quorate.nar-hash.v1+json", body)
     }
 }

@@ -4,11 +4,12 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::json::{DigestJson, document, json_types};
-use super::render::Render;
-use super::style::Style;
+use super::json::{FileDigestJson, json_types, to_json_document};
+use super::render::RenderReport;
+use super::style::TextStyle;
 use crate::cluster::containerd::ContainerdConfig;
 use crate::cluster::{AdmissionDecision, ClusterSettings, EnforcementMode};
+pub use crate::compat::renamed::report::node::*;
 pub use crate::compat::report::node::*;
 use crate::oci::Digest;
 use crate::policy::{Policy, WeakSpot};
@@ -25,8 +26,8 @@ json_types! {
         detail: &'a str,
     }
     pub(super) struct NodeCheckJson {
-        policy: DigestJson,
-        cluster: Option<DigestJson>,
+        policy: FileDigestJson,
+        cluster: Option<FileDigestJson>,
         /// Whether this node refuses images that are not approved.
         refuses: bool,
         problems: Vec<ProblemJson>,
@@ -35,12 +36,12 @@ json_types! {
 }
 
 /// Whether the node may pull the image.
-pub fn is_allowed(answer: AdmissionDecision, mode: EnforcementMode) -> bool {
+pub fn is_pull_allowed(answer: AdmissionDecision, mode: EnforcementMode) -> bool {
     answer.is_allowed() || mode != EnforcementMode::Enforce
 }
 
 /// The result of `node verify`.
-pub(crate) struct NodeAnswer {
+pub(crate) struct NodeVerifyReport {
     image: String,
     answer: AdmissionDecision,
     mode: EnforcementMode,
@@ -48,13 +49,13 @@ pub(crate) struct NodeAnswer {
     pub(crate) line: String,
 }
 
-impl NodeAnswer {
-    /// With `is_late`, the registry did not answer, and cached votes decided.
+impl NodeVerifyReport {
+    /// With `is_from_cache`, the registry did not answer, and cached votes decided.
     pub(crate) fn new(
         image: &str,
         answer: AdmissionDecision,
         why: &str,
-        is_late: bool,
+        is_from_cache: bool,
         mode: EnforcementMode,
     ) -> Self {
         let mut line = match answer {
@@ -63,7 +64,7 @@ impl NodeAnswer {
             AdmissionDecision::Exempt(_) => format!("exempt: {why}"),
             _ => why.to_owned(),
         };
-        if is_late {
+        if is_from_cache {
             line.push_str("; the registry does not answer, so cached votes decided");
         }
         if !answer.is_allowed() {
@@ -79,34 +80,34 @@ impl NodeAnswer {
     }
 }
 
-impl Render for NodeAnswer {
-    fn text(&self, _: Style) -> String {
+impl RenderReport for NodeVerifyReport {
+    fn render_text(&self, _: TextStyle) -> String {
         self.line.clone()
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let Self { image, answer, mode, line } = self;
         let body = NodeAnswerJson {
             image,
             answer: answer.as_str(),
-            allowed: is_allowed(*answer, *mode),
+            allowed: is_pull_allowed(*answer, *mode),
             detail: line,
         };
-        document("application/vnd.quorate.node.v1+json", body)
+        to_json_document("application/vnd.quorate.node.v1+json", body)
     }
 }
 
 /// The result of `node check`.
-pub(crate) struct NodeCheck {
+pub(crate) struct NodeCheckReport {
     policy: Digest,
     cluster: Option<Digest>,
-    refuses: bool,
+    is_enforcing: bool,
     /// The folder of containerd's image verifiers.
-    folder: String,
+    verifier_folder: String,
     problems: Vec<WeakSpot>,
 }
 
-impl NodeCheck {
+impl NodeCheckReport {
     pub(crate) fn new(
         containerd: &ContainerdConfig,
         policy: &Policy,
@@ -115,27 +116,28 @@ impl NodeCheck {
         Self {
             policy: policy.digest(),
             cluster: cluster.map(ClusterSettings::digest),
-            refuses: cluster.map_or_else(EnforcementMode::default, ClusterSettings::mode_on_nodes)
+            is_enforcing: cluster.map_or_else(EnforcementMode::default, ClusterSettings::mode_on_nodes)
                 == EnforcementMode::Enforce,
-            folder: containerd.folder.clone(),
+            verifier_folder: containerd.folder.clone(),
             problems: containerd.problems.clone(),
         }
     }
 }
 
-impl Render for NodeCheck {
-    fn text(&self, _: Style) -> String {
+impl RenderReport for NodeCheckReport {
+    fn render_text(&self, _: TextStyle) -> String {
         let mut text = format!("policy {}\n", self.policy);
         if let Some(cluster) = self.cluster {
             let _ = writeln!(text, "cluster {cluster}");
         }
-        text.push_str(if self.refuses {
+        text.push_str(if self.is_enforcing {
             "this node refuses images that are not approved\n"
         } else {
             "this node refuses nothing: the cluster file has no `node = \"enforce\"`\n"
         });
         if self.problems.is_empty() {
-            let _ = writeln!(text, "containerd runs quorate (`{}`)", to_printable_line(&self.folder));
+            let _ =
+                writeln!(text, "containerd runs quorate (`{}`)", to_printable_line(&self.verifier_folder));
         }
         for WeakSpot { code, detail } in &self.problems {
             let _ = writeln!(text, "  ! {code}: {}", to_printable_line(detail));
@@ -143,17 +145,17 @@ impl Render for NodeCheck {
         text.trim_end().to_owned()
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let body = NodeCheckJson {
             policy: self.policy.into(),
             cluster: self.cluster.map(Into::into),
-            refuses: self.refuses,
+            refuses: self.is_enforcing,
             problems: self
                 .problems
                 .iter()
                 .map(|one| ProblemJson { code: one.code, detail: one.detail.clone() })
                 .collect(),
         };
-        document("application/vnd.quorate.node-check.v1+json", body)
+        to_json_document("application/vnd.quorate.node-check.v1+json", body)
     }
 }

@@ -4,10 +4,11 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::json::{DigestJson, ImageJson, document, json_types, optional};
-use super::render::Render;
-use super::style::{Headline, Mark, Style};
-use super::text::render_verdict;
+use super::json::{FileDigestJson, ImageJson, json_types, to_json_document, to_optional_string};
+use super::render::RenderReport;
+use super::style::{ReportHeadline, ResultTone, TextStyle};
+use super::text::render_verdict_text;
+pub use crate::compat::renamed::report::pack::*;
 use crate::oci::{Digest, Tag};
 use crate::policy::Verdict;
 
@@ -16,16 +17,16 @@ pub const MEDIA_TYPE: &str = "application/vnd.quorate.packed.v1+json";
 
 /// The result of `pack`.
 #[derive(Debug)]
-pub struct Report {
+pub struct PackReport {
     /// The verdict on the image in the bundle.
     pub verdict: Verdict,
     /// The offline bundle, if the image is approved.
-    pub packed: Option<Packed>,
+    pub packed: Option<OfflineBundleSummary>,
 }
 
 /// An offline bundle.
 #[derive(Debug)]
-pub struct Packed {
+pub struct OfflineBundleSummary {
     /// The digest.
     pub digest: Digest,
     /// The size in bytes.
@@ -37,9 +38,10 @@ pub struct Packed {
 }
 
 /// The offline bundle as text, or the verdict of a refused image.
-pub fn text(report: &Report, style: Style) -> String {
-    let Some(packed) = &report.packed else { return render_verdict(&report.verdict, style) };
-    let mut text = Headline::new(Mark::Good, "packed").text(&report.verdict.repository, style);
+pub fn render_pack_text(report: &PackReport, style: TextStyle) -> String {
+    let Some(packed) = &report.packed else { return render_verdict_text(&report.verdict, style) };
+    let mut text =
+        ReportHeadline::new(ResultTone::Good, "packed").to_terminal_line(&report.verdict.repository, style);
     let _ = writeln!(text, "  {}", report.verdict.digest);
     let _ = writeln!(text, "  {} votes and attestations, {} bytes", packed.bundles, packed.size);
     if let Some(tag) = &packed.tag {
@@ -53,15 +55,15 @@ json_types! {
         outcome: &'static str as Words(&["packed", "refused"]),
         verdict: &'static str as Verdict,
         image: ImageJson,
-        policy: DigestJson,
+        policy: FileDigestJson,
         pack: Option<PackedJson>,
     }
     struct PackedJson { digest: String as Digest, size: usize, bundles: usize, tag: Option<String> }
 }
 
 /// The JSON document of `pack`.
-pub fn json(report: &Report) -> Value {
-    let Report { verdict, packed } = report;
+pub fn render_pack_json(report: &PackReport) -> Value {
+    let PackReport { verdict, packed } = report;
     let body = PackJson {
         outcome: if packed.is_some() { "packed" } else { "refused" },
         verdict: verdict.outcome.as_str(),
@@ -71,18 +73,18 @@ pub fn json(report: &Report) -> Value {
             digest: packed.digest.to_string(),
             size: packed.size,
             bundles: packed.bundles,
-            tag: optional(packed.tag.as_ref()),
+            tag: to_optional_string(packed.tag.as_ref()),
         }),
     };
-    document(MEDIA_TYPE, body)
+    to_json_document(MEDIA_TYPE, body)
 }
 
-impl Render for Report {
-    fn text(&self, style: Style) -> String {
-        text(self, style)
+impl RenderReport for PackReport {
+    fn render_text(&self, style: TextStyle) -> String {
+        render_pack_text(self, style)
     }
 
-    fn json(&self) -> Value {
-        json(self)
+    fn render_json(&self) -> Value {
+        render_pack_json(self)
     }
 }

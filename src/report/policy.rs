@@ -7,11 +7,14 @@ use std::num::NonZeroU32;
 use jiff::SignedDuration;
 use serde_json::Value;
 
-use super::json::{DigestJson, ImageJson, NoteJson, document, json_types, optional, strings};
-use super::render::Render;
-use super::style::{Style, short, shortened, wrap};
+use super::json::{
+    FileDigestJson, ImageJson, NoteJson, json_types, to_json_document, to_optional_string, to_strings,
+};
+use super::render::RenderReport;
+use super::style::{TextStyle, format_short_digest, push_wrapped_line, shorten_digests};
 use crate::attestation::{AcceptedSigner, TransparencyRequirement, WitnessQuorum};
 use crate::cluster::ClusterSettings;
+pub use crate::compat::renamed::report::policy::*;
 pub use crate::compat::report::policy::*;
 use crate::glob::Glob;
 use crate::oci::{Digest, Platform, Repository, Tag};
@@ -28,105 +31,125 @@ use crate::text::to_printable_line;
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.policy-check.v1+json";
 
 /// The policy as text: the rule of each image with its weak spots, then the builders.
-pub fn text(policy: &Policy, rules: &[&ImageRule]) -> String {
+pub fn render_policy_text(policy: &Policy, rules: &[&ImageRule]) -> String {
     let mut text = format!("policy {}\n", policy.digest());
     for rule in rules {
         let _ = writeln!(text, "\n{}", rule.repository());
-        for (name, value) in settings(rule) {
-            wrap(&mut text, &format!("  {name:<13} "), 16, &shortened(&to_printable_line(&value)));
+        for (name, value) in list_rule_settings(rule) {
+            push_wrapped_line(
+                &mut text,
+                &format!("  {name:<13} "),
+                16,
+                &shorten_digests(&to_printable_line(&value)),
+            );
         }
         let mut spots = find_weak_spots(policy, rule);
         if policy.builders().len() == 1 {
-            single_builder(&mut text, &mut spots);
+            render_single_builder_warning(&mut text, &mut spots);
         }
-        weak(&mut text, &spots);
+        render_weak_spots(&mut text, &spots);
     }
     text.push_str("\nbuilders\n");
     for builder in policy.builders() {
-        wrap(&mut text, "  ", 4, &to_printable_line(&described(builder)));
+        push_wrapped_line(&mut text, "  ", 4, &to_printable_line(&describe_builder(builder)));
     }
-    let written: Vec<_> = policy.trusts().iter().filter(|(_, rule)| **rule != TrustRule::default()).collect();
-    if !written.is_empty() {
+    let custom_trusts: Vec<_> =
+        policy.trusts().iter().filter(|(_, rule)| **rule != TrustRule::default()).collect();
+    if !custom_trusts.is_empty() {
         text.push_str("\ntrust\n");
-        for (name, rule) in written {
-            wrap(&mut text, "  ", 4, &format!("{name}: {}", to_printable_line(&wanted(rule))));
+        for (name, rule) in custom_trusts {
+            push_wrapped_line(
+                &mut text,
+                "  ",
+                4,
+                &format!("{name}: {}", to_printable_line(&describe_trust_rule(rule))),
+            );
         }
     }
     if !policy.release_logs().is_empty() {
         text.push_str("\nrelease logs\n");
     }
     for anchor in policy.release_logs() {
-        let of = anchor.images.to_pattern_strings();
-        let of = if of.is_empty() { "all images".to_owned() } else { of.join(", ") };
+        let patterns = anchor.images.to_pattern_strings();
+        let images = if patterns.is_empty() { "all images".to_owned() } else { patterns.join(", ") };
         let witnesses: Vec<String> =
             anchor.log.witnesses().iter().map(|known| known.witness.to_string()).collect();
         let (log, age) = (anchor.key(), format_age(anchor.max_age));
-        let least = anchor.log.smallest_quorum_size().map_or("enough".to_owned(), |least| least.to_string());
+        let required =
+            anchor.log.smallest_quorum_size().map_or("enough".to_owned(), |required| required.to_string());
         let witnesses = witnesses.join(", ");
-        let line = format!("{log}: for {of}; signed within {age} by {least} of {witnesses}");
-        wrap(&mut text, "  ", 4, &to_printable_line(&line));
+        let line = format!("{log}: for {images}; signed within {age} by {required} of {witnesses}");
+        push_wrapped_line(&mut text, "  ", 4, &to_printable_line(&line));
     }
     for waiver in policy.waivers() {
-        let line = format!("waived until {}: {}: {}", waiver.until, short(waiver.statement), waiver.reason);
-        wrap(&mut text, "", 2, &to_printable_line(&line));
+        let line = format!(
+            "waived until {}: {}: {}",
+            waiver.until,
+            format_short_digest(waiver.statement),
+            waiver.reason
+        );
+        push_wrapped_line(&mut text, "", 2, &to_printable_line(&line));
     }
     text
 }
 
 /// Removes the weak spots that follow from having only one builder, and writes them as one line.
-fn single_builder(text: &mut String, spots: &mut Vec<WeakSpot>) {
+fn render_single_builder_warning(text: &mut String, spots: &mut Vec<WeakSpot>) {
     const CODES: [&str; 3] =
         [WeakSpotCode::QuorumBelowTwo.code(), WeakSpotCode::OneVoice.code(), WeakSpotCode::OneDomain.code()];
     let Some(quorum) = spots.iter().find(|spot| spot.code == CODES[0]) else { return };
     let found: Vec<&str> =
         CODES.into_iter().filter(|code| spots.iter().any(|spot| spot.code == *code)).collect();
     let line = format!("quorum of one: add a second builder. Now {} ({})", quorum.detail, found.join(", "));
-    wrap(text, "  ! ", 4, &line);
+    push_wrapped_line(text, "  ! ", 4, &line);
     spots.retain(|spot| !CODES.contains(&spot.code));
 }
 
 /// The weak spots, one on each line.
-fn weak(text: &mut String, spots: &[WeakSpot]) {
+fn render_weak_spots(text: &mut String, spots: &[WeakSpot]) {
     for WeakSpot { code, detail } in spots {
-        wrap(text, "  ! ", 4, &format!("{code}: {}", to_printable_line(detail)));
+        push_wrapped_line(text, "  ! ", 4, &format!("{code}: {}", to_printable_line(detail)));
     }
 }
 
 /// The settings of a rule, without those that are not set.
-fn settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
-    let list = |items: Vec<String>| items.join(", ");
-    let strings = |set: &BTreeSet<String>| list(set.iter().cloned().collect());
+fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
+    let join = |items: Vec<String>| items.join(", ");
+    let join_set = |set: &BTreeSet<String>| join(set.iter().cloned().collect());
     let platforms = |map: &BTreeMap<_, _>| {
-        list(map.keys().map(|platform: &crate::oci::Platform| platform.to_string()).collect())
+        join(map.keys().map(|platform: &crate::oci::Platform| platform.to_string()).collect())
     };
     let optional = rule.optional.keys().map(|platform| match rule.since.get(platform) {
         Some(since) => format!("{platform} (required from sequence {since})"),
         None => platform.to_string(),
     });
-    let optional = list(optional.collect());
+    let optional = join(optional.collect());
     let withdrawn = rule.withdrawn.iter().map(|one| {
         let commit = one.commit.as_ref().map(|commit| commit.as_str().chars().take(12).collect());
         let release = commit.map(|commit: String| format!("commit {commit}"));
-        let release =
-            release.or_else(|| one.configs.first().map(|config| format!("image with {}", short(config))));
+        let release = release.or_else(|| {
+            one.configs.first().map(|config| format!("image with {}", format_short_digest(config)))
+        });
         format!("{}: {}", release.unwrap_or_default(), one.reason)
     });
     let age = |age: Option<SignedDuration>| age.map(format_age).unwrap_or_default();
-    let apart = rule.distinct_by.describe_extra_domains().map(|also| format!(", each from another {also}"));
-    let apart = format!("operators{}", apart.unwrap_or_default());
+    let distinct_by =
+        rule.distinct_by.describe_extra_domains().map(|also| format!(", each from another {also}"));
+    let distinct_by = format!("operators{}", distinct_by.unwrap_or_default());
     let environments = rule.environments.iter().map(|(name, quorum)| format!("{name} {quorum}")).collect();
-    let run = rule.run.environment.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
+    let environment = rule.run.environment.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
     // Open targets and refs are no weak spots, so that `--strict` keeps accepting the policies that it accepted.
-    let takes_any = rule.targets.is_empty() && rule.tag_rules().iter().any(|tag| tag.feed.targets.is_empty());
-    let targets = if takes_any {
+    let allows_any_target =
+        rule.targets.is_empty() && rule.tag_rules().iter().any(|tag| tag.feed.targets.is_empty());
+    let targets = if allows_any_target {
         "any, so a debug image can be released; set `targets`".to_owned()
     } else {
-        strings(&rule.targets)
+        join_set(&rule.targets)
     };
     let refs = if rule.refs.is_empty() {
         "any, so the image of a branch can be approved; set `refs`".to_owned()
     } else {
-        strings(&rule.refs)
+        join_set(&rule.refs)
     };
     let lines = [
         ("platforms", platforms(&rule.required)),
@@ -135,8 +158,8 @@ fn settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
             "single",
             if rule.single { "an image without an index is allowed".to_owned() } else { String::new() },
         ),
-        ("quorum", format!("{} of {} {apart}{run}", rule.run.quorum, rule.voices)),
-        ("environments", list(environments)),
+        ("quorum", format!("{} of {} {distinct_by}{environment}", rule.run.quorum, rule.voices)),
+        ("environments", join(environments)),
         (
             "agree on",
             if rule.agree == AgreementLevel::Build { String::new() } else { "only the image".to_owned() },
@@ -151,12 +174,12 @@ fn settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
             },
         ),
         ("withdrawn", withdrawn.collect::<Vec<_>>().join("; ")),
-        ("sources", strings(&rule.sources)),
+        ("sources", join_set(&rule.sources)),
         ("targets", targets),
         ("refs", refs),
-        ("must state", list(rule.required_fields.iter().map(|field| field.as_str().to_owned()).collect())),
-        ("types", list(rule.types.iter().map(|kind| format!("{kind} (without build result)")).collect())),
-        ("tags", tags(rule)),
+        ("must state", join(rule.required_fields.iter().map(|field| field.as_str().to_owned()).collect())),
+        ("types", join(rule.types.iter().map(|kind| format!("{kind} (without build result)")).collect())),
+        ("tags", describe_tag_rules(rule)),
         ("max age", age(rule.max_age)),
         ("to verify", age(rule.verify_max_age)),
         ("epoch", rule.epoch.map(|epoch| epoch.to_string()).unwrap_or_default()),
@@ -174,7 +197,7 @@ fn format_age(age: SignedDuration) -> String {
 }
 
 /// The tag rules in one line, such as `{version}: immutable; {major}, latest: newest`.
-fn tags(rule: &ImageRule) -> String {
+fn describe_tag_rules(rule: &ImageRule) -> String {
     let mut groups: Vec<(String, Vec<String>)> = Vec::new();
     for tag in rule.tag_rules() {
         let moves = match tag.kind {
@@ -193,18 +216,18 @@ fn tags(rule: &ImageRule) -> String {
     groups.collect::<Vec<_>>().join("; ")
 }
 
-fn described(builder: &Builder) -> String {
-    let known_by: Vec<String> = builder.credentials.iter().map(credential).collect();
+fn describe_builder(builder: &Builder) -> String {
+    let known_by: Vec<String> = builder.credentials.iter().map(describe_credential).collect();
     format!("{} ({}): {}", builder.name, builder.operator, known_by.join(", "))
 }
 
 /// The trusted root of a trust, and what a signature needs.
-fn wanted(rule: &TrustRule) -> String {
-    let root = root(&rule.source);
-    let vouched = match &rule.transparency {
+fn describe_trust_rule(rule: &TrustRule) -> String {
+    let root = describe_trust_source(&rule.source);
+    let required_proofs = match &rule.transparency {
         TransparencyRequirement::Rekor { logs, witnesses } => {
-            let of = if rule.only_v2 { "Rekor v2 log" } else { "log" };
-            let mut text = format!("entries in {logs} {of}{}", if logs.get() == 1 { "" } else { "s" });
+            let log_kind = if rule.only_v2 { "Rekor v2 log" } else { "log" };
+            let mut text = format!("entries in {logs} {log_kind}{}", if logs.get() == 1 { "" } else { "s" });
             match rule.operators.required_count() {
                 0 if logs.get() > 1 => text.push_str(" (one operator is enough)"),
                 0 => {}
@@ -228,11 +251,11 @@ fn wanted(rule: &TrustRule) -> String {
         TransparencyRequirement::Timestamp => "a timestamp, but no log".to_owned(),
         TransparencyRequirement::None => "neither a log nor a timestamp".to_owned(),
     };
-    format!("{root}; {vouched}")
+    format!("{root}; {required_proofs}")
 }
 
 /// The source of a trusted root.
-fn root(source: &TrustedRootSource) -> String {
+fn describe_trust_source(source: &TrustedRootSource) -> String {
     match source {
         TrustedRootSource::Given => "the trusted root that the command is given".to_owned(),
         TrustedRootSource::PublicGood => "public-good Sigstore".to_owned(),
@@ -242,7 +265,7 @@ fn root(source: &TrustedRootSource) -> String {
     }
 }
 
-fn credential(credential: &BuilderCredential) -> String {
+fn describe_credential(credential: &BuilderCredential) -> String {
     let mut text = match &credential.may_sign {
         AcceptedSigner::Key(key) => format!("{key:?}"),
         AcceptedSigner::Certificate(matcher) => format!("certificates of {matcher}"),
@@ -263,24 +286,25 @@ fn credential(credential: &BuilderCredential) -> String {
     text
 }
 
-pub(crate) fn cluster_text(cluster: &ClusterSettings, spots: &[WeakSpot]) -> String {
+pub(crate) fn render_cluster_text(cluster: &ClusterSettings, spots: &[WeakSpot]) -> String {
     let mut text = format!("\ncluster file {}\n", cluster.digest());
     for exemption in cluster.exemptions() {
-        let of = exemption.digest.map(|digest| format!("@{digest}")).unwrap_or_default();
+        let digest_suffix = exemption.digest.map(|digest| format!("@{digest}")).unwrap_or_default();
         let until = exemption.until.map(|until| format!(" until {until}")).unwrap_or_default();
-        let line = format!("exempt{until}: {}{of}: {}", exemption.repository_pattern(), exemption.reason);
-        wrap(&mut text, "  ", 4, &shortened(&to_printable_line(&line)));
+        let line =
+            format!("exempt{until}: {}{digest_suffix}: {}", exemption.repository_pattern(), exemption.reason);
+        push_wrapped_line(&mut text, "  ", 4, &shorten_digests(&to_printable_line(&line)));
     }
-    weak(&mut text, spots);
+    render_weak_spots(&mut text, spots);
     text
 }
 
-pub(crate) fn cluster_json<'a>(cluster: &'a ClusterSettings, spots: &[WeakSpot]) -> ClusterJson<'a> {
+pub(crate) fn to_cluster_json<'a>(cluster: &'a ClusterSettings, spots: &[WeakSpot]) -> ClusterJson<'a> {
     let exempt = cluster.exemptions().iter().map(|exemption| ExemptionJson {
         repository: exemption.repository_pattern(),
         reason: &exemption.reason,
-        until: optional(exemption.until),
-        digest: optional(exemption.digest),
+        until: to_optional_string(exemption.until),
+        digest: to_optional_string(exemption.digest),
     });
     let weak = spots.iter().map(Into::into).collect();
     ClusterJson { digest: cluster.digest().to_string(), exempt: exempt.collect(), weak }
@@ -297,39 +321,39 @@ pub(crate) struct WithdrawReport {
     pub(crate) reason: String,
 }
 
-impl Render for WithdrawReport {
-    fn text(&self, _: Style) -> String {
+impl RenderReport for WithdrawReport {
+    fn render_text(&self, _: TextStyle) -> String {
         let Self { repository, digest, version, configs, reason } = self;
         let mut text = version.as_ref().map(|tag| format!("# {tag}\n")).unwrap_or_default();
         let _ = writeln!(text, "# {repository}@{digest}\n[[image.withdrawn]]\nconfigs = [");
         for (platform, config) in configs {
-            let of = platform.as_ref().map(|platform| format!("  # {platform}")).unwrap_or_default();
-            let _ = writeln!(text, "  \"{config}\",{of}");
+            let comment = platform.as_ref().map(|platform| format!("  # {platform}")).unwrap_or_default();
+            let _ = writeln!(text, "  \"{config}\",{comment}");
         }
         // A TOML string is written like a JSON string.
         let _ = write!(text, "]\nreason = {}", Value::from(to_printable_line(reason)));
         text
     }
 
-    fn json(&self) -> Value {
-        let configs = strings(self.configs.iter().map(|(_, config)| config));
+    fn render_json(&self) -> Value {
+        let configs = to_strings(self.configs.iter().map(|(_, config)| config));
         let body = WithdrawJson {
             image: ImageJson::new(&self.repository, self.digest),
             configs,
             reason: &self.reason,
         };
-        document("application/vnd.quorate.withdraw.v1+json", body)
+        to_json_document("application/vnd.quorate.withdraw.v1+json", body)
     }
 }
 
 /// The result of `policy add-builder`: the fields of a `[[builder]]`, in their order.
-pub(crate) struct NewBuilder(Vec<(String, String)>);
+pub(crate) struct AddBuilderReport(Vec<(String, String)>);
 
-impl NewBuilder {
-    /// `known_by` has the fields that identify the builder: its key, or its issuer and identity.
-    pub(crate) fn new(name: &str, operator: &str, known_by: &[(&str, String)]) -> Self {
+impl AddBuilderReport {
+    /// `identity_fields` has the fields that identify the builder: its key, or its issuer and identity.
+    pub(crate) fn new(name: &str, operator: &str, identity_fields: &[(&str, String)]) -> Self {
         let fields = [("name", name), ("operator", operator)].into_iter();
-        let fields = fields.chain(known_by.iter().map(|(field, value)| (*field, value.as_str())));
+        let fields = fields.chain(identity_fields.iter().map(|(field, value)| (*field, value.as_str())));
         Self(fields.map(|(field, value)| (field.to_owned(), value.to_owned())).collect())
     }
 
@@ -343,12 +367,12 @@ impl NewBuilder {
     }
 }
 
-impl Render for NewBuilder {
-    fn text(&self, _: Style) -> String {
+impl RenderReport for AddBuilderReport {
+    fn render_text(&self, _: TextStyle) -> String {
         self.to_toml()
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let field = |name| self.0.iter().find(|(field, _)| field == name).map(|(_, value)| value.as_str());
         let body = NewBuilderJson {
             name: field("name").unwrap_or_default(),
@@ -357,13 +381,13 @@ impl Render for NewBuilder {
             issuer: field("issuer"),
             san: field("san"),
         };
-        document("application/vnd.quorate.builder.v1+json", body)
+        to_json_document("application/vnd.quorate.builder.v1+json", body)
     }
 }
 
 json_types! {
     pub(super) struct PolicyJson<'a> {
-        policy: DigestJson,
+        policy: FileDigestJson,
         images: Vec<ImageRuleJson<'a>>,
         builders: Vec<BuilderJson<'a>>,
         /// The release logs (`[[anchor]]`).
@@ -467,7 +491,7 @@ json_types! {
 }
 
 /// The JSON document of `policy check`.
-pub(crate) fn check_json(
+pub(crate) fn render_policy_check_json(
     policy: &Policy,
     rules: &[&ImageRule],
     cluster: Option<(&ClusterSettings, &[WeakSpot])>,
@@ -475,42 +499,42 @@ pub(crate) fn check_json(
     let anchors = policy.release_logs().iter().map(|anchor| LogRuleJson {
         log: anchor.key().name(),
         place: anchor.reference().to_string(),
-        images: strings(anchor.images.to_pattern_strings()),
+        images: to_strings(anchor.images.to_pattern_strings()),
         max_age: anchor.max_age.as_secs(),
-        witnesses: strings(anchor.log.witnesses().iter().map(|known| &known.witness)),
+        witnesses: to_strings(anchor.log.witnesses().iter().map(|known| &known.witness)),
     });
     let body = PolicyJson {
         policy: policy.digest().into(),
-        images: rules.iter().map(|rule| rule_json(policy, rule)).collect(),
-        builders: policy.builders().iter().map(builder_json).collect(),
+        images: rules.iter().map(|rule| to_image_rule_json(policy, rule)).collect(),
+        builders: policy.builders().iter().map(to_builder_json).collect(),
         anchors: anchors.collect(),
-        trusts: policy.trusts().iter().map(|(name, rule)| trust_json(name, rule)).collect(),
-        cluster: cluster.map(|(cluster, spots)| cluster_json(cluster, spots)),
+        trusts: policy.trusts().iter().map(|(name, rule)| to_trust_json(name, rule)).collect(),
+        cluster: cluster.map(|(cluster, spots)| to_cluster_json(cluster, spots)),
     };
-    document(MEDIA_TYPE, body)
+    to_json_document(MEDIA_TYPE, body)
 }
 
-fn rule_json<'a>(policy: &Policy, rule: &'a ImageRule) -> ImageRuleJson<'a> {
+fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule) -> ImageRuleJson<'a> {
     let tags = rule.tag_rules();
     let tags = tags.iter().map(|tag| TagRuleJson {
         tags: tag.tags.to_string(),
         rule: tag.kind.as_str(),
         quorum: tag.bar.quorum,
-        targets: strings(&tag.feed.targets),
-        refs: strings(tag.feed.refs.iter().map(Glob::as_str)),
-        versions: optional(tag.feed.versions.as_ref()),
+        targets: to_strings(&tag.feed.targets),
+        refs: to_strings(tag.feed.refs.iter().map(Glob::as_str)),
+        versions: to_optional_string(tag.feed.versions.as_ref()),
     });
     let withdrawn = rule.withdrawn.iter().map(|one| WithdrawnJson {
-        configs: strings(&one.configs),
-        commit: optional(one.commit.as_ref()),
+        configs: to_strings(&one.configs),
+        commit: to_optional_string(one.commit.as_ref()),
         reason: &one.reason,
     });
     ImageRuleJson {
         repository: rule.repository(),
-        sources: strings(&rule.sources),
-        targets: strings(&rule.targets),
-        platforms: strings(rule.required.keys()),
-        optional: strings(rule.optional.keys()),
+        sources: to_strings(&rule.sources),
+        targets: to_strings(&rule.targets),
+        platforms: to_strings(rule.required.keys()),
+        optional: to_strings(rule.optional.keys()),
         since: rule.since.iter().map(|(platform, sequence)| (platform.to_string(), *sequence)).collect(),
         single: rule.single,
         required_fields: rule.required_fields.iter().map(|field| field.as_str()).collect(),
@@ -526,7 +550,7 @@ fn rule_json<'a>(policy: &Policy, rule: &'a ImageRule) -> ImageRuleJson<'a> {
     }
 }
 
-fn builder_json(builder: &Builder) -> BuilderJson<'_> {
+fn to_builder_json(builder: &Builder) -> BuilderJson<'_> {
     let (mut keys, mut certificates) = (Vec::new(), Vec::new());
     for credential in &builder.credentials {
         match &credential.may_sign {
@@ -540,7 +564,7 @@ fn builder_json(builder: &Builder) -> BuilderJson<'_> {
     BuilderJson { name, operator, trust, keys, certificates }
 }
 
-fn trust_json<'a>(name: &'a str, rule: &TrustRule) -> TrustJson<'a> {
+fn to_trust_json<'a>(name: &'a str, rule: &TrustRule) -> TrustJson<'a> {
     let none = &WitnessQuorum::default();
     let (transparency, logs, witnesses) = match &rule.transparency {
         TransparencyRequirement::Rekor { logs, witnesses } => {
@@ -549,10 +573,11 @@ fn trust_json<'a>(name: &'a str, rule: &TrustRule) -> TrustJson<'a> {
         TransparencyRequirement::Timestamp => ("timestamp", 0, none),
         TransparencyRequirement::None => ("none", 0, none),
     };
-    let witnesses = WitnessesJson { need: witnesses.required_count(), known: strings(witnesses.trusted()) };
+    let witnesses =
+        WitnessesJson { need: witnesses.required_count(), known: to_strings(witnesses.trusted()) };
     TrustJson {
         name,
-        root: root(&rule.source),
+        root: describe_trust_source(&rule.source),
         transparency,
         logs,
         operators: rule.operators.required_count(),
@@ -561,7 +586,7 @@ fn trust_json<'a>(name: &'a str, rule: &TrustRule) -> TrustJson<'a> {
 }
 
 /// The result of `policy check`.
-pub(crate) struct PolicyCheck {
+pub(crate) struct PolicyCheckReport {
     pub(crate) policy: Policy,
     /// The only repository whose rules are shown.
     pub(crate) image: Option<Repository>,
@@ -569,9 +594,9 @@ pub(crate) struct PolicyCheck {
     pub(crate) cluster: Option<(ClusterSettings, Vec<WeakSpot>)>,
 }
 
-impl PolicyCheck {
+impl PolicyCheckReport {
     /// The image rules that are shown.
-    pub(crate) fn rules(&self) -> Vec<&ImageRule> {
+    pub(crate) fn shown_rules(&self) -> Vec<&ImageRule> {
         match &self.image {
             None => self.policy.image_rules().iter().collect(),
             Some(image) => self.policy.rules_for_repository(image),
@@ -579,19 +604,20 @@ impl PolicyCheck {
     }
 
     pub(crate) fn count_weak_spots(&self) -> usize {
-        let of_rules: usize = self.rules().iter().map(|rule| find_weak_spots(&self.policy, rule).len()).sum();
+        let of_rules: usize =
+            self.shown_rules().iter().map(|rule| find_weak_spots(&self.policy, rule).len()).sum();
         of_rules + self.cluster.as_ref().map_or(0, |(_, spots)| spots.len())
     }
 }
 
-impl Render for PolicyCheck {
-    fn text(&self, _: Style) -> String {
-        let cluster = self.cluster.as_ref().map(|(cluster, spots)| cluster_text(cluster, spots));
-        text(&self.policy, &self.rules()) + &cluster.unwrap_or_default()
+impl RenderReport for PolicyCheckReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        let cluster = self.cluster.as_ref().map(|(cluster, spots)| render_cluster_text(cluster, spots));
+        render_policy_text(&self.policy, &self.shown_rules()) + &cluster.unwrap_or_default()
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let cluster = self.cluster.as_ref().map(|(cluster, spots)| (cluster, spots.as_slice()));
-        check_json(&self.policy, &self.rules(), cluster)
+        render_policy_check_json(&self.policy, &self.shown_rules(), cluster)
     }
 }

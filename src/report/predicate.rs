@@ -2,18 +2,18 @@
 
 use serde_json::Value;
 
-use super::render::{Render, to_pretty_json};
-use super::style::Style;
+use super::render::{RenderReport, to_pretty_json};
+use super::style::TextStyle;
 
 /// The predicate of a vote. It is JSON in both formats.
 pub(crate) struct PredicateReport(pub(crate) Value);
 
-impl Render for PredicateReport {
-    fn text(&self, _: Style) -> String {
+impl RenderReport for PredicateReport {
+    fn render_text(&self, _: TextStyle) -> String {
         to_pretty_json(&self.0)
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         self.0.clone()
     }
 }

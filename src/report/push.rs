@@ -4,10 +4,13 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::json::{DescriptorJson, RefusedJson, document, json_types, optional, strings, value};
+use super::json::{
+    DescriptorJson, RefusedJson, json_types, to_json_document, to_json_value, to_optional_string, to_strings,
+};
 use super::markdown;
-use super::render::{Render, StepOutputs};
-use super::style::{Style, shortened, wrap};
+use super::render::{RenderReport, StepOutputs};
+use super::style::{TextStyle, push_wrapped_line, shorten_digests};
+pub use crate::compat::renamed::report::push::*;
 use crate::error::Error;
 use crate::oci::release::AssemblyRefusal;
 use crate::oci::{Descriptor, ImageConfig, Manifest, NixSystem, Repository, Tag};
@@ -17,15 +20,15 @@ use crate::text::to_printable_line;
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.push.v1+json";
 
 /// The result of `push`.
-pub enum Report {
+pub enum PushOutcome {
     /// The image cannot have the requested tags. Nothing was pushed.
     Refused(AssemblyRefusal),
     /// The result for each target.
-    Pushed(Box<Pushed>),
+    Pushed(Box<PushedImage>),
 }
 
 /// An image and the targets to which it was pushed.
-pub struct Pushed {
+pub struct PushedImage {
     /// The manifest.
     pub manifest: Manifest,
     /// The configuration.
@@ -33,13 +36,13 @@ pub struct Pushed {
     /// The Nix system of the image, if it is known.
     pub system: Option<NixSystem>,
     /// The repositories.
-    pub targets: Vec<Target>,
+    pub targets: Vec<PushTargetReport>,
     /// Whether this was a dry run.
     pub dry_run: bool,
 }
 
 /// A repository to which the image was pushed.
-pub struct Target {
+pub struct PushTargetReport {
     /// The repository.
     pub repository: Repository,
     /// The tags of the image in this repository.
@@ -50,7 +53,7 @@ pub struct Target {
     pub(crate) new_versions: Vec<Tag>,
 }
 
-impl Pushed {
+impl PushedImage {
     /// The descriptor of the image, with its platform if it is known.
     pub fn descriptor(&self) -> Descriptor {
         let platform = self.system.map(|system| system.platform());
@@ -58,41 +61,41 @@ impl Pushed {
     }
 
     /// The reference by digest in the first target.
-    pub fn image(&self) -> String {
-        self.targets.first().map_or_else(String::new, |target| self.image_in(target))
+    pub fn digest_reference(&self) -> String {
+        self.targets.first().map_or_else(String::new, |target| self.digest_reference_in(target))
     }
 
     /// Notes on new version tags.
     pub(crate) fn notes(&self) -> Vec<String> {
         let new = self.targets.iter().flat_map(|target| &target.new_versions);
-        new.map(super::unapproved).collect()
+        new.map(super::describe_unapproved_version_tag).collect()
     }
 
-    fn image_in(&self, target: &Target) -> String {
+    fn digest_reference_in(&self, target: &PushTargetReport) -> String {
         target.repository.at_digest(self.manifest.digest()).to_string()
     }
 }
 
-impl Target {
-    fn tags(&self) -> String {
+impl PushTargetReport {
+    fn format_tags(&self) -> String {
         self.tags.iter().map(Tag::as_str).collect::<Vec<_>>().join(", ")
     }
 }
 
 /// The result as text. The first line is the image by digest.
-pub fn text(report: &Report) -> String {
+pub fn render_push_text(report: &PushOutcome) -> String {
     let pushed = match report {
-        Report::Refused(refused) => {
+        PushOutcome::Refused(refused) => {
             let mut text = String::new();
             let line = format!("refused: {}: {}", refused.fault.code(), to_printable_line(&refused.detail));
-            wrap(&mut text, "✗ ", 2, &shortened(&line));
+            push_wrapped_line(&mut text, "✗ ", 2, &shorten_digests(&line));
             return text;
         }
-        Report::Pushed(pushed) => pushed,
+        PushOutcome::Pushed(pushed) => pushed,
     };
     let mut text = String::new();
     for target in &pushed.targets {
-        let image = pushed.image_in(target);
+        let image = pushed.digest_reference_in(target);
         match &target.sent {
             Ok(()) => text.push_str(&image),
             Err(error) => {
@@ -102,7 +105,7 @@ pub fn text(report: &Report) -> String {
         text.push('\n');
         if target.sent.is_ok() && !target.tags.is_empty() {
             let noun = if target.tags.len() == 1 { "tag" } else { "tags" };
-            let _ = writeln!(text, "  {noun} {}", target.tags());
+            let _ = writeln!(text, "  {noun} {}", target.format_tags());
         }
     }
     let platform = pushed.system.map_or_else(|| pushed.config.platform.clone(), |system| system.platform());
@@ -117,7 +120,7 @@ json_types! {
     pub(super) struct PushJson {
         outcome: &'static str as Words(&["dry-run", "pushed", "failed"]),
         image: FirstTargetJson,
-        descriptor: PushedJson,
+        descriptor: PushedDescriptorJson,
         system: Option<&'static str> as System,
         config_digest: String as Digest,
         layers: Vec<DescriptorJson>,
@@ -127,7 +130,7 @@ json_types! {
     struct TargetJson { repository: String, tags: Vec<String>, error: Option<TargetErrorJson> }
     struct TargetErrorJson { message: String, causes: Vec<String> }
     #[serde(rename = "Pushed")]
-    struct PushedJson {
+    struct PushedDescriptorJson {
         #[serde(flatten)]
         descriptor: DescriptorJson,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -142,10 +145,10 @@ json_types! {
 }
 
 /// The JSON document of `push`.
-pub fn json(report: &Report) -> Value {
+pub fn render_push_json(report: &PushOutcome) -> Value {
     let pushed = match report {
-        Report::Refused(refused) => return document(MEDIA_TYPE, RefusedJson::from(refused)),
-        Report::Pushed(pushed) => pushed,
+        PushOutcome::Refused(refused) => return to_json_document(MEDIA_TYPE, RefusedJson::from(refused)),
+        PushOutcome::Pushed(pushed) => pushed,
     };
     let outcome = match (pushed.dry_run, pushed.targets.iter().all(|target| target.sent.is_ok())) {
         (true, _) => "dry-run",
@@ -155,7 +158,7 @@ pub fn json(report: &Report) -> Value {
     let failure = |error: &Error| TargetErrorJson { message: error.to_string(), causes: error.causes() };
     let targets = pushed.targets.iter().map(|target| TargetJson {
         repository: target.repository.to_string(),
-        tags: strings(&target.tags),
+        tags: to_strings(&target.tags),
         error: target.sent.as_ref().err().map(failure),
     });
     let body = PushJson {
@@ -164,49 +167,49 @@ pub fn json(report: &Report) -> Value {
             repository: pushed.targets.first().map(|target| target.repository.to_string()),
             digest: pushed.manifest.digest().to_string(),
         },
-        descriptor: pushed_json(pushed),
+        descriptor: to_pushed_descriptor_json(pushed),
         system: pushed.system.map(|system| system.as_str()),
         config_digest: pushed.config.digest.to_string(),
         layers: pushed.manifest.layers.iter().map(Into::into).collect(),
         targets: targets.collect(),
     };
-    document(MEDIA_TYPE, body)
+    to_json_document(MEDIA_TYPE, body)
 }
 
 /// The descriptor of the image, for `assemble --descriptor`.
-pub fn descriptor(pushed: &Pushed) -> Value {
-    value(pushed_json(pushed))
+pub fn render_descriptor_json(pushed: &PushedImage) -> Value {
+    to_json_value(to_pushed_descriptor_json(pushed))
 }
 
-fn pushed_json(pushed: &Pushed) -> PushedJson {
+fn to_pushed_descriptor_json(pushed: &PushedImage) -> PushedDescriptorJson {
     let descriptor = &pushed.descriptor();
     let platform = descriptor.platform.as_ref().map(|platform| PlatformJson {
         architecture: platform.architecture().to_owned(),
         os: platform.os().to_owned(),
-        variant: optional(platform.variant()),
+        variant: to_optional_string(platform.variant()),
     });
-    PushedJson { descriptor: descriptor.into(), platform }
+    PushedDescriptorJson { descriptor: descriptor.into(), platform }
 }
 
 /// The result in Markdown.
-pub fn markdown(report: &Report) -> String {
+pub fn render_push_markdown(report: &PushOutcome) -> String {
     match report {
-        Report::Refused(refused) => format!(
+        PushOutcome::Refused(refused) => format!(
             "### ✗ Not pushed: `{}`\n\n{}\n\n{}\n",
             refused.fault.code(),
-            markdown::escape(&refused.detail),
-            markdown::escape(refused.fault.hint())
+            markdown::escape_markdown(&refused.detail),
+            markdown::escape_markdown(refused.fault.hint())
         ),
-        Report::Pushed(pushed) => {
+        PushOutcome::Pushed(pushed) => {
             let verb = if pushed.dry_run { "Would push" } else { "Pushed" };
             let mut text =
                 format!("### {verb} `{}`\n\n| to | tags | |\n|---|---|---|\n", pushed.manifest.digest());
             for target in &pushed.targets {
                 let sent = match &target.sent {
                     Ok(()) => "✓".to_owned(),
-                    Err(error) => format!("✗ {}", markdown::escape(&error.to_string())),
+                    Err(error) => format!("✗ {}", markdown::escape_markdown(&error.to_string())),
                 };
-                let _ = writeln!(text, "| `{}` | `{}` | {sent} |", target.repository, target.tags());
+                let _ = writeln!(text, "| `{}` | `{}` | {sent} |", target.repository, target.format_tags());
             }
             text
         }
@@ -215,40 +218,40 @@ pub fn markdown(report: &Report) -> String {
 
 /// The result of `push`.
 pub(crate) struct PushReport {
-    pub(crate) result: Report,
+    pub(crate) result: PushOutcome,
     /// Whether the image is in all repositories and all files are written, so that later steps of a job can use them.
     pub(crate) is_written: bool,
 }
 
-impl Render for PushReport {
-    fn text(&self, _: Style) -> String {
-        text(&self.result)
+impl RenderReport for PushReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        render_push_text(&self.result)
     }
 
-    fn json(&self) -> Value {
-        json(&self.result)
+    fn render_json(&self) -> Value {
+        render_push_json(&self.result)
     }
 
-    fn markdown(&self) -> Option<String> {
-        Some(markdown(&self.result))
+    fn render_markdown(&self) -> Option<String> {
+        Some(render_push_markdown(&self.result))
     }
 
     fn step_outputs(&self) -> StepOutputs {
         match &self.result {
-            Report::Pushed(pushed) if self.is_written => step_outputs(pushed),
+            PushOutcome::Pushed(pushed) if self.is_written => push_step_outputs(pushed),
             _ => Vec::new(),
         }
     }
 }
 
 /// The step outputs of a CI job.
-fn step_outputs(pushed: &Pushed) -> StepOutputs {
+fn push_step_outputs(pushed: &PushedImage) -> StepOutputs {
     let tags = pushed
         .targets
         .iter()
         .flat_map(|target| target.tags.iter().map(|tag| target.repository.at_tag(tag.clone()).to_string()));
     let mut outputs = vec![
-        ("image", pushed.image()),
+        ("image", pushed.digest_reference()),
         ("digest", pushed.manifest.digest().to_string()),
         ("tags", tags.collect::<Vec<_>>().join("\n")),
     ];

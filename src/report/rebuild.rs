@@ -9,10 +9,10 @@ use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use super::causes::{CauseJson, describe_causes, list_causes};
-use super::json::{json_types, value};
-use super::markdown::escape;
-use super::render::{Render, StepOutputs};
-use super::style::{Style, count, shortened, wrap};
+use super::json::{json_types, to_json_value};
+use super::markdown::escape_markdown;
+use super::render::{RenderReport, StepOutputs};
+use super::style::{TextStyle, format_count, push_wrapped_line, shorten_digests};
 use crate::attestation::CommitHash;
 use crate::diagnosis::CauseGroup;
 use crate::error::{Error, ErrorKind};
@@ -25,7 +25,7 @@ pub(crate) const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild.v1+json";
 
 /// How far the vote for one ref and platform has come. The most severe state is the last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Progress {
+pub(crate) enum RebuildStatus {
     /// An earlier run has voted.
     Already,
     Voted,
@@ -50,7 +50,7 @@ pub(crate) enum Progress {
     Differs,
 }
 
-impl Progress {
+impl RebuildStatus {
     const CODES: [(Self, &str); 12] = [
         (Self::Already, "already"),
         (Self::Voted, "voted"),
@@ -71,7 +71,7 @@ impl Progress {
     }
 
     /// The sign in a terminal, and its ANSI colour.
-    fn sign(self) -> (&'static str, &'static str) {
+    fn symbol_and_color(self) -> (&'static str, &'static str) {
         match self {
             Self::Already | Self::Voted | Self::Built => ("✓", "32"),
             Self::Waiting | Self::Unbuilt => ("·", "2"),
@@ -81,7 +81,7 @@ impl Progress {
     }
 }
 
-impl Serialize for Progress {
+impl Serialize for RebuildStatus {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(self.code())
     }
@@ -91,7 +91,7 @@ json_types! {
     /// One ref and platform. An error that affects all refs or platforms has a row without them.
     #[derive(Debug, Clone)]
     #[serde(rename = "Build")]
-    pub(crate) struct Row {
+    pub(crate) struct RebuildRow {
         repository: String,
         #[serde(rename = "ref")]
         git_ref: Option<String>,
@@ -99,7 +99,7 @@ json_types! {
         commit: Option<CommitHash>,
         platform: Option<String>,
         #[cfg_attr(test, schemars(with = "String"))]
-        pub(crate) status: Progress as Words(&Progress::CODES.map(|(_, code)| code)),
+        pub(crate) status: RebuildStatus as Words(&RebuildStatus::CODES.map(|(_, code)| code)),
         pub(crate) detail: String,
         hint: Option<String>,
         /// The two images of a difference, or the log of a failed build.
@@ -114,20 +114,20 @@ json_types! {
 
     #[derive(Debug)]
     #[cfg_attr(test, schemars(inline))]
-    pub(crate) struct Rebuilt {
+    pub(crate) struct RebuildReport {
         media_type: &'static str as MediaType,
         /// The most severe status of all builds.
         #[cfg_attr(test, schemars(with = "String"))]
-        pub(crate) outcome: Progress as Words(&Progress::CODES.map(|(_, code)| code)),
+        pub(crate) outcome: RebuildStatus as Words(&RebuildStatus::CODES.map(|(_, code)| code)),
         #[cfg_attr(test, schemars(with = "String"))]
         time: Timestamp,
         /// The number of identical images that this machine has voted for, in all runs.
         identical: u64,
-        builds: Vec<Row>,
+        builds: Vec<RebuildRow>,
     }
 }
 
-impl Row {
+impl RebuildRow {
     pub(crate) fn new(
         repository: &Repository,
         git_ref: Option<(&str, &CommitHash)>,
@@ -138,7 +138,7 @@ impl Row {
             git_ref: git_ref.map(|(name, _)| name.to_owned()),
             commit: git_ref.map(|(_, commit)| commit.clone()),
             platform: system.map(|system| system.platform().to_string()),
-            status: Progress::Waiting,
+            status: RebuildStatus::Waiting,
             detail: String::new(),
             hint: None,
             files: Vec::new(),
@@ -148,19 +148,19 @@ impl Row {
         }
     }
 
-    pub(crate) fn with(self, status: Progress, detail: impl Into<String>) -> Self {
+    pub(crate) fn with_status(self, status: RebuildStatus, detail: impl Into<String>) -> Self {
         Self { status, detail: detail.into(), ..self }
     }
 
-    pub(crate) fn failed(self, error: &Error) -> Self {
+    pub(crate) fn with_error(self, error: &Error) -> Self {
         let status = match error.kind() {
-            ErrorKind::No => Progress::Contradiction,
-            ErrorKind::Request => Progress::Invalid,
-            ErrorKind::Undecided | ErrorKind::Interrupted => Progress::Failed,
+            ErrorKind::No => RebuildStatus::Contradiction,
+            ErrorKind::Request => RebuildStatus::Invalid,
+            ErrorKind::Undecided | ErrorKind::Interrupted => RebuildStatus::Failed,
         };
         Self {
             hint: error.hint_text().map(str::to_owned),
-            ..self.with(status, error.to_string_with_causes())
+            ..self.with_status(status, error.to_string_with_causes())
         }
     }
 
@@ -168,7 +168,7 @@ impl Row {
     pub(crate) fn waiting(self, rejected: &[RejectedVote]) -> Self {
         const WAITING: &str = "waiting for the first vote";
         let Some(vote @ RejectedVote { reason, detail, builder }) = rejected.first() else {
-            return self.with(Progress::Waiting, WAITING);
+            return self.with_status(RebuildStatus::Waiting, WAITING);
         };
         let whose = builder.as_ref().map_or("a vote".to_owned(), |builder| format!("the vote of {builder}"));
         let more =
@@ -179,9 +179,9 @@ impl Row {
              {reason}` has more"
         ));
         if vote.needs_fix() {
-            Self { hint, ..self.with(Progress::Rejected, detail) }
+            Self { hint, ..self.with_status(RebuildStatus::Rejected, detail) }
         } else {
-            Self { hint, ..self.with(Progress::Waiting, format!("{WAITING}; {detail}")) }
+            Self { hint, ..self.with_status(RebuildStatus::Waiting, format!("{WAITING}; {detail}")) }
         }
     }
 
@@ -193,90 +193,101 @@ impl Row {
         Self { log, ..self }
     }
 
-    pub(crate) fn keeping(self, files: impl IntoIterator<Item = PathBuf>) -> Self {
+    pub(crate) fn with_files(self, files: impl IntoIterator<Item = PathBuf>) -> Self {
         Self { files: files.into_iter().map(|file| file.display().to_string()).collect(), ..self }
     }
 
     /// The ref, the platform and the detail, safe to print.
-    fn cells(&self) -> [String; 3] {
-        let name = self.git_ref.as_deref().map_or("all refs", short_ref);
-        [name, self.platform.as_deref().unwrap_or_default(), &shortened(&self.detail)].map(to_printable_line)
+    fn to_cells(&self) -> [String; 3] {
+        let name = self.git_ref.as_deref().map_or("all refs", short_ref_name);
+        [name, self.platform.as_deref().unwrap_or_default(), &shorten_digests(&self.detail)]
+            .map(to_printable_line)
     }
 }
 
 /// The name of a branch or tag without `refs/heads/` or `refs/tags/`.
-pub(crate) fn short_ref(git_ref: &str) -> &str {
+pub(crate) fn short_ref_name(git_ref: &str) -> &str {
     git_ref.splitn(3, '/').last().unwrap_or(git_ref)
 }
 
 /// One run.
-impl Rebuilt {
-    pub(crate) fn new(builds: Vec<Row>, identical: u64, time: Timestamp) -> Self {
-        let outcome = builds.iter().map(|row| row.status).max().unwrap_or(Progress::Waiting);
+impl RebuildReport {
+    pub(crate) fn new(builds: Vec<RebuildRow>, identical: u64, time: Timestamp) -> Self {
+        let outcome = builds.iter().map(|row| row.status).max().unwrap_or(RebuildStatus::Waiting);
         Self { media_type: MEDIA_TYPE, outcome, time, identical, builds }
     }
 
-    fn rows(&self, status: Progress) -> impl Iterator<Item = &Row> {
+    fn rows_with(&self, status: RebuildStatus) -> impl Iterator<Item = &RebuildRow> {
         self.builds.iter().filter(move |row| row.status == status)
     }
 
     /// A name for each finding. It stays the same if the commit gets another ref, or the dissent is signed.
-    pub(crate) fn findings(&self) -> BTreeSet<String> {
-        let name = |row: &Row| {
-            let status = if row.status == Progress::Dissented { Progress::Differs } else { row.status };
+    pub(crate) fn finding_ids(&self) -> BTreeSet<String> {
+        let name = |row: &RebuildRow| {
+            let status =
+                if row.status == RebuildStatus::Dissented { RebuildStatus::Differs } else { row.status };
             let (commit, platform) =
                 (row.commit.as_ref().map_or("", CommitHash::as_str), row.platform.as_deref());
             let name =
                 format!("{} {commit} {} {}", row.repository, platform.unwrap_or_default(), status.code());
-            (status >= Progress::Contradiction).then_some(name)
+            (status >= RebuildStatus::Contradiction).then_some(name)
         };
         self.builds.iter().filter_map(name).collect()
     }
 
     /// The error from which the exit code follows.
-    pub(crate) fn error(&self) -> Option<Error> {
-        let builds = count(self.rows(self.outcome).count(), "build");
-        let before = count(usize::try_from(self.identical).unwrap_or(usize::MAX), "identical image");
+    pub(crate) fn to_error(&self) -> Option<Error> {
+        let builds = format_count(self.rows_with(self.outcome).count(), "build");
+        let identical_images =
+            format_count(usize::try_from(self.identical).unwrap_or(usize::MAX), "identical image");
         let error = match self.outcome {
-            Progress::Differs => Error::refusal(format!(
-                "{builds} had another result than the published image, after {before}"
+            RebuildStatus::Differs => Error::refusal(format!(
+                "{builds} had another result than the published image, after {identical_images}"
             )),
-            Progress::Unstable => {
+            RebuildStatus::Unstable => {
                 Error::refusal(format!("{builds} had two different results on this machine"))
             }
-            Progress::Contradiction => Error::refusal("a vote contradicts git or the policy"),
-            Progress::Invalid => {
+            RebuildStatus::Contradiction => Error::refusal("a vote contradicts git or the policy"),
+            RebuildStatus::Invalid => {
                 Error::invalid_request(format!("{builds} cannot start with this policy and these options"))
             }
-            Progress::Failed => Error::undecided(format!("{builds} could not be finished")),
-            Progress::Rejected => {
+            RebuildStatus::Failed => Error::undecided(format!("{builds} could not be finished")),
+            RebuildStatus::Rejected => {
                 Error::undecided(format!("{builds} cannot start, because the first vote is rejected"))
             }
             _ => return None,
         };
-        let hint = self.rows(self.outcome).find_map(|row| row.hint.clone());
+        let hint = self.rows_with(self.outcome).find_map(|row| row.hint.clone());
         Some(error.hint(
             hint.unwrap_or_else(|| format!("`quorate explain {}` has the next step", self.outcome.code())),
         ))
     }
 
-    fn totals(&self) -> String {
+    fn describe_totals(&self) -> String {
         if self.builds.is_empty() {
             return "nothing to build: no branch or recent tag has a candidate for this system".to_owned();
         }
-        let (new, earlier) = (self.rows(Progress::Voted).count(), self.rows(Progress::Already).count());
-        format!("{}, {earlier} earlier, {} open", count(new, "new vote"), self.builds.len() - new - earlier)
+        let (new, earlier) =
+            (self.rows_with(RebuildStatus::Voted).count(), self.rows_with(RebuildStatus::Already).count());
+        format!(
+            "{}, {earlier} earlier, {} open",
+            format_count(new, "new vote"),
+            self.builds.len() - new - earlier
+        )
     }
 
     /// The metrics in the text format of Prometheus.
-    pub(crate) fn metrics(&self) -> String {
+    pub(crate) fn render_metrics(&self) -> String {
         let head = |name: &str, kind: &str, help: &str| {
             format!("# HELP quorate_rebuild_{name} {help}\n# TYPE quorate_rebuild_{name} {kind}\n")
         };
         let mut text = head("builds", "gauge", "Refs and platforms of the last run, by status");
-        for (status, code) in Progress::CODES {
-            let _ =
-                writeln!(text, "quorate_rebuild_builds{{status=\"{code}\"}} {}", self.rows(status).count());
+        for (status, code) in RebuildStatus::CODES {
+            let _ = writeln!(
+                text,
+                "quorate_rebuild_builds{{status=\"{code}\"}} {}",
+                self.rows_with(status).count()
+            );
         }
         for (name, kind, help, value) in [
             ("identical_total", "counter", "Votes for identical images", self.identical.to_string()),
@@ -293,18 +304,24 @@ impl Rebuilt {
     }
 }
 
-impl Render for Rebuilt {
-    fn text(&self, style: Style) -> String {
+impl RenderReport for RebuildReport {
+    fn render_text(&self, style: TextStyle) -> String {
         let width = |column: usize| {
-            self.builds.iter().map(|row| row.cells()[column].chars().count()).max().unwrap_or(0)
+            self.builds.iter().map(|row| row.to_cells()[column].chars().count()).max().unwrap_or(0)
         };
-        let (mut text, names, platforms) = (String::new(), width(0), width(1));
+        let (mut text, name_width, platform_width) = (String::new(), width(0), width(1));
         for rows in self.builds.chunk_by(|one, next| one.repository == next.repository) {
             let _ = writeln!(text, "{}", rows.first().map_or("", |row| &row.repository));
             for row in rows {
-                let ([name, platform, detail], (sign, color)) = (row.cells(), row.status.sign());
+                let ([name, platform, detail], (sign, color)) =
+                    (row.to_cells(), row.status.symbol_and_color());
                 let mut line = String::new();
-                wrap(&mut line, &format!("{sign} {name:names$}  {platform:platforms$}  "), 4, &detail);
+                push_wrapped_line(
+                    &mut line,
+                    &format!("{sign} {name:name_width$}  {platform:platform_width$}  "),
+                    4,
+                    &detail,
+                );
                 text.push_str(&line.replacen(sign, &style.paint(color, sign), 1));
                 text.push_str(&describe_causes(&row.groups, 4, ["one  ", "other"]));
                 for line in &row.log {
@@ -317,21 +334,26 @@ impl Render for Rebuilt {
                 };
             }
         }
-        text + &self.totals()
+        text + &self.describe_totals()
     }
 
-    fn json(&self) -> Value {
-        value(self)
+    fn render_json(&self) -> Value {
+        to_json_value(self)
     }
 
-    fn markdown(&self) -> Option<String> {
+    fn render_markdown(&self) -> Option<String> {
         let mut text = format!(
             "### {}\n\n| | image | ref | platform | result |\n|---|---|---|---|---|\n",
-            self.totals()
+            self.describe_totals()
         );
         for row in &self.builds {
-            let cells = row.cells().map(|cell| escape(&cell)).join(" | ");
-            let _ = writeln!(text, "| {} | {} | {cells} |", row.status.sign().0, escape(&row.repository));
+            let cells = row.to_cells().map(|cell| escape_markdown(&cell)).join(" | ");
+            let _ = writeln!(
+                text,
+                "| {} | {} | {cells} |",
+                row.status.symbol_and_color().0,
+                escape_markdown(&row.repository)
+            );
         }
         Some(text)
     }

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use super::causes::{CauseJson, FixJson, describe_causes, describe_fix, list_causes};
-use super::json::{document, json_types, strings};
-use super::render::Render;
-use super::style::{Headline, Mark, Style, count};
+use super::json::{json_types, to_json_document, to_strings};
+use super::render::RenderReport;
+use super::style::{ReportHeadline, ResultTone, TextStyle, format_count};
 use crate::attestation::CommitHash;
 use crate::diagnosis::{CauseGroup, DriftWarning};
 use crate::oci::Platform;
@@ -56,15 +56,15 @@ json_types! {
     }
 }
 
-impl Render for CheckReport {
-    fn text(&self, style: Style) -> String {
+impl RenderReport for CheckReport {
+    fn render_text(&self, style: TextStyle) -> String {
         let headline = if self.is_same {
-            Headline::new(Mark::Good, "two builds gave the same image")
+            ReportHeadline::new(ResultTone::Good, "two builds gave the same image")
         } else {
-            Headline::new(Mark::Bad, "two builds differ")
+            ReportHeadline::new(ResultTone::Bad, "two builds differ")
         };
-        let mut text =
-            headline.text(format!("commit {:.12}, {}", self.commit.as_str(), self.platform), style);
+        let mut text = headline
+            .to_terminal_line(format!("commit {:.12}, {}", self.commit.as_str(), self.platform), style);
         text.push_str(&describe_causes(&self.causes, 2, ["first ", "second"]));
         if let [one, other] = &self.images[..] {
             let _ = writeln!(text, "  the images:\n    {}\n    {}", one.display(), other.display());
@@ -73,7 +73,7 @@ impl Render for CheckReport {
             let _ = writeln!(
                 text,
                 "\n{} can change before the second builder runs:",
-                count(self.warnings.len(), "input")
+                format_count(self.warnings.len(), "input")
             );
         }
         for FileWarning { file, warning } in &self.warnings {
@@ -93,7 +93,7 @@ impl Render for CheckReport {
         text.trim_end().to_owned()
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let warnings = self.warnings.iter().map(|FileWarning { file, warning }| DriftJson {
             code: warning.code,
             file: file.as_deref(),
@@ -107,8 +107,8 @@ impl Render for CheckReport {
             platform: self.platform.to_string(),
             causes: list_causes(&self.causes),
             warnings: warnings.collect(),
-            files: strings(self.images.iter().map(|image| image.display())),
+            files: to_strings(self.images.iter().map(|image| image.display())),
         };
-        document(MEDIA_TYPE, body)
+        to_json_document(MEDIA_TYPE, body)
     }
 }

@@ -2,38 +2,38 @@
 
 use serde_json::Value;
 
-use super::style::Style;
+use super::style::TextStyle;
 
 /// The outputs of a step of a CI job, by name.
 pub(crate) type StepOutputs = Vec<(&'static str, String)>;
 
 /// The report of a command. Each method renders one format.
-pub(crate) trait Render {
+pub(crate) trait RenderReport {
     /// The result for people. A report without text prints nothing.
-    fn text(&self, _style: Style) -> String {
+    fn render_text(&self, _style: TextStyle) -> String {
         String::new()
     }
 
     /// A result that is printed unchanged instead of the text, such as a manifest or a script.
-    fn bytes(&self) -> Option<Vec<u8>> {
+    fn raw_output(&self) -> Option<Vec<u8>> {
         None
     }
 
     /// The document for `--output json`.
-    fn json(&self) -> Value;
+    fn render_json(&self) -> Value;
 
     /// The JSON document as it is printed.
-    fn json_text(&self) -> String {
-        to_pretty_json(&self.json())
+    fn render_json_text(&self) -> String {
+        to_pretty_json(&self.render_json())
     }
 
     /// The summary of a CI job.
-    fn markdown(&self) -> Option<String> {
+    fn render_markdown(&self) -> Option<String> {
         None
     }
 
     /// The page for `--report`.
-    fn html(&self) -> Option<String> {
+    fn render_html(&self) -> Option<String> {
         None
     }
 
@@ -49,15 +49,15 @@ pub(crate) trait Render {
 }
 
 /// The last report of a service, which is only a JSON document.
-pub(crate) struct ServiceEnded(pub(crate) Value);
+pub(crate) struct ServiceEndedReport(pub(crate) Value);
 
-impl Render for ServiceEnded {
-    fn json(&self) -> Value {
+impl RenderReport for ServiceEndedReport {
+    fn render_json(&self) -> Value {
         self.0.clone()
     }
 
     /// One line, like the documents before it.
-    fn json_text(&self) -> String {
+    fn render_json_text(&self) -> String {
         self.0.to_string()
     }
 }

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::json::{DescriptorJson, ImageJson, document, json_types};
-use super::render::Render;
-use super::style::Style;
+use super::json::{DescriptorJson, ImageJson, json_types, to_json_document};
+use super::render::RenderReport;
+use super::style::TextStyle;
 use crate::oci::{Descriptor, Repository};
 
 json_types! {
@@ -17,15 +17,15 @@ pub(crate) struct ResolveReport {
     pub(crate) manifest: Descriptor,
 }
 
-impl Render for ResolveReport {
-    fn text(&self, _: Style) -> String {
+impl RenderReport for ResolveReport {
+    fn render_text(&self, _: TextStyle) -> String {
         self.manifest.digest.to_string()
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let Self { repository, manifest } = self;
         let body =
             ResolveJson { image: ImageJson::new(repository, manifest.digest), descriptor: manifest.into() };
-        document("application/vnd.quorate.resolve.v1+json", body)
+        to_json_document("application/vnd.quorate.resolve.v1+json", body)
     }
 }

@@ -10,11 +10,12 @@ use crate::oci::difference::{BuildDifference, DifferenceCauseCode};
 use crate::oci::{Digest, Platform};
 use crate::text::to_printable_line;
 
-use super::style::{shortened, wrap};
+use super::style::{push_wrapped_line, shorten_digests};
+pub use crate::compat::renamed::report::split::*;
 
 /// The builders that got another image for one platform. All of them got the same image.
 #[derive(Debug, Clone)]
-pub struct Split {
+pub struct PlatformDifferences {
     /// The platform.
     pub platform: Platform,
     /// The builders.
@@ -30,9 +31,9 @@ pub struct Split {
     pub causes: Vec<CauseGroup>,
 }
 
-impl Split {
+impl PlatformDifferences {
     /// The most severe difference.
-    pub fn cause(&self) -> DifferenceCauseCode {
+    pub fn most_severe_cause(&self) -> DifferenceCauseCode {
         self.differences
             .iter()
             .map(|difference| difference.cause)
@@ -41,33 +42,33 @@ impl Split {
     }
 
     /// The names of the builders.
-    pub fn who(&self) -> String {
+    pub fn format_builders(&self) -> String {
         self.builders.join(", ")
     }
 }
 
 /// The differences as text.
-pub fn text(splits: &[Split]) -> String {
+pub fn render_splits_text(splits: &[PlatformDifferences]) -> String {
     let mut text = String::new();
     for split in splits {
-        let cause = split.cause();
-        let who = to_printable_line(&split.who());
+        let cause = split.most_severe_cause();
+        let who = to_printable_line(&split.format_builders());
         let line = format!("{} image of {who}: {}: {}", split.platform, cause.code(), cause.text());
-        wrap(&mut text, "≠ ", 2, &line);
+        push_wrapped_line(&mut text, "≠ ", 2, &line);
         text.push_str(&describe_differences(split, ["image ", "theirs"]));
     }
     text
 }
 
 /// The differences, with a name for each side.
-pub(super) fn describe_differences(split: &Split, [one, other]: [&str; 2]) -> String {
+pub(super) fn describe_differences(split: &PlatformDifferences, [one, other]: [&str; 2]) -> String {
     if !split.causes.is_empty() {
         return describe_causes(&split.causes, 2, [one, other]);
     }
     let mut text = String::new();
     for BuildDifference { at, ours, theirs, cause } in &split.differences {
         let at = if at.is_empty() { cause.code() } else { at };
-        let [at, ours, theirs] = [at, ours, theirs].map(|text| shortened(&to_printable_line(text)));
+        let [at, ours, theirs] = [at, ours, theirs].map(|text| shorten_digests(&to_printable_line(text)));
         let _ = writeln!(text, "    {at}\n      {one} {ours}\n      {other} {theirs}");
     }
     text
@@ -87,7 +88,7 @@ json_types! {
     struct DifferenceJson<'a> { cause: &'static str as Reason, at: &'a str, ours: &'a str, theirs: &'a str }
 }
 
-pub(crate) fn split_json(split: &Split) -> SplitJson<'_> {
+pub(crate) fn to_split_json(split: &PlatformDifferences) -> SplitJson<'_> {
     let differences = split.differences.iter();
     let differences = differences.map(|BuildDifference { cause, at, ours, theirs }| DifferenceJson {
         cause: cause.code(),
@@ -98,8 +99,8 @@ pub(crate) fn split_json(split: &Split) -> SplitJson<'_> {
     SplitJson {
         platform: split.platform.to_string(),
         builders: &split.builders,
-        cause: split.cause().code(),
-        detail: split.cause().text(),
+        cause: split.most_severe_cause().code(),
+        detail: split.most_severe_cause().text(),
         config_digest: SidesJson { ours: split.ours.to_string(), theirs: split.theirs.to_string() },
         differences: differences.collect(),
         causes: list_causes(&split.causes),

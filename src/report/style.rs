@@ -5,76 +5,77 @@ use std::fmt::Display;
 use jiff::Timestamp;
 
 use crate::attestation::CommitHash;
+pub use crate::compat::renamed::report::style::*;
 
 /// The columns of a terminal that a line must fit.
-pub(super) const COLUMNS: usize = 80;
+pub(super) const TERMINAL_COLUMNS: usize = 80;
 /// Hex digits of a digest or a commit inside a sentence.
-const SHORT: usize = 12;
+const SHORT_HASH_DIGITS: usize = 12;
 
 /// Whether text may be coloured.
 #[derive(Debug, Clone, Copy)]
-pub struct Style {
+pub struct TextStyle {
     /// Write ANSI colours.
     pub color: bool,
 }
 
-impl Style {
+impl TextStyle {
     /// `text` in the colour of the ANSI code, if there are colours.
-    pub(super) fn paint(self, code: &str, text: &str) -> String {
-        if self.color { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
+    pub(super) fn paint(self, ansi_code: &str, text: &str) -> String {
+        if self.color { format!("\x1b[{ansi_code}m{text}\x1b[0m") } else { text.to_owned() }
     }
 }
 
 /// How good a result is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Mark {
+pub(super) enum ResultTone {
     Good,
     /// More votes or another attempt may help.
-    Open,
+    Pending,
     Bad,
 }
 
 /// The first line of a report: the result in words.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Headline {
-    pub mark: Mark,
+pub(super) struct ReportHeadline {
+    pub mark: ResultTone,
     pub result: String,
 }
 
-impl Headline {
-    pub(super) fn new(mark: Mark, result: impl Into<String>) -> Self {
+impl ReportHeadline {
+    pub(super) fn new(mark: ResultTone, result: impl Into<String>) -> Self {
         Self { mark, result: result.into() }
     }
 
     pub(super) fn symbol(&self) -> &'static str {
-        if self.mark == Mark::Good { "✓" } else { "✗" }
+        if self.mark == ResultTone::Good { "✓" } else { "✗" }
     }
 
     /// The line in a terminal, with the image that the result is about.
-    pub(super) fn text(&self, image: impl Display, style: Style) -> String {
+    pub(super) fn to_terminal_line(&self, image: impl Display, style: TextStyle) -> String {
         let color = match self.mark {
-            Mark::Good => "1;32",
-            Mark::Open => "1;33",
-            Mark::Bad => "1;31",
+            ResultTone::Good => "1;32",
+            ResultTone::Pending => "1;33",
+            ResultTone::Bad => "1;31",
         };
         format!("{}  {image}\n", style.paint(color, &format!("{} {}", self.symbol(), self.result)))
     }
 }
 
 /// The first digits of a digest, as a sentence has them.
-pub(super) fn short(digest: impl Display) -> String {
-    shortened(&digest.to_string())
+pub(super) fn format_short_digest(digest: impl Display) -> String {
+    shorten_digests(&digest.to_string())
 }
 
 /// The same text with only the first digits of each SHA-256 digest, so that no line breaks inside a digest.
-pub(crate) fn shortened(text: &str) -> String {
+pub(crate) fn shorten_digests(text: &str) -> String {
     const SCHEME: &str = "sha256:";
     let mut parts = text.split(SCHEME);
     let mut short = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         short.push_str(SCHEME);
         let digits = part.bytes().take_while(u8::is_ascii_hexdigit).count();
-        match (part.get(..SHORT), part.get(digits..)) {
+        match (part.get(..SHORT_HASH_DIGITS), part.get(digits..)) {
             (Some(first), Some(rest)) if digits == 64 => {
                 short.push_str(first);
                 short.push('…');
@@ -87,8 +88,8 @@ pub(crate) fn shortened(text: &str) -> String {
 }
 
 /// A commit and its time: the sequence is the committer time in seconds, unless a builder set it otherwise.
-pub(super) fn commit(commit: &CommitHash, sequence: u64) -> String {
-    let digits: String = commit.as_str().chars().take(SHORT).collect();
+pub(super) fn format_commit(commit: &CommitHash, sequence: u64) -> String {
+    let digits: String = commit.as_str().chars().take(SHORT_HASH_DIGITS).collect();
     let is_time = (1_000_000_000..10_000_000_000).contains(&sequence);
     let time = i64::try_from(sequence).ok().filter(|_| is_time);
     match time.and_then(|time| Timestamp::from_second(time).ok()) {
@@ -98,29 +99,35 @@ pub(super) fn commit(commit: &CommitHash, sequence: u64) -> String {
 }
 
 /// Names in a sentence: `a, b or c`.
-pub(super) fn either(names: &[String], word: &str) -> String {
+pub(super) fn join_with_conjunction(names: &[String], conjunction: &str) -> String {
     match names {
         [] => String::new(),
         [one] => one.clone(),
-        [first @ .., last] => format!("{} {word} {last}", first.join(", ")),
+        [first @ .., last] => format!("{} {conjunction} {last}", first.join(", ")),
     }
 }
 
 /// `1 vote`, `2 votes`.
-pub(crate) fn count(number: usize, thing: &str) -> String {
-    format!("{number} {thing}{}", if number == 1 { "" } else { "s" })
+pub(crate) fn format_count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
-/// Adds a line, broken between words where it does not fit the terminal. Its first line begins with `first`, the others
+/// Adds a line, broken between words where it does not fit the terminal. Its first line begins with `prefix`, the others
 /// are indented by `indent` spaces.
-pub(super) fn wrap(text: &mut String, first: &str, indent: usize, line: &str) {
-    wrap_to_width(text, first, indent, line, COLUMNS);
+pub(super) fn push_wrapped_line(text: &mut String, prefix: &str, indent: usize, line: &str) {
+    push_line_wrapped_at(text, prefix, indent, line, TERMINAL_COLUMNS);
 }
 
-/// Like [`wrap`], for a terminal with this number of columns.
-pub(super) fn wrap_to_width(text: &mut String, first: &str, indent: usize, line: &str, columns: usize) {
-    text.push_str(first);
-    let mut column = first.chars().count();
+/// Like [`push_wrapped_line`], for a terminal with this number of columns.
+pub(super) fn push_line_wrapped_at(
+    text: &mut String,
+    prefix: &str,
+    indent: usize,
+    line: &str,
+    columns: usize,
+) {
+    text.push_str(prefix);
+    let mut column = prefix.chars().count();
     for (number, word) in line.split(' ').enumerate() {
         let width = word.chars().count();
         if number > 0 && column + 1 + width > columns {
@@ -144,23 +151,28 @@ mod tests {
     #[test]
     fn only_whole_digests_are_shortened() {
         let (digest, other) = (format!("sha256:{}", "a1".repeat(32)), "sha256:…, sha256:abc and sha256-x");
-        assert_eq!(shortened(&format!("`{digest}`, {other}")), format!("`sha256:a1a1a1a1a1a1…`, {other}"));
+        assert_eq!(
+            shorten_digests(&format!("`{digest}`, {other}")),
+            format!("`sha256:a1a1a1a1a1a1…`, {other}")
+        );
         let longer = format!("{digest}0");
-        assert_eq!(shortened(&longer), longer);
+        assert_eq!(shorten_digests(&longer), longer);
     }
 
     #[test]
     fn a_commit_has_a_time_if_its_sequence_is_one() {
         let one: CommitHash = "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392".parse().unwrap();
-        assert_eq!(commit(&one, 1_763_700_000), "commit 5f1c2d9e8b7a of 2025-11-21 04:40 UTC");
-        assert_eq!(commit(&one, 7), "commit 5f1c2d9e8b7a, sequence 7");
+        assert_eq!(format_commit(&one, 1_763_700_000), "commit 5f1c2d9e8b7a of 2025-11-21 04:40 UTC");
+        assert_eq!(format_commit(&one, 7), "commit 5f1c2d9e8b7a, sequence 7");
     }
 
     #[test]
     fn long_lines_break_between_words() {
         let mut text = String::new();
-        wrap(&mut text, "- ", 2, &"word ".repeat(20));
-        assert!(text.lines().count() == 2 && text.lines().all(|line| line.chars().count() <= COLUMNS));
+        push_wrapped_line(&mut text, "- ", 2, &"word ".repeat(20));
+        assert!(
+            text.lines().count() == 2 && text.lines().all(|line| line.chars().count() <= TERMINAL_COLUMNS)
+        );
         assert!(text.lines().nth(1).unwrap().starts_with("  word"), "{text}");
     }
 }

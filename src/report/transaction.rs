@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::json::{document, json_types};
-use super::render::Render;
-use super::style::Style;
+use super::json::{json_types, to_json_document};
+use super::render::RenderReport;
+use super::style::TextStyle;
 
 json_types! {
     pub(super) struct TransactionJson<'a> {
@@ -29,14 +29,14 @@ pub(crate) struct TransactionReport {
     pub(crate) address: Option<String>,
 }
 
-impl Render for TransactionReport {
-    fn text(&self, _: Style) -> String {
+impl RenderReport for TransactionReport {
+    fn render_text(&self, _: TextStyle) -> String {
         let lines: Vec<String> = self.calls.iter().map(|call| format!("{} {}", call.to, call.data)).collect();
         lines.join("\n") + "\n"
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let body = TransactionJson { calls: &self.calls, address: self.address.as_deref() };
-        document("application/vnd.quorate.transaction.v1+json", body)
+        to_json_document("application/vnd.quorate.transaction.v1+json", body)
     }
 }

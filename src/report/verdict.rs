@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 
 use quorate_core::offline::ReleaseLogCheck;
 
-use super::split::Split;
-use super::style::{Headline, Mark, either};
+use super::split::PlatformDifferences;
+use super::style::{ReportHeadline, ResultTone, join_with_conjunction};
 use crate::anchor::ReleaseLogEntry;
 pub use crate::compat::renamed::report::verdict::*;
 pub use crate::compat::report::verdict::*;
@@ -24,7 +24,7 @@ pub const LIST_MEDIA_TYPE: &str = "application/vnd.quorate.verify-list.v1+json";
 
 /// The result of `verify` for one image.
 #[derive(Debug)]
-pub struct Verified {
+pub struct VerifiedImage {
     /// The verdict.
     pub verdict: Verdict,
     /// The tag that was resolved to the image, if the image was named by a tag.
@@ -32,28 +32,28 @@ pub struct Verified {
     /// Limits of this check.
     pub notes: Vec<VerdictNoteCode>,
     /// With `--explain-split`: what differs between the images of the builders.
-    pub split: Option<Vec<Split>>,
+    pub split: Option<Vec<PlatformDifferences>>,
     /// The entry of the image in each release log of the policy.
     pub anchors: Vec<ReleaseLogEntry>,
     /// The images in the index, each with its configuration, as far as they could be read.
     pub holds: BTreeMap<Digest, Digest>,
 }
 
-impl Verified {
+impl VerifiedImage {
     /// The result for an image that is named by digest. It adds the notes that follow from the image and the logs.
     pub(crate) fn new(candidate: &Candidate, logs: ReleaseLogCheck, mut notes: Vec<VerdictNoteCode>) -> Self {
-        let ReleaseLogCheck { verdict, entries: held, unreachable_logs: unavailable } = logs;
+        let ReleaseLogCheck { verdict, entries, unreachable_logs } = logs;
         notes.extend(candidate.is_single().then_some(VerdictNoteCode::Single));
-        notes.extend((!unavailable.is_empty()).then_some(VerdictNoteCode::LogMissed));
-        Self { verdict, tag: None, notes, split: None, anchors: held, holds: candidate.config_digests() }
+        notes.extend((!unreachable_logs.is_empty()).then_some(VerdictNoteCode::LogMissed));
+        Self { verdict, tag: None, notes, split: None, anchors: entries, holds: candidate.config_digests() }
     }
 }
 
 /// An image as the user named it, and its result.
-pub type Asked = (Reference, Result<Verified, Error>);
+pub type ImageVerifyResult = (Reference, Result<VerifiedImage, Error>);
 
 /// How severe a result is. A refusal is more severe than an error, because trying again does not help.
-fn severity(result: &Result<Verified, Error>) -> u8 {
+fn result_severity(result: &Result<VerifiedImage, Error>) -> u8 {
     match result {
         Ok(verified) if verified.verdict.approval().is_some() => 0,
         Err(error) if matches!(error.kind(), ErrorKind::Undecided | ErrorKind::Interrupted) => 1,
@@ -63,27 +63,29 @@ fn severity(result: &Result<Verified, Error>) -> u8 {
 }
 
 /// The most severe result; the first of several equal ones.
-pub fn most_severe(all: &[Asked]) -> Option<&Asked> {
-    all.iter().rev().max_by_key(|(_, result)| severity(result))
+pub fn find_most_severe_result(results: &[ImageVerifyResult]) -> Option<&ImageVerifyResult> {
+    results.iter().rev().max_by_key(|(_, result)| result_severity(result))
 }
 
 /// The result of the verdict in words.
-pub(super) fn headline(verdict: &Verdict) -> Headline {
-    match (&verdict.outcome, next(verdict)) {
-        (VerdictOutcome::Short, Some((why, _))) => Headline::new(Mark::Open, format!("refused: {why}")),
-        (VerdictOutcome::Dissent | VerdictOutcome::Equivocation, Some((why, _))) => {
-            Headline::new(Mark::Bad, format!("refused: {why}"))
+pub(super) fn verdict_headline(verdict: &Verdict) -> ReportHeadline {
+    match (&verdict.outcome, refusal_reason_and_hint(verdict)) {
+        (VerdictOutcome::Short, Some((why, _))) => {
+            ReportHeadline::new(ResultTone::Pending, format!("refused: {why}"))
         }
-        (VerdictOutcome::Refused, _) => Headline::new(Mark::Bad, "refused"),
-        _ => Headline::new(Mark::Good, "approved"),
+        (VerdictOutcome::Dissent | VerdictOutcome::Equivocation, Some((why, _))) => {
+            ReportHeadline::new(ResultTone::Bad, format!("refused: {why}"))
+        }
+        (VerdictOutcome::Refused, _) => ReportHeadline::new(ResultTone::Bad, "refused"),
+        _ => ReportHeadline::new(ResultTone::Good, "approved"),
     }
 }
 
 /// The missing votes of all platforms, in one line.
-pub fn lacking(verdict: &Verdict) -> String {
-    let mut gaps: Vec<(Gap, Vec<String>)> = Vec::new();
+pub fn describe_missing_votes(verdict: &Verdict) -> String {
+    let mut gaps: Vec<(MissingVotesText, Vec<String>)> = Vec::new();
     for row in &verdict.platforms {
-        let Some(gap) = gap(verdict, row) else { continue };
+        let Some(gap) = find_missing_votes(verdict, row) else { continue };
         let platform = row.platform.to_string();
         match gaps.iter_mut().find(|(known, _)| *known == gap) {
             Some((_, platforms)) => platforms.push(platform),
@@ -93,30 +95,33 @@ pub fn lacking(verdict: &Verdict) -> String {
     if gaps.is_empty() {
         return "the policy requires a vote from every builder".to_owned();
     }
-    let all = verdict.platforms.len();
-    let sentence = |(Gap { what, from }, platforms): &(Gap, Vec<String>)| {
-        let is_all = platforms.len() == all && all > 1;
-        let place = if is_all { "each platform".to_owned() } else { either(platforms, "and") };
-        format!("{what} {place}{from}")
+    let platform_count = verdict.platforms.len();
+    let sentence = |(MissingVotesText { before_platform, after_platform }, platforms): &(
+        MissingVotesText,
+        Vec<String>,
+    )| {
+        let is_all = platforms.len() == platform_count && platform_count > 1;
+        let place = if is_all { "each platform".to_owned() } else { join_with_conjunction(platforms, "and") };
+        format!("{before_platform} {place}{after_platform}")
     };
     gaps.iter().map(sentence).collect::<Vec<_>>().join("; ")
 }
 
 /// Why a release is not approved, in one line.
-pub fn in_brief(verdict: &Verdict) -> String {
-    let what = next(verdict).map_or("", |(what, _)| what);
+pub fn describe_refusal(verdict: &Verdict) -> String {
+    let what = refusal_reason_and_hint(verdict).map_or("", |(what, _)| what);
     match (verdict.refusals.first(), &verdict.outcome) {
         (Some(refusal), _) => format!("{}: {}", refusal.reason, refusal.detail),
-        (None, VerdictOutcome::Short) => lacking(verdict),
-        _ => why(verdict).map_or_else(|| what.to_owned(), |who| format!("{what}: {who}")),
+        (None, VerdictOutcome::Short) => describe_missing_votes(verdict),
+        _ => describe_refusal_cause(verdict).map_or_else(|| what.to_owned(), |who| format!("{what}: {who}")),
     }
 }
 
 /// The error of a release that is not approved, in one line; the report has the details.
-pub(crate) fn refusal(verdict: &Verdict) -> Option<Error> {
-    let (what, hint) = next(verdict)?;
-    let message = match (&verdict.outcome, why(verdict)) {
-        (VerdictOutcome::Short, _) => lacking(verdict),
+pub(crate) fn to_refusal_error(verdict: &Verdict) -> Option<Error> {
+    let (what, hint) = refusal_reason_and_hint(verdict)?;
+    let message = match (&verdict.outcome, describe_refusal_cause(verdict)) {
+        (VerdictOutcome::Short, _) => describe_missing_votes(verdict),
         (_, Some(why)) => format!("{what} ({why})"),
         (_, None) => what.to_owned(),
     };
@@ -124,7 +129,7 @@ pub(crate) fn refusal(verdict: &Verdict) -> Option<Error> {
 }
 
 /// Why a release is not approved, and the next step; `None` if it is approved.
-pub fn next(verdict: &Verdict) -> Option<(&'static str, &'static str)> {
+pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'static str)> {
     const MISSING: &str = "votes are missing";
     let rows = &verdict.platforms;
     let is_rejected = |row: &PlatformRow| row.cells.iter().any(|cell| cell.status == VoteStatus::Rejected);
@@ -143,28 +148,28 @@ pub fn next(verdict: &Verdict) -> Option<(&'static str, &'static str)> {
             "`quorate verify --explain-split` names the field, layer or file that differs",
         ),
         VerdictOutcome::Short if verdict.group.is_none() && rows.iter().any(is_rejected) => {
-            (MISSING, FIX_VOTES)
+            (MISSING, FIX_VOTES_HINT)
         }
         VerdictOutcome::Short if verdict.group.is_none() => (
             MISSING,
             "no builder of the policy has voted for this image: check its name. If the registry is a cache or a mirror, \
              `--evidence-from REPOSITORY` reads the votes in the original repository",
         ),
-        VerdictOutcome::Short if rows.iter().any(|row| without(verdict, row)) => {
+        VerdictOutcome::Short if rows.iter().any(|row| lacks_required_platform(verdict, row)) => {
             (MISSING, "assemble an index with all platforms of the policy; more votes do not help")
         }
         VerdictOutcome::Short if rows.iter().all(|row| row.have >= row.need) => {
             (MISSING, "the policy requires a vote from every builder: have the missing builders attest")
         }
-        VerdictOutcome::Short => (MISSING, more_votes(verdict)),
+        VerdictOutcome::Short => (MISSING, missing_votes_hint(verdict)),
     })
 }
 
-const FIX_VOTES: &str = "fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and \
+const FIX_VOTES_HINT: &str = "fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and \
                          the fix of each code in the report";
 
 /// How to get the missing votes.
-fn more_votes(verdict: &Verdict) -> &'static str {
+fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     let short = verdict.platforms.iter().filter(|row| row.have < row.need);
     let rejected = |cell: &&BuilderCell| cell.status == VoteStatus::Rejected && cell.able;
     let reasons: BTreeSet<Reason> =
@@ -176,12 +181,12 @@ fn more_votes(verdict: &Verdict) -> &'static str {
     } else if reasons.is_empty() {
         "have these builders attest this image, then try again"
     } else {
-        FIX_VOTES
+        FIX_VOTES_HINT
     }
 }
 
 /// The cause in a word or two: the code of a refusal, or the builders that disagree.
-pub fn why(verdict: &Verdict) -> Option<String> {
+pub fn describe_refusal_cause(verdict: &Verdict) -> Option<String> {
     if let Some(refusal) = verdict.refusals.first() {
         return Some(refusal.reason.to_string());
     }
@@ -195,22 +200,22 @@ pub fn why(verdict: &Verdict) -> Option<String> {
 }
 
 /// Whether the index lacks a platform that this release must have. It is refused as soon as it has enough votes.
-fn without(verdict: &Verdict, row: &PlatformRow) -> bool {
+fn lacks_required_platform(verdict: &Verdict, row: &PlatformRow) -> bool {
     row.digest.is_none() && matches!(verdict.outcome, VerdictOutcome::Short)
 }
 
 /// What a platform still needs. The name of the platform goes between both parts.
 #[derive(PartialEq, Eq)]
-pub(super) struct Gap {
-    what: String,
-    from: String,
+pub(super) struct MissingVotesText {
+    before_platform: String,
+    after_platform: String,
 }
 
 /// What a platform still needs, if more votes can help.
-pub(super) fn gap(verdict: &Verdict, row: &PlatformRow) -> Option<Gap> {
-    if without(verdict, row) {
-        let what = "the index lacks a platform that this release must have:".to_owned();
-        return Some(Gap { what, from: String::new() });
+pub(super) fn find_missing_votes(verdict: &Verdict, row: &PlatformRow) -> Option<MissingVotesText> {
+    if lacks_required_platform(verdict, row) {
+        let before_platform = "the index lacks a platform that this release must have:".to_owned();
+        return Some(MissingVotesText { before_platform, after_platform: String::new() });
     }
     row.digest?;
     if matches!(verdict.outcome, VerdictOutcome::Refused) {
@@ -223,13 +228,17 @@ pub(super) fn gap(verdict: &Verdict, row: &PlatformRow) -> Option<Gap> {
         let silent: Vec<&BuilderCell> =
             row.cells.iter().filter(|cell| cell.reason == Some(Reason::BuilderSilent)).collect();
         let is_missing = matches!(verdict.outcome, VerdictOutcome::Short) && !silent.is_empty();
-        return is_missing.then(|| Gap {
-            what: "the policy requires a vote from every builder on".to_owned(),
-            from: format!(": {}", either(&names(&silent), "and")),
+        return is_missing.then(|| MissingVotesText {
+            before_platform: "the policy requires a vote from every builder on".to_owned(),
+            after_platform: format!(": {}", join_with_conjunction(&names(&silent), "and")),
         });
     }
-    let counted: Vec<&str> =
-        row.cells.iter().filter(|c| c.status == VoteStatus::Counted).map(|c| c.operator.as_str()).collect();
+    let counted: Vec<&str> = row
+        .cells
+        .iter()
+        .filter(|cell| cell.status == VoteStatus::Counted)
+        .map(|cell| cell.operator.as_str())
+        .collect();
     let may_vote = |cell: &&BuilderCell| cell.can_still_count() && !counted.contains(&cell.operator.as_str());
     let (rejected, silent): (Vec<&BuilderCell>, Vec<&BuilderCell>) = row
         .cells
@@ -237,21 +246,21 @@ pub(super) fn gap(verdict: &Verdict, row: &PlatformRow) -> Option<Gap> {
         .filter(may_vote)
         .filter(|cell| matches!(cell.status, VoteStatus::Missing | VoteStatus::Waived | VoteStatus::Rejected))
         .partition(|cell| cell.status == VoteStatus::Rejected);
-    let lacking = row.need - row.have;
-    let (votes, each) = if lacking == 1 { ("vote is", "") } else { ("votes are", "each ") };
-    let mut from = match verdict.distinct_by.describe_extra_domains() {
+    let missing_count = row.need - row.have;
+    let (votes, each) = if missing_count == 1 { ("vote is", "") } else { ("votes are", "each ") };
+    let mut after_platform = match verdict.distinct_by.describe_extra_domains() {
         Some(also) => format!(", {each}from another {also}"),
         None => String::new(),
     };
     if !silent.is_empty() {
-        let _ = write!(from, ": {}", either(&names(&silent), "or"));
+        let _ = write!(after_platform, ": {}", join_with_conjunction(&names(&silent), "or"));
     }
     if !rejected.is_empty() {
         let rejected = rejected.iter().map(|cell| {
             let reason = cell.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
             format!("{}{reason}", to_printable_line(&cell.builder))
         });
-        let _ = write!(from, "; rejected: {}", rejected.collect::<Vec<_>>().join(", "));
+        let _ = write!(after_platform, "; rejected: {}", rejected.collect::<Vec<_>>().join(", "));
     }
-    Some(Gap { what: format!("{lacking} {votes} missing on"), from })
+    Some(MissingVotesText { before_platform: format!("{missing_count} {votes} missing on"), after_platform })
 }

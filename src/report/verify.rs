@@ -3,13 +3,15 @@
 use serde_json::Value;
 
 use super::json::{
-    DigestJson, ImageJson, NoVerdict, NoteJson, Typed, UndecidedJson, document, json_types, optional,
-    strings, typed,
+    FileDigestJson, ImageJson, NoteJson, NullVerdictJson, UndecidedJson, WithMediaType, json_types,
+    to_json_document, to_optional_string, to_strings, with_media_type,
 };
-use super::render::{Render, StepOutputs};
-use super::split::{SplitJson, split_json};
-use super::style::Style;
-use super::verdict::{Asked, LIST_MEDIA_TYPE, MEDIA_TYPE, Verified, most_severe};
+use super::render::{RenderReport, StepOutputs};
+use super::split::{SplitJson, to_split_json};
+use super::style::TextStyle;
+use super::verdict::{
+    ImageVerifyResult, LIST_MEDIA_TYPE, MEDIA_TYPE, VerifiedImage, find_most_severe_result,
+};
 use super::{html, markdown, text};
 use crate::error::Error;
 use crate::oci::Tag;
@@ -19,12 +21,12 @@ use crate::reason::Reason;
 json_types! {
     pub(super) struct VerifyListJson<'a> {
         verdict: Option<&'static str> as Verdict,
-        images: Vec<AskedJson<'a>>,
+        images: Vec<ImageResultJson<'a>>,
     }
     #[serde(rename = "Asked")]
-    struct AskedJson<'a> { reference: String, result: Typed<VerifyResultJson<'a>> as VerifyDocument }
+    struct ImageResultJson<'a> { reference: String, result: WithMediaType<VerifyResultJson<'a>> as VerifyDocument }
     #[serde(untagged)]
-    pub(super) enum VerifyResultJson<'a> { Decided(VerifyJson<'a>), Undecided(UndecidedJson<NoVerdict>) }
+    pub(super) enum VerifyResultJson<'a> { Decided(VerifyJson<'a>), Undecided(UndecidedJson<NullVerdictJson>) }
     pub(super) struct VerifyJson<'a> {
         #[serde(flatten)]
         verdict: VerdictJson<'a>,
@@ -35,10 +37,10 @@ json_types! {
         /// With `--explain-split`: the differences between the images of builders that disagree.
         split: Option<Vec<SplitJson<'a>>>,
         /// The position of the release in each release log of the policy (`[[anchor]]`).
-        anchors: Vec<HeldJson<'a>>,
+        anchors: Vec<ReleaseLogEntryJson<'a>>,
     }
     #[serde(rename = "Held")]
-    struct HeldJson<'a> {
+    struct ReleaseLogEntryJson<'a> {
         /// The name of the log.
         log: &'a str,
         /// The position of the release in the log, from 0.
@@ -52,11 +54,11 @@ json_types! {
     pub(super) struct VerdictJson<'a> {
         verdict: &'static str as Verdict,
         image: ImageJson,
-        policy: DigestJson,
+        policy: FileDigestJson,
         environment: Option<&'a str>,
         refusals: Vec<RefusalJson<'a>>,
         group: Option<GroupJson<'a>>,
-        platforms: Vec<RowJson<'a>>,
+        platforms: Vec<PlatformVotesJson<'a>>,
         waived: Vec<WaivedJson<'a>>,
         ignored: Vec<IgnoredJson<'a>>,
     }
@@ -81,16 +83,16 @@ json_types! {
         detail: &'a str,
     }
     #[serde(rename = "Row")]
-    struct RowJson<'a> {
+    struct PlatformVotesJson<'a> {
         platform: String as Platform,
         system: Option<&'static str> as System,
         digest: Option<String> as Digest,
         have: usize,
         need: usize,
-        cells: Vec<CellJson<'a>>,
+        cells: Vec<BuilderVoteJson<'a>>,
     }
     #[serde(rename = "Cell")]
-    struct CellJson<'a> {
+    struct BuilderVoteJson<'a> {
         builder: &'a str,
         operator: &'a str,
         status: &'static str as Words(&["counted", "missing", "rejected", "waived", "dissent", "equivocation"]),
@@ -109,47 +111,50 @@ json_types! {
 }
 
 /// The JSON document of `verify`.
-pub fn json(verified: &Verified) -> Value {
-    document(MEDIA_TYPE, verified_json(verified))
+pub fn render_verify_json(verified: &VerifiedImage) -> Value {
+    to_json_document(MEDIA_TYPE, to_verify_json(verified))
 }
 
 /// The JSON document on several images: the most severe verdict, and the document of each image.
-pub fn list_json(all: &[Asked]) -> Value {
-    let worst = most_severe(all).and_then(|(_, result)| result.as_ref().ok());
+pub fn render_verify_list_json(results: &[ImageVerifyResult]) -> Value {
+    let worst = find_most_severe_result(results).and_then(|(_, result)| result.as_ref().ok());
     let verdict = worst.map(|verified| verified.verdict.outcome.as_str());
-    let images = all
-        .iter()
-        .map(|(asked, result)| AskedJson { reference: asked.to_string(), result: result_json(result) });
-    document(LIST_MEDIA_TYPE, VerifyListJson { verdict, images: images.collect() })
+    let images = results.iter().map(|(reference, result)| ImageResultJson {
+        reference: reference.to_string(),
+        result: to_verify_result_json(result),
+    });
+    to_json_document(LIST_MEDIA_TYPE, VerifyListJson { verdict, images: images.collect() })
 }
 
-pub(super) fn result_json(result: &Result<Verified, Error>) -> Typed<VerifyResultJson<'_>> {
+pub(super) fn to_verify_result_json(
+    result: &Result<VerifiedImage, Error>,
+) -> WithMediaType<VerifyResultJson<'_>> {
     let body = match result {
-        Ok(verified) => VerifyResultJson::Decided(verified_json(verified)),
-        Err(error) => VerifyResultJson::Undecided(UndecidedJson::new(error, NoVerdict { verdict: () })),
+        Ok(verified) => VerifyResultJson::Decided(to_verify_json(verified)),
+        Err(error) => VerifyResultJson::Undecided(UndecidedJson::new(error, NullVerdictJson { verdict: () })),
     };
-    typed(MEDIA_TYPE, body)
+    with_media_type(MEDIA_TYPE, body)
 }
 
-fn verified_json(verified: &Verified) -> VerifyJson<'_> {
+fn to_verify_json(verified: &VerifiedImage) -> VerifyJson<'_> {
     let notes =
         verified.notes.iter().map(|note| NoteJson { code: note.code(), detail: note.text().to_owned() });
-    let anchors = verified.anchors.iter().map(|held| HeldJson {
+    let anchors = verified.anchors.iter().map(|held| ReleaseLogEntryJson {
         log: &held.log,
         index: held.index,
         size: held.size,
         seen: held.seen.to_string(),
     });
     VerifyJson {
-        verdict: verdict_json(&verified.verdict),
+        verdict: to_verdict_json(&verified.verdict),
         tag: verified.tag.as_ref().map(Tag::as_str),
         notes: notes.collect(),
-        split: verified.split.as_ref().map(|splits| splits.iter().map(split_json).collect()),
+        split: verified.split.as_ref().map(|splits| splits.iter().map(to_split_json).collect()),
         anchors: anchors.collect(),
     }
 }
 
-pub(super) fn verdict_json(verdict: &Verdict) -> VerdictJson<'_> {
+pub(super) fn to_verdict_json(verdict: &Verdict) -> VerdictJson<'_> {
     let refusals =
         verdict.refusals.iter().map(|one| RefusalJson { reason: one.reason.code(), detail: &one.detail });
     let group = verdict.group.as_ref().map(|group| GroupJson {
@@ -167,7 +172,7 @@ pub(super) fn verdict_json(verdict: &Verdict) -> VerdictJson<'_> {
     });
     let ignored = verdict.ignored.iter().map(|ignored| IgnoredJson {
         bundle: ignored.bundle.to_string(),
-        manifest: optional(ignored.manifest),
+        manifest: to_optional_string(ignored.manifest),
         reason: ignored.reason.code(),
         detail: &ignored.detail,
     });
@@ -178,24 +183,24 @@ pub(super) fn verdict_json(verdict: &Verdict) -> VerdictJson<'_> {
         environment: verdict.environment.as_deref(),
         refusals: refusals.collect(),
         group,
-        platforms: verdict.platforms.iter().map(row_json).collect(),
+        platforms: verdict.platforms.iter().map(to_platform_votes_json).collect(),
         waived: waived.collect(),
         ignored: ignored.collect(),
     }
 }
 
-fn row_json(row: &PlatformRow) -> RowJson<'_> {
-    RowJson {
+fn to_platform_votes_json(row: &PlatformRow) -> PlatformVotesJson<'_> {
+    PlatformVotesJson {
         platform: row.platform.to_string(),
         system: row.system.map(|system| system.as_str()),
-        digest: optional(row.digest),
+        digest: to_optional_string(row.digest),
         have: row.have,
         need: row.need,
-        cells: row.cells.iter().map(cell_json).collect(),
+        cells: row.cells.iter().map(to_builder_vote_json).collect(),
     }
 }
 
-fn cell_json(cell: &BuilderCell) -> CellJson<'_> {
+fn to_builder_vote_json(cell: &BuilderCell) -> BuilderVoteJson<'_> {
     let said = cell.statements.iter().filter_map(|(statement, content)| {
         content.map(|content| ContentJson {
             statement: statement.to_string(),
@@ -203,13 +208,13 @@ fn cell_json(cell: &BuilderCell) -> CellJson<'_> {
             config_digest: content.config_digest.to_string(),
         })
     });
-    CellJson {
+    BuilderVoteJson {
         builder: &cell.builder,
         operator: &cell.operator,
         status: cell.status.as_str(),
         reason: cell.reason.map(Reason::code),
         detail: cell.detail.as_deref(),
-        statements: strings(cell.statements.keys()),
+        statements: to_strings(cell.statements.keys()),
         said: said.collect(),
         nar_hash: cell.content.map(|content| content.nar_hash.to_string()),
         config_digest: cell.content.map(|content| content.config_digest.to_string()),
@@ -218,46 +223,46 @@ fn cell_json(cell: &BuilderCell) -> CellJson<'_> {
 
 /// The result of `verify`, for one image or several.
 pub(crate) struct VerifyReport {
-    pub(crate) results: Vec<Asked>,
+    pub(crate) results: Vec<ImageVerifyResult>,
     /// Whether only some platforms were checked. Later steps of a job must not use the image then.
     pub(crate) is_partial: bool,
 }
 
 impl VerifyReport {
     /// The result, if the user named only one image.
-    fn single(&self) -> Option<&Verified> {
+    fn single_result(&self) -> Option<&VerifiedImage> {
         if let [(_, Ok(verified))] = self.results.as_slice() { Some(verified) } else { None }
     }
 }
 
-impl Render for VerifyReport {
-    fn text(&self, style: Style) -> String {
-        match self.single() {
-            Some(verified) => text::render_verified(verified, style),
-            None => text::render_list(&self.results, style),
+impl RenderReport for VerifyReport {
+    fn render_text(&self, style: TextStyle) -> String {
+        match self.single_result() {
+            Some(verified) => text::render_verified_text(verified, style),
+            None => text::render_verify_list_text(&self.results, style),
         }
     }
 
-    fn json(&self) -> Value {
-        self.single().map_or_else(|| list_json(&self.results), json)
+    fn render_json(&self) -> Value {
+        self.single_result().map_or_else(|| render_verify_list_json(&self.results), render_verify_json)
     }
 
-    fn markdown(&self) -> Option<String> {
+    fn render_markdown(&self) -> Option<String> {
         let summaries = self.results.iter().map(|(_, result)| match result {
-            Ok(verified) => markdown::render_verdict(&verified.verdict),
-            Err(error) => markdown::error(error),
+            Ok(verified) => markdown::render_verdict_markdown(&verified.verdict),
+            Err(error) => markdown::render_error_markdown(error),
         });
         Some(summaries.collect::<Vec<_>>().join("\n"))
     }
 
-    fn html(&self) -> Option<String> {
-        Some(html::verify(&self.results))
+    fn render_html(&self) -> Option<String> {
+        Some(html::render_verify_html(&self.results))
     }
 
     fn step_outputs(&self) -> StepOutputs {
-        match most_severe(&self.results) {
+        match find_most_severe_result(&self.results) {
             Some((_, Ok(worst))) => {
-                verdict_outputs(&worst.verdict, self.results.len() == 1 && !self.is_partial)
+                verdict_step_outputs(&worst.verdict, self.results.len() == 1 && !self.is_partial)
             }
             _ => vec![("verdict", "undecided".to_owned())],
         }
@@ -265,7 +270,7 @@ impl Render for VerifyReport {
 }
 
 /// The step outputs of a verdict. They name the image only if it is approved and `may_name_image` is set.
-pub(super) fn verdict_outputs(verdict: &Verdict, may_name_image: bool) -> StepOutputs {
+pub(super) fn verdict_step_outputs(verdict: &Verdict, may_name_image: bool) -> StepOutputs {
     let mut outputs = vec![("verdict", verdict.outcome.as_str().to_owned())];
     if may_name_image && verdict.approval().is_some() {
         outputs.push(("image", format!("{}@{}", verdict.repository, verdict.digest)));

@@ -3,11 +3,12 @@
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::json::{document, json_types, value};
-use super::render::Render;
-use super::style::Style;
+use super::json::{json_types, to_json_document, to_json_value};
+use super::render::RenderReport;
+use super::style::TextStyle;
 use crate::cluster::install::{CERTIFICATE_SECRET_NAME, WEBHOOK_NAME};
 use crate::cluster::yaml;
+pub use crate::compat::renamed::report::webhook::*;
 pub use crate::compat::report::webhook::*;
 use crate::error::Error;
 use crate::text::to_printable_line;
@@ -20,67 +21,67 @@ json_types! {
         new_authority: bool,
     }
     pub(super) struct WebhookEndedJson { ended: bool as True }
-    struct ObjectsJson<'a> { api_version: &'static str, kind: &'static str, items: &'a [Value] }
+    struct KubernetesListJson<'a> { api_version: &'static str, kind: &'static str, items: &'a [Value] }
 }
 
 /// The result of `webhook certificate`. The text has the command that stores the certificate in the cluster.
 pub(crate) struct CertificateReport {
     pub(crate) folder: String,
     pub(crate) namespace: String,
-    pub(crate) until: Timestamp,
+    pub(crate) valid_until: Timestamp,
     pub(crate) is_new_authority: bool,
 }
 
-impl Render for CertificateReport {
-    fn text(&self, _: Style) -> String {
-        let Self { folder, namespace, until, is_new_authority } = self;
+impl RenderReport for CertificateReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        let Self { folder, namespace, valid_until, is_new_authority } = self;
         let authority = if *is_new_authority {
             "a new certificate authority (keep `ca.key` secret)"
         } else {
             "the existing certificate authority"
         };
         format!(
-            "The certificate is valid until {until}. It was issued by {authority}.\n\n\
+            "The certificate is valid until {valid_until}. It was issued by {authority}.\n\n\
              kubectl create secret tls {CERTIFICATE_SECRET_NAME} --namespace {namespace} --cert {folder}/tls.crt \\\n    \
              --key {folder}/tls.key --dry-run=client -o yaml | kubectl apply -f -"
         )
     }
 
-    fn json(&self) -> Value {
+    fn render_json(&self) -> Value {
         let body = CertificateJson {
             server: format!("{WEBHOOK_NAME}.{}.svc", self.namespace),
-            until: self.until.to_string(),
+            until: self.valid_until.to_string(),
             new_authority: self.is_new_authority,
         };
-        document("application/vnd.quorate.webhook-certificate.v1+json", body)
+        to_json_document("application/vnd.quorate.webhook-certificate.v1+json", body)
     }
 }
 
 /// The result of `webhook manifests`: the objects for the cluster.
 pub(crate) struct ManifestsReport(pub(crate) Vec<Value>);
 
-impl Render for ManifestsReport {
-    fn text(&self, _: Style) -> String {
+impl RenderReport for ManifestsReport {
+    fn render_text(&self, _: TextStyle) -> String {
         yaml::to_yaml_documents(&self.0).trim_end().to_owned()
     }
 
-    fn json(&self) -> Value {
-        manifests(&self.0)
+    fn render_json(&self) -> Value {
+        render_kubernetes_list_json(&self.0)
     }
 }
 
 /// The objects for the cluster as one JSON document.
-pub fn manifests(objects: &[Value]) -> Value {
-    value(ObjectsJson { api_version: "v1", kind: "List", items: objects })
+pub fn render_kubernetes_list_json(objects: &[Value]) -> Value {
+    to_json_value(KubernetesListJson { api_version: "v1", kind: "List", items: objects })
 }
 
 /// The JSON document of a server that has ended.
-pub fn ended() -> Value {
-    document("application/vnd.quorate.webhook.v1+json", WebhookEndedJson { ended: true })
+pub fn render_webhook_ended_json() -> Value {
+    to_json_document("application/vnd.quorate.webhook.v1+json", WebhookEndedJson { ended: true })
 }
 
 /// The warning that a changed policy or other file could not be loaded.
-pub fn trouble(error: &Error) -> String {
+pub fn describe_reload_failure(error: &Error) -> String {
     let mut text = to_printable_line(&format!(
         "quorate could not load its new files and still uses the old ones: {error}"
     ));

@@ -2,7 +2,7 @@
 
 use std::os::fd::AsFd;
 
-use crate::report::style::shortened;
+use crate::report::style::shorten_digests;
 
 /// The columns of a terminal. `None` for a file or a pipe, which gets all text unchanged.
 pub(super) fn columns(stream: impl AsFd) -> Option<usize> {
@@ -14,7 +14,7 @@ pub(super) fn fit_headline(text: &str, columns: usize) -> String {
     let Some((headline, rest)) = text.split_once('\n') else { return text.to_owned() };
     let is_repeated = |(_, digest)| rest.lines().any(|line| line.trim() == digest);
     if headline.chars().count() > columns && headline.rsplit_once('@').is_some_and(is_repeated) {
-        format!("{}\n{rest}", shortened(headline))
+        format!("{}\n{rest}", shorten_digests(headline))
     } else {
         text.to_owned()
     }

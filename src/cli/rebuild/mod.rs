@@ -38,8 +38,8 @@ use crate::rebuild::state::StateFolder;
 use crate::rebuild::unwritable;
 use crate::rebuild::work_list::WorkList;
 use crate::registry::{Access, Registry};
-use crate::report::Render as _;
-use crate::report::rebuild::Rebuilt;
+use crate::report::RenderReport as _;
+use crate::report::rebuild::RebuildReport;
 use crate::sigstore::signer::KeySource;
 use crate::sigstore::signing_config::Services;
 use crate::{clock, files, report};
@@ -184,7 +184,7 @@ impl CliCommand for RebuildArgs {
             let run = session.interrupt.within(Duration::ZERO, run).await;
             run.unwrap_or_else(|| Err(Error::interrupted("interrupted")))
         };
-        let final_document = || Rebuilt::new(Vec::new(), 0, clock::now()).json();
+        let final_document = || RebuildReport::new(Vec::new(), 0, clock::now()).render_json();
         self.service.run_once_or_repeat(session, run_once, final_document).await
     }
 }
@@ -269,8 +269,8 @@ impl RebuildArgs {
             WorkList::V1 { jobs }.write(path, builds)?;
         }
         let (notified, metrics) =
-            (self.notify_of_new_findings(&report, folder, session).await, report.metrics());
-        let mut errors = [report.error(), notified.err(), self.service.write_metrics(&metrics).err()]
+            (self.notify_of_new_findings(&report, folder, session).await, report.render_metrics());
+        let mut errors = [report.to_error(), notified.err(), self.service.write_metrics(&metrics).err()]
             .into_iter()
             .flatten();
         let error = errors.next();
@@ -303,11 +303,11 @@ impl RebuildArgs {
     /// Sends one notification for each new finding. After an error, the next run sends it again.
     async fn notify_of_new_findings(
         &self,
-        report: &Rebuilt,
+        report: &RebuildReport,
         folder: &mut StateFolder,
         session: &CommandSession,
     ) -> Result<(), Error> {
-        let findings = report.findings();
+        let findings = report.finding_ids();
         if self.dry_run
             || !self.service.has_notification_target()
             || findings.is_subset(&folder.state.notified)
@@ -317,7 +317,7 @@ impl RebuildArgs {
         self.service
             .send_notification(
                 &ServiceClient::with_client(&session.http_client(timeouts::TRANSFER_SECONDS)?),
-                &report.json(),
+                &report.render_json(),
             )
             .await?;
         folder.state.notified.extend(findings);
@@ -408,7 +408,7 @@ impl RebuildArgs {
         request: attest::AttestRequest,
         policy: Option<&Policy>,
         session: &CommandSession,
-    ) -> Result<Vec<report::attest::Report>, Error> {
+    ) -> Result<Vec<report::attest::AttestOutcome>, Error> {
         let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
         registry.announce_access(&request.image.repository, Access::Pull)?;
         registry.announce_access(&request.store, Access::Push)?;

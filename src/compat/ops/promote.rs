@@ -15,7 +15,7 @@ use crate::policy::moves::{ExpectedTagTarget, MoveAllowances};
 use crate::policy::{Policy, RequiredQuorum};
 use crate::registry::Registry;
 use crate::registry::tag_writer::CandidateTag;
-use crate::report::promote::Report;
+use crate::report::promote::PromoteReport;
 
 /// The inputs of `promote`.
 pub struct Request<'a> {
@@ -94,6 +94,6 @@ pub async fn run(
     trusts: &NamedTrusts,
     request: &Request<'_>,
     tell: &(dyn Fn(&str) + Sync),
-) -> Result<Report, Error> {
+) -> Result<PromoteReport, Error> {
     promote_release(registry, policy, trusts, &request.into(), tell).await
 }

@@ -18,14 +18,14 @@ use crate::ops::requirements::check_quorum_not_lowered;
 use crate::policy::promotion::{UnapprovedCommitAction, decide_promotion};
 use crate::policy::{DecisionInput, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use crate::registry::RawManifest;
-use crate::report::promote::Report;
+use crate::report::promote::PromoteReport;
 use crate::report::verdict::VerdictNoteCode;
 
 /// An approved release, with the report so far.
 pub(super) struct JudgedRelease {
     pub(super) image: Arc<ApprovedImage>,
     pub(super) evidence: ImageEvidence,
-    pub(super) report: Report,
+    pub(super) report: PromoteReport,
 }
 
 impl PromotionRun<'_> {
@@ -61,12 +61,12 @@ impl PromotionRun<'_> {
         journal.note("judged", json!({ "verdict": judged.verdict.outcome.as_str() }))?;
         let JudgedImage { gathered, verdict, .. } = judged;
         let are_tags_named = !self.request.tags.is_empty();
-        let report = Report {
-            named: are_tags_named,
+        let report = PromoteReport {
+            are_tags_named,
             copied,
             attachments,
             remarks,
-            ..Report::new(verdict, self.request.dry_run)
+            ..PromoteReport::new(verdict, self.request.dry_run)
         };
         let Some(approval) = report.verdict.approval().cloned() else {
             return Err(PromotionEarlyEnd::Reported(Box::new(report)));

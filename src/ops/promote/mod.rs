@@ -39,7 +39,7 @@ use crate::oci::Tag;
 use crate::policy::promotion::CommitHints;
 use crate::policy::{Approval, Candidate, Policy, ReleaseExpectations, TagKind, VerdictPurpose};
 use crate::registry::{RawManifest, Registry};
-use crate::report::promote::Report;
+use crate::report::promote::PromoteReport;
 
 /// A request, and the settings that all its steps share.
 struct PromotionRun<'a> {
@@ -63,7 +63,7 @@ enum PromotionEarlyEnd {
     /// No decision was reached.
     Undecided(Error),
     /// The report has the refusal or the failure.
-    Reported(Box<Report>),
+    Reported(Box<PromoteReport>),
 }
 
 impl From<Error> for PromotionEarlyEnd {
@@ -82,7 +82,7 @@ pub(crate) async fn promote_release(
     trusts: &NamedTrusts,
     request: &PromoteRequest<'_>,
     progress: ProgressCallback<'_>,
-) -> Result<Report, Error> {
+) -> Result<PromoteReport, Error> {
     let purpose = VerdictPurpose::Promote(request.tags.clone());
     let promotion = PromotionRun {
         request,
@@ -115,7 +115,7 @@ impl PromotionRun<'_> {
         &self,
         image: &RawManifest,
         journal: &mut Journal,
-    ) -> Result<Report, PromotionEarlyEnd> {
+    ) -> Result<PromoteReport, PromotionEarlyEnd> {
         let (judged, named_tags) =
             join(self.judge_release(image, journal), self.read_named_tags_early(image)).await;
         let judged = judged?;
@@ -133,12 +133,12 @@ impl PromotionRun<'_> {
         image: &RawManifest,
         wait: &mut PromotionWait<'_>,
         journal: &mut Journal,
-    ) -> Result<Report, Error> {
-        let mut earlier: Option<Report> = None;
+    ) -> Result<PromoteReport, Error> {
+        let mut earlier: Option<PromoteReport> = None;
         loop {
             match Box::pin(self.attempt_promotion(image, journal)).await.map(Box::new) {
                 Ok(report) | Err(PromotionEarlyEnd::Reported(report)) => {
-                    let report = report.including(earlier.take());
+                    let report = report.merge_earlier_attempt(earlier.take());
                     if !wait.pause_after_report(&report).await {
                         return Ok(report);
                     }
@@ -148,7 +148,7 @@ impl PromotionRun<'_> {
                 // An earlier attempt may have written tags, and only its report shows them.
                 Err(PromotionEarlyEnd::Undecided(error)) => {
                     return match earlier.filter(|report| report.unfinished.is_some()) {
-                        Some(report) => Ok(Report { unfinished: Some(error), ..report }),
+                        Some(report) => Ok(PromoteReport { unfinished: Some(error), ..report }),
                         None => Err(error),
                     };
                 }

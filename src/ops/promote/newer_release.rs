@@ -17,7 +17,7 @@ use crate::policy::moves::CurrentTagTarget;
 use crate::policy::{Approval, ReleaseExpectations, TagSearchScope, VerdictOutcome, VerdictPurpose, decide};
 use crate::registry::tag_writer::is_attachment_tag;
 use crate::registry::{self, is_registry_limit_error};
-use crate::report::verdict::in_brief;
+use crate::report::verdict::describe_refusal;
 
 /// The search is given up after this many tags. Tags of withdrawn releases do not count.
 const MAX_RIVAL_TAGS: usize = 32;
@@ -208,7 +208,7 @@ impl NewerReleaseSearch<'_> {
             let image = Arc::new(ApprovedImage { approval: approval.clone(), candidate });
             return Ok(NewerRelease { tag: found_by, image });
         }
-        let why = Some(in_brief(&verdict)).filter(|why| !why.is_empty());
+        let why = Some(describe_refusal(&verdict)).filter(|why| !why.is_empty());
         Err(Error::undecided(format!("`{found_by}` is the newest valid release, and `{tag}` could not move to it"))
             .caused_by(why.unwrap_or_else(|| "only an older commit of its image has enough votes".to_owned()))
             .hint(format!(

@@ -19,7 +19,7 @@ use crate::ops::record::sign_and_attach_record;
 use crate::ops::withdraw::find_tags_on_withdrawn_images;
 use crate::policy::plan::{NewerReleaseResult, TagMoveOptions, plan_tags};
 use crate::policy::{TagKind, TagSearchScope};
-use crate::report::promote::Report;
+use crate::report::promote::PromoteReport;
 
 /// A release whose tags have a plan that no rule forbids.
 pub(super) struct PlannedPromotion(PromotionState);
@@ -78,10 +78,10 @@ impl TagWritePlan {
 
 impl PromotionState {
     /// The report, with the state of each tag. A tag that was not written by now is reported as skipped.
-    fn into_report(self, failure: Option<Error>) -> Report {
+    fn into_report(self, failure: Option<Error>) -> PromoteReport {
         let Self { release: JudgedRelease { report, .. }, plan } = self;
         let tags = plan.writes.into_iter().map(|write| write.into_report(report.dry_run)).collect();
-        Report { tags, unfinished: failure.or(plan.failed_search), ..report }
+        PromoteReport { tags, unfinished: failure.or(plan.failed_search), ..report }
     }
 
     /// Passes the state on to the next step, unless this step failed or the plan is refused.
@@ -144,11 +144,11 @@ impl PromotionRun<'_> {
     }
 
     /// Completes the report, and removes the tags of `--untag` after a success.
-    pub(super) async fn finish_report(&self, ConfirmedPromotion(state): ConfirmedPromotion) -> Report {
+    pub(super) async fn finish_report(&self, ConfirmedPromotion(state): ConfirmedPromotion) -> PromoteReport {
         let (image, interrupt) = (state.release.image.clone(), self.request.interrupt);
         let tags_on_withdrawn_release = self.find_tags_of_withdrawn_images(&state.plan).await;
-        let mut report = Report { still_withdrawn: tags_on_withdrawn_release, ..state.into_report(None) };
-        if report.outcome().is_yes() && !interrupt.came() {
+        let mut report = PromoteReport { tags_on_withdrawn_release, ..state.into_report(None) };
+        if report.outcome().is_success() && !interrupt.came() {
             remove_platform_tags(&self.step_context().registry, self.request, &image.candidate, &mut report)
                 .await;
         }

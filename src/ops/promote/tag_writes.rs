@@ -18,8 +18,8 @@ use crate::policy::{Refusal, TagKind};
 use crate::reason::Reason;
 use crate::registry::tag_writer::{self, RollbackResult, TagRollback};
 use crate::registry::{RawManifest, Registry};
-use crate::report::promote::{Action, TagReport};
-use crate::report::verdict::in_brief;
+use crate::report::promote::{TagAction, TagReport};
+use crate::report::verdict::describe_refusal;
 
 /// Pauses between reads of a written tag that still names the old image: 6 s in all.
 const READ_BACK_PAUSES: [Duration; 4] =
@@ -165,7 +165,8 @@ impl TagWriter<'_> {
     /// written, except on a registry that is known to drop manifests: an earlier version may have promoted the release.
     fn images_to_retain(&self, writes: &[TagWrite]) -> Vec<(Arc<ApprovedImage>, IndexRetention)> {
         let mut images = BTreeMap::new();
-        for write in writes.iter().filter(|write| write.is_due() || write.report.action == Action::Unchanged)
+        for write in
+            writes.iter().filter(|write| write.is_due() || write.report.action == TagAction::Unchanged)
         {
             let (_, is_needed, retention) = images.entry(write.target.approval.digest()).or_insert((
                 write.target.clone(),
@@ -253,7 +254,7 @@ impl TagWrite {
         newer_images: &BTreeMap<Tag, Arc<ApprovedImage>>,
     ) -> Self {
         let ImageUnderTag { current: CurrentTag { tag, kind, target: before }, manifest, verdict } = tagged;
-        let why_unapproved = verdict.as_ref().map(in_brief).filter(|why| !why.is_empty());
+        let why_unapproved = verdict.as_ref().map(describe_refusal).filter(|why| !why.is_empty());
         let newer =
             if let TagStep::WriteNewer(_, newer) = &step { newer_images.get_key_value(newer) } else { None };
         let target = newer.map_or(promoted, |(_, image)| image).clone();
@@ -262,22 +263,22 @@ impl TagWrite {
             _ => (reason, detail),
         };
         let (action, allowed, refusal) = match step {
-            TagStep::Keep => (Action::Unchanged, None, None),
+            TagStep::Keep => (TagAction::Unchanged, None, None),
             TagStep::Write(TagMove::Create) | TagStep::WriteNewer(TagMove::Create, _) => {
-                (Action::Created, None, None)
+                (TagAction::Created, None, None)
             }
             TagStep::Write(how) | TagStep::WriteNewer(how, _) => {
-                (Action::Moved, how.required_allowance(), None)
+                (TagAction::Moved, how.required_allowance(), None)
             }
-            TagStep::Skip(refusal) => (Action::Skipped, None, Some(explain(refusal))),
-            TagStep::Refuse(refusal) => (Action::Refused, None, Some(explain(refusal))),
+            TagStep::Skip(refusal) => (TagAction::Skipped, None, Some(explain(refusal))),
+            TagStep::Refuse(refusal) => (TagAction::Refused, None, Some(explain(refusal))),
             TagStep::SearchIncomplete => {
                 let detail = "it is not known whether a newer release should have it";
-                (Action::Skipped, None, Some((Reason::TagUnsettled, detail.to_owned())))
+                (TagAction::Skipped, None, Some((Reason::TagUnsettled, detail.to_owned())))
             }
         };
         let old_digest = manifest.as_ref().map(|manifest| manifest.digest);
-        let is_due = matches!(action, Action::Created | Action::Moved);
+        let is_due = matches!(action, TagAction::Created | TagAction::Moved);
         let report = TagReport {
             tag,
             before: old_digest,
@@ -290,7 +291,7 @@ impl TagWrite {
             action,
             allowed,
             refusal,
-            left_withdrawn: false,
+            has_left_withdrawn_release: false,
         };
         let newer_release = newer.map(|(tag, _)| tag.clone());
         Self {
@@ -340,22 +341,22 @@ impl TagWrite {
         if is_due && !is_written {
             self.report.after = self.report.before;
             if !dry_run {
-                self.report.action = Action::Skipped;
+                self.report.action = TagAction::Skipped;
             }
         }
-        let has_arrived = is_written || self.report.action == Action::Unchanged;
+        let has_arrived = is_written || self.report.action == TagAction::Unchanged;
         // The actions of a report are about the promoted release, which does not get this tag.
         if let Some(newer) = self.newer_release.as_ref().filter(|_| is_due || has_arrived) {
             let what = if has_arrived { "is newer, and has the tag now" } else { "is a newer release" };
             self.report.refusal = Some((Reason::TagNotNewest, format!("`{newer}` {what}")));
-            self.report.action = Action::Skipped;
-            self.report.left_withdrawn = self.withdrawn_image().is_some();
+            self.report.action = TagAction::Skipped;
+            self.report.has_left_withdrawn_release = self.withdrawn_image().is_some();
         }
         self.report
     }
 
     fn is_due(&self) -> bool {
-        matches!(self.report.action, Action::Created | Action::Moved)
+        matches!(self.report.action, TagAction::Created | TagAction::Moved)
     }
 
     fn was_tried(&self) -> bool {
@@ -363,7 +364,7 @@ impl TagWrite {
     }
 
     fn mark_skipped(&mut self) {
-        self.report.action = Action::Skipped;
+        self.report.action = TagAction::Skipped;
         self.report.allowed = None;
         self.report.after = self.report.before;
     }
@@ -380,7 +381,7 @@ impl TagWrite {
     fn record_race(&mut self, current_digest: Option<Digest>, when: &str) -> Error {
         let image = current_digest.map_or("nothing".to_owned(), |now| now.to_string());
         let detail = format!("`{}` names {image} {when}", self.tag());
-        self.report.action = Action::Elsewhere;
+        self.report.action = TagAction::Elsewhere;
         self.report.after = current_digest;
         self.report.refusal = Some((Reason::TagRaced, detail.clone()));
         Error::undecided(format!("{detail} ({})", Reason::TagRaced)).hint(
@@ -395,7 +396,7 @@ impl TagWrite {
             Ok(())
         } else if current_digest == Some(self.target_digest()) {
             // Another run promotes the same release.
-            self.report.action = Action::Unchanged;
+            self.report.action = TagAction::Unchanged;
             Ok(())
         } else {
             Err(self.record_race(current_digest, "now, but named another image at first; it was not written"))
@@ -431,7 +432,7 @@ impl TagWrite {
         let is_confirmed = self.state == TagWriteState::Confirmed;
         let current_digest = loop {
             let now = registry.fetch_current_digest(&reference).await.inspect_err(|_| {
-                (self.report.action, self.report.after) = (Action::Unknown, None);
+                (self.report.action, self.report.after) = (TagAction::Unknown, None);
             })?;
             match pauses.next() {
                 Some(pause) if is_confirmed && now == self.report.before && *pause < registry.time_left() => {
@@ -444,7 +445,7 @@ impl TagWrite {
         if current_digest == Some(self.target_digest()) {
             Ok(())
         } else if current_digest == self.report.before && after == ReadBackAfter::Failure {
-            self.report.action = if is_confirmed { Action::Unknown } else { Action::Skipped };
+            self.report.action = if is_confirmed { TagAction::Unknown } else { TagAction::Skipped };
             Ok(())
         } else {
             Err(self
@@ -459,8 +460,8 @@ impl TagWrite {
         };
         let may_be_ours = match (self.state, self.report.action) {
             (TagWriteState::NotTried, _) => false,
-            (_, Action::Moved | Action::Unknown) => true,
-            (TagWriteState::Confirmed, Action::Elsewhere) => self.report.after == self.report.before,
+            (_, TagAction::Moved | TagAction::Unknown) => true,
+            (TagWriteState::Confirmed, TagAction::Elsewhere) => self.report.after == self.report.before,
             _ => false,
         };
         if !may_be_ours {
@@ -473,13 +474,15 @@ impl TagWrite {
             self.target_digest(),
         );
         (self.report.action, self.report.after) = match restore.roll_back(registry).await {
-            Err(_) => (Action::Unknown, None),
-            Ok(RollbackResult::Back) => (Action::Restored, self.report.before),
-            Ok(RollbackResult::Elsewhere(now)) if now == Some(self.target_digest()) => (Action::Moved, now),
+            Err(_) => (TagAction::Unknown, None),
+            Ok(RollbackResult::Back) => (TagAction::Restored, self.report.before),
+            Ok(RollbackResult::Elsewhere(now)) if now == Some(self.target_digest()) => {
+                (TagAction::Moved, now)
+            }
             Ok(RollbackResult::Elsewhere(now)) if now == self.report.before => match self.state {
                 // This may be an old answer again, so the earlier result stays.
                 TagWriteState::Confirmed => return,
-                _ => (Action::Skipped, now),
+                _ => (TagAction::Skipped, now),
             },
             Ok(RollbackResult::Elsewhere(now)) => {
                 self.record_race(now, "and could not be restored");

@@ -9,14 +9,14 @@ use crate::error::Error;
 use crate::policy::Candidate;
 use crate::registry::tag_writer::{self, CandidateTag};
 use crate::registry::{Registry, UntagResult};
-use crate::report::promote::{Removal, Report, UntagReport};
+use crate::report::promote::{PromoteReport, TagRemoval, UntagReport};
 
 /// Removes the requested tags if they name an image of the release, and adds the results to the report.
 pub(super) async fn remove_platform_tags(
     registry: &Registry,
     request: &PromoteRequest<'_>,
     release: &Candidate,
-    report: &mut Report,
+    report: &mut PromoteReport,
 ) {
     let removals =
         request.untag.iter().map(|tag| remove_platform_tag(registry, tag, release, request.dry_run));
@@ -34,23 +34,23 @@ async fn remove_platform_tag(
     tag: &CandidateTag,
     release: &Candidate,
     dry_run: bool,
-) -> Result<Removal, Error> {
+) -> Result<TagRemoval, Error> {
     let repository = release.repository();
     let Some(digest) = registry.fetch_current_digest(&repository.at_tag(tag.tag().clone())).await? else {
-        return Ok(Removal::Absent);
+        return Ok(TagRemoval::Absent);
     };
     if release.manifest_descriptors().iter().all(|child| child.digest != digest) {
-        return Ok(Removal::Kept(format!("it names {digest}, which is not an image of this release")));
+        return Ok(TagRemoval::Kept(format!("it names {digest}, which is not an image of this release")));
     }
     if dry_run {
-        return Ok(Removal::Planned);
+        return Ok(TagRemoval::Planned);
     }
     Ok(match tag_writer::remove_candidate_tag(registry, repository, tag, digest).await? {
-        UntagResult::Done => Removal::Done,
-        UntagResult::Absent => Removal::Absent,
-        UntagResult::Elsewhere(now) => Removal::Kept(format!("another client moved it to {now}")),
+        UntagResult::Done => TagRemoval::Done,
+        UntagResult::Absent => TagRemoval::Absent,
+        UntagResult::Elsewhere(now) => TagRemoval::Kept(format!("another client moved it to {now}")),
         UntagResult::Cannot(reply) => {
-            Removal::Kept(format!("this registry cannot remove only a tag: {reply}"))
+            TagRemoval::Kept(format!("this registry cannot remove only a tag: {reply}"))
         }
     })
 }

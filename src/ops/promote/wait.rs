@@ -10,8 +10,8 @@ use super::request::{ProgressCallback, PromoteRequest};
 use crate::error::Error;
 use crate::interrupt::Interrupt;
 use crate::registry::find_retry_after;
-use crate::report::promote::Report;
-use crate::report::verdict::lacking;
+use crate::report::promote::PromoteReport;
+use crate::report::verdict::describe_missing_votes;
 
 /// The pause between attempts is this fraction of `--wait`, within [`MIN_PAUSE`] and [`MAX_PAUSE`].
 const PAUSES_PER_WAIT: u32 = 40;
@@ -35,12 +35,12 @@ impl<'a> PromotionWait<'a> {
     }
 
     /// Pauses if more votes can approve the release, or if its failure can pass. Returns whether another attempt follows.
-    pub(super) async fn pause_after_report(&mut self, report: &Report) -> bool {
+    pub(super) async fn pause_after_report(&mut self, report: &PromoteReport) -> bool {
         match &report.unfinished {
             Some(error) => self.pause_after_error(error).await,
             None => {
                 report.verdict.can_still_reach_quorum()
-                    && self.pause(lacking(&report.verdict), Duration::ZERO).await
+                    && self.pause(describe_missing_votes(&report.verdict), Duration::ZERO).await
             }
         }
     }

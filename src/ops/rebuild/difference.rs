@@ -15,7 +15,7 @@ use crate::ops::compare::{CompareSource, compare_images};
 use crate::ops::image_parts::fetch_required_manifest;
 use crate::rebuild::job::Job;
 use crate::rebuild::state::BuildRecord;
-use crate::report::rebuild::{Progress, Row};
+use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
 /// How two images on this machine differ.
 struct ImageDifference {
@@ -26,10 +26,11 @@ struct ImageDifference {
 
 impl RebuildRun<'_> {
     /// Compares the two builds of a job.
-    pub(super) async fn report_unstable(&self, images: [PathBuf; 2], row: Row) -> Row {
+    pub(super) async fn report_unstable(&self, images: [PathBuf; 2], row: RebuildRow) -> RebuildRow {
         let ImageDifference { location, causes } = self.compare_images(&images[0], &images[1]).await;
-        let row = row.with(Progress::Unstable, format!("two builds on this machine differ in {location}"));
-        row.with_causes(causes).keeping(images)
+        let row = row
+            .with_status(RebuildStatus::Unstable, format!("two builds on this machine differ in {location}"));
+        row.with_causes(causes).with_files(images)
     }
 
     /// Compares a built image with the published image. Later runs read the result from the state folder.
@@ -38,8 +39,8 @@ impl RebuildRun<'_> {
         job: &Job,
         built: &Path,
         record: &mut BuildRecord,
-        row: Row,
-    ) -> Row {
+        row: RebuildRow,
+    ) -> RebuildRow {
         let published = self.published_folder.join(self.build_id(job)).join(job.manifest.to_hex());
         let cache = published.with_extension("causes.json");
         let cached = fs::read(&cache).ok().filter(|_| record.differences.contains_key(&job.manifest));
@@ -56,8 +57,8 @@ impl RebuildRun<'_> {
             .differences
             .get(&job.manifest)
             .map_or("its digest; the image cannot be downloaded", |at| at);
-        let row = row.with(Progress::Differs, format!("differs in {location}"));
-        row.with_causes(causes.unwrap_or_default()).keeping([built.to_owned(), published])
+        let row = row.with_status(RebuildStatus::Differs, format!("differs in {location}"));
+        row.with_causes(causes.unwrap_or_default()).with_files([built.to_owned(), published])
     }
 
     /// Copies the published image to an OCI layout. The registry may delete it before a person compares the images.

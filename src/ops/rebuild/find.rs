@@ -20,7 +20,7 @@ use crate::policy::rebuild::{
 use crate::policy::rejected_votes::find_rejected_votes;
 use crate::rebuild::job::Job;
 use crate::rebuild::mirror::{GitRef, Mirror};
-use crate::report::rebuild::{Progress, Row};
+use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
 
@@ -49,7 +49,9 @@ impl RebuildRun<'_> {
             // One candidate that cannot be read must not hide the others.
             self.find_commit_tasks(project, commit, refs, names).await.unwrap_or_else(|error| {
                 refs.iter()
-                    .map(|git_ref| RebuildTask::Report(new_report_row(project, git_ref, None).failed(&error)))
+                    .map(|git_ref| {
+                        RebuildTask::Report(new_report_row(project, git_ref, None).with_error(&error))
+                    })
                     .collect()
             })
         });
@@ -147,8 +149,10 @@ impl RebuildRun<'_> {
         let Some(image) = registry.fetch_manifest(&candidate).await? else {
             // Most branches never get a candidate.
             let tags = refs.iter().filter(|git_ref| git_ref.is_tag());
-            let waiting =
-                |tag| new_report_row(project, tag, None).with(Progress::Waiting, "waiting for its candidate");
+            let waiting = |tag| {
+                new_report_row(project, tag, None)
+                    .with_status(RebuildStatus::Waiting, "waiting for its candidate")
+            };
             return Ok(tags.map(|tag| RebuildTask::Report(waiting(tag))).collect());
         };
         let votes = match &self.context {
@@ -213,10 +217,10 @@ impl RebuildRun<'_> {
         let row = new_report_row(project, git_ref, Some(system));
         RebuildTask::Report(match work {
             RebuildAction::Wait => row.waiting(&[]),
-            RebuildAction::Voted => row.with(Progress::Already, "voted before"),
-            RebuildAction::Dissented => row.with(Progress::Dissented, "differs, and the dissent is signed"),
-            RebuildAction::Contradiction(detail) => row.with(Progress::Contradiction, detail),
-            RebuildAction::UnlistedTarget(target) => row.failed(
+            RebuildAction::Voted => row.with_status(RebuildStatus::Already, "voted before"),
+            RebuildAction::Dissented => row.with_status(RebuildStatus::Dissented, "differs, and the dissent is signed"),
+            RebuildAction::Contradiction(detail) => row.with_status(RebuildStatus::Contradiction, detail),
+            RebuildAction::UnlistedTarget(target) => row.with_error(
                 &Error::invalid_request(format!("a vote names the target {target:?}, and the policy lists no targets")).hint(format!(
                     "if this is the released package, add `targets = [{target:?}]` to `[[image]]`, or `--target NAME`"
                 )),
@@ -241,6 +245,6 @@ impl RebuildRun<'_> {
     }
 }
 
-fn new_report_row(project: &RebuildProject, git_ref: &GitRef, system: Option<NixSystem>) -> Row {
-    Row::new(&project.repository, Some((&git_ref.name, &git_ref.commit)), system)
+fn new_report_row(project: &RebuildProject, git_ref: &GitRef, system: Option<NixSystem>) -> RebuildRow {
+    RebuildRow::new(&project.repository, Some((&git_ref.name, &git_ref.commit)), system)
 }

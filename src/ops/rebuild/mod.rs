@@ -27,7 +27,7 @@ use crate::rebuild::mirror::Mirror;
 use crate::rebuild::output::remove;
 use crate::rebuild::state::StateFolder;
 use crate::registry::Registry;
-use crate::report::rebuild::{Progress, Rebuilt, Row, short_ref};
+use crate::report::rebuild::{RebuildReport, RebuildRow, RebuildStatus, short_ref_name};
 pub(crate) use vote::{SignVoteCallback, VoterSettings};
 
 /// A build that no run has needed for this long is removed, with its images.
@@ -67,7 +67,7 @@ impl RebuildScope {
     fn includes_ref(&self, name: &str) -> bool {
         let matches = |pattern: &Glob| {
             pattern.matches(name)
-                || !pattern.as_str().starts_with("refs/") && pattern.matches(short_ref(name))
+                || !pattern.as_str().starts_with("refs/") && pattern.matches(short_ref_name(name))
         };
         self.refs.is_empty() || self.refs.iter().any(matches)
     }
@@ -76,7 +76,7 @@ impl RebuildScope {
 /// The result of the search for one ref and system.
 enum RebuildTask {
     /// There is nothing to build or sign.
-    Report(Row),
+    Report(RebuildRow),
     Run(Job),
 }
 
@@ -127,7 +127,7 @@ impl RebuildRun<'_> {
     }
 
     /// Does all work, and also returns the jobs that still need a build. The failure of one job is a row of the report.
-    pub(crate) async fn run(&self, folder: &mut StateFolder) -> Result<(Rebuilt, Vec<Job>), Error> {
+    pub(crate) async fn run(&self, folder: &mut StateFolder) -> Result<(RebuildReport, Vec<Job>), Error> {
         if let Some(machine) = &self.machine {
             machine.check(&self.builds_folder, self.progress).await?;
         }
@@ -138,7 +138,7 @@ impl RebuildRun<'_> {
         for project in &self.scope.projects {
             match self.find_project_tasks(project, &mut mirrors, folder).await {
                 Ok(found) => tasks.extend(found.into_iter().map(|task| (project, task))),
-                Err(error) => rows.push(Row::new(&project.repository, None, None).failed(&error)),
+                Err(error) => rows.push(RebuildRow::new(&project.repository, None, None).with_error(&error)),
             }
         }
         folder.save()?;
@@ -148,14 +148,16 @@ impl RebuildRun<'_> {
                 (RebuildTask::Report(row), _) => rows.push(row),
                 (RebuildTask::Run(job), Some(mirror)) => {
                     let row = Box::pin(self.run_job(&job, mirror, folder)).await;
-                    unbuilt.extend(matches!(row.status, Progress::Unbuilt | Progress::Failed).then_some(job));
+                    unbuilt.extend(
+                        matches!(row.status, RebuildStatus::Unbuilt | RebuildStatus::Failed).then_some(job),
+                    );
                     rows.push(row);
                     folder.save()?;
                 }
                 (RebuildTask::Run(_), None) => {}
             }
         }
-        Ok((Rebuilt::new(rows, folder.state.identical, clock::now()), unbuilt))
+        Ok((RebuildReport::new(rows, folder.state.identical, clock::now()), unbuilt))
     }
 
     async fn find_project_tasks(

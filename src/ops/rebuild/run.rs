@@ -10,14 +10,14 @@ use crate::rebuild::mirror::Mirror;
 use crate::rebuild::output::{BuildFolder, BuildResult};
 use crate::rebuild::sandbox::Conditions;
 use crate::rebuild::state::{BuildRecord, StateFolder};
-use crate::report::rebuild::{Progress, Row, short_ref};
+use crate::report::rebuild::{RebuildRow, RebuildStatus, short_ref_name};
 
 const NOT_REPEATABLE_NOTE: &str = "built only once, so no dissent is signed: Nix cannot repeat a flake that imports from a \
     derivation, or has content-addressed derivations";
 
 impl RebuildRun<'_> {
-    pub(super) async fn run_job(&self, job: &Job, mirror: &Mirror, folder: &mut StateFolder) -> Row {
-        let row = Row::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system));
+    pub(super) async fn run_job(&self, job: &Job, mirror: &Mirror, folder: &mut StateFolder) -> RebuildRow {
+        let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system));
         let record = folder.state.builds.entry(self.build_id(job)).or_default();
         record.used = clock::now();
         let row =
@@ -29,9 +29,9 @@ impl RebuildRun<'_> {
                 // The building half could have made its log a link to the key.
                 let failed = last.as_ref().filter(|last| self.machine.is_some() && !last.is_complete());
                 let lines = failed.map(BuildFolder::last_log_lines).unwrap_or_default();
-                row.failed(&error).with_log(lines).keeping(last.map(|last| last.log()))
+                row.with_error(&error).with_log(lines).with_files(last.map(|last| last.log()))
             });
-        folder.state.identical += u64::from(row.status == Progress::Voted);
+        folder.state.identical += u64::from(row.status == RebuildStatus::Voted);
         row
     }
 
@@ -40,11 +40,11 @@ impl RebuildRun<'_> {
         job: &Job,
         mirror: &Mirror,
         record: &mut BuildRecord,
-        row: Row,
-    ) -> Result<Row, Error> {
+        row: RebuildRow,
+    ) -> Result<RebuildRow, Error> {
         let mut statement = self.prepare_statement(job, mirror).await?;
         if self.dry_run {
-            return Ok(row.with(Progress::Unbuilt, "would be built"));
+            return Ok(row.with_status(RebuildStatus::Unbuilt, "would be built"));
         }
         let settings = self.machine.as_ref().map(Machine::fingerprint);
         if settings.is_some() && record.settings != settings {
@@ -56,7 +56,7 @@ impl RebuildRun<'_> {
         let first = match self.ensure_build_result(job, 1, mirror, record).await? {
             Some(BuildResult::Image(first)) => first,
             Some(_) => return Err(Error::undecided("the first build left no image")),
-            None => return Ok(row.with(Progress::Unbuilt, "waiting for `--build-only`")),
+            None => return Ok(row.with_status(RebuildStatus::Unbuilt, "waiting for `--build-only`")),
         };
         statement.content = first;
         let agreement = self.agreement(&job.repository);
@@ -64,27 +64,32 @@ impl RebuildRun<'_> {
             |second: BuildContent| agreement.compared_part(second) != agreement.compared_part(first);
         if job.expects(first) && !record.result(2).is_some_and(is_unstable) {
             let row = self.sign_vote(job, statement, row).await?;
-            if matches!(row.status, Progress::Voted | Progress::Already) {
+            if matches!(row.status, RebuildStatus::Voted | RebuildStatus::Already) {
                 self.remove_builds(&self.build_id(job)).await?;
             }
             return Ok(row);
         }
         let Some(second) = self.ensure_build_result(job, 2, mirror, record).await? else {
-            return Ok(row.with(Progress::Unbuilt, "waiting for a second build by `--build-only`"));
+            return Ok(
+                row.with_status(RebuildStatus::Unbuilt, "waiting for a second build by `--build-only`")
+            );
         };
         if self.sign.is_none() {
-            return Ok(row.with(Progress::Built, "built twice, because the first result differs"));
+            return Ok(row.with_status(RebuildStatus::Built, "built twice, because the first result differs"));
         }
         let images = [1, 2].map(|number| self.build_folder(job, number).image());
         match second {
             BuildResult::UnstableStep(derivation) => Ok(row
-                .with(Progress::Unstable, format!("two builds on this machine differ in {derivation}"))
-                .keeping([self.build_folder(job, 2).log()])),
+                .with_status(
+                    RebuildStatus::Unstable,
+                    format!("two builds on this machine differ in {derivation}"),
+                )
+                .with_files([self.build_folder(job, 2).log()])),
             BuildResult::Image(second) if is_unstable(second) => Ok(self.report_unstable(images, row).await),
             BuildResult::NotRepeatable => {
                 let row = self.report_difference(job, &images[0], record, row).await;
                 let detail = format!("{}; {NOT_REPEATABLE_NOTE}", row.detail);
-                Ok(row.with(Progress::Differs, detail))
+                Ok(row.with_status(RebuildStatus::Differs, detail))
             }
             BuildResult::Image(_) => {
                 let row = self.report_difference(job, &images[1], record, row).await;
@@ -131,7 +136,11 @@ impl RebuildRun<'_> {
         let must_build = !folder.is_complete();
         if must_build {
             machine.check_space(&self.builds_folder)?;
-            (self.progress)(&format!("building {} for {}", short_ref(&job.git_ref), job.system.platform()));
+            (self.progress)(&format!(
+                "building {} for {}",
+                short_ref_name(&job.git_ref),
+                job.system.platform()
+            ));
         }
         let attempt = match build_number {
             1 if self.retry => Attempt::Retry,

@@ -14,12 +14,12 @@ use crate::reason::BuildMismatchCode;
 use crate::rebuild::job::Job;
 use crate::rebuild::mirror::Mirror;
 use crate::registry::is_denied;
-use crate::report::attest::Report;
-use crate::report::rebuild::{Progress, Row};
+use crate::report::attest::AttestOutcome;
+use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
 /// Runs `attest` with a fresh login and identity token.
 pub(crate) type SignVoteCallback<'a> =
-    &'a dyn Fn(AttestRequest) -> LocalBoxFuture<'a, Result<Vec<Report>, Error>>;
+    &'a dyn Fn(AttestRequest) -> LocalBoxFuture<'a, Result<Vec<AttestOutcome>, Error>>;
 
 /// This builder, and the parts of its votes that are equal for all builds.
 pub(crate) struct VoterSettings {
@@ -76,14 +76,20 @@ impl RebuildRun<'_> {
     }
 
     /// Votes for an identical image.
-    pub(super) async fn sign_vote(&self, job: &Job, build: BuildPredicate, row: Row) -> Result<Row, Error> {
+    pub(super) async fn sign_vote(
+        &self,
+        job: &Job,
+        build: BuildPredicate,
+        row: RebuildRow,
+    ) -> Result<RebuildRow, Error> {
         Ok(match self.attest_if_signing(job, build).await? {
-            None => row.with(Progress::Built, "identical, not signed yet"),
-            Some(Report::Attested(_)) => row.with(Progress::Voted, "identical, voted"),
-            Some(Report::Differs(difference)) => {
-                row.with(Progress::Differs, format!("{} ({})", difference.detail, difference.reason))
-            }
-            Some(_) => row.with(Progress::Already, "voted before"),
+            None => row.with_status(RebuildStatus::Built, "identical, not signed yet"),
+            Some(AttestOutcome::Attested(_)) => row.with_status(RebuildStatus::Voted, "identical, voted"),
+            Some(AttestOutcome::Differs(difference)) => row.with_status(
+                RebuildStatus::Differs,
+                format!("{} ({})", difference.detail, difference.reason),
+            ),
+            Some(_) => row.with_status(RebuildStatus::Already, "voted before"),
         })
     }
 
@@ -92,21 +98,27 @@ impl RebuildRun<'_> {
         &self,
         job: &Job,
         build: BuildPredicate,
-        row: Row,
-    ) -> Result<Row, Error> {
+        row: RebuildRow,
+    ) -> Result<RebuildRow, Error> {
         if !job.may_dissent {
             let detail = format!("{}; no dissent is signed, because no statement names this ref", row.detail);
-            return Ok(row.with(Progress::Differs, detail));
+            return Ok(row.with_status(RebuildStatus::Differs, detail));
         }
         let detail = format!("{}; the dissent is signed", row.detail);
         Ok(match self.attest_if_signing(job, build).await? {
-            Some(Report::Attested(_) | Report::Already(_)) => row.with(Progress::Dissented, detail),
+            Some(AttestOutcome::Attested(_) | AttestOutcome::Already(_)) => {
+                row.with_status(RebuildStatus::Dissented, detail)
+            }
             _ => row,
         })
     }
 
     /// `None` if this run does not sign.
-    async fn attest_if_signing(&self, job: &Job, build: BuildPredicate) -> Result<Option<Report>, Error> {
+    async fn attest_if_signing(
+        &self,
+        job: &Job,
+        build: BuildPredicate,
+    ) -> Result<Option<AttestOutcome>, Error> {
         let Some(sign) = self.sign.filter(|_| !self.dry_run) else { return Ok(None) };
         let policy = self.context.as_ref().map(|context| context.policy);
         let request = AttestRequest {
@@ -130,8 +142,8 @@ impl RebuildRun<'_> {
         ]
         .map(BuildMismatchCode::code);
         match sign(request).await.map_err(|error| self.offer_own_repository(error))?.pop() {
-            Some(Report::Unfinished(unfinished)) => Err(self.offer_own_repository(unfinished.error)),
-            Some(Report::Differs(difference)) if incomplete.contains(&difference.reason) => {
+            Some(AttestOutcome::Unfinished(unfinished)) => Err(self.offer_own_repository(unfinished.error)),
+            Some(AttestOutcome::Differs(difference)) if incomplete.contains(&difference.reason) => {
                 Err(Error::undecided(difference.detail).hint(difference.hint))
             }
             report => Ok(report),

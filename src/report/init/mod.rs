@@ -9,11 +9,12 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 #[cfg(feature = "cli")]
-pub(crate) use self::advice::ShownSetting;
+pub(crate) use self::advice::DerivedSettingRow;
 pub(crate) use self::advice::{ForgeChanges, InitAdvice};
-use super::json::{document, json_types};
-use super::render::Render;
-use super::style::Style;
+use super::json::{json_types, to_json_document};
+use super::render::RenderReport;
+use super::style::TextStyle;
+pub use crate::compat::renamed::report::init::*;
 pub use crate::compat::report::init::*;
 use crate::project::GeneratedFile;
 
@@ -21,7 +22,7 @@ use crate::project::GeneratedFile;
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.init.v1+json";
 
 /// The files, a line each, as they are named from the current folder.
-pub fn text(top: &Path, files: &[GeneratedFile]) -> String {
+pub fn render_init_text(top: &Path, files: &[GeneratedFile]) -> String {
     let files = files.iter().map(|file| top.join(file.path).display().to_string());
     files.collect::<Vec<_>>().join("\n")
 }
@@ -41,16 +42,16 @@ json_types! {
 }
 
 /// The JSON document of `init`: the files with their content.
-pub fn json(top: &Path, files: &[GeneratedFile], written: bool) -> Value {
+pub fn render_init_json(top: &Path, files: &[GeneratedFile], is_written: bool) -> Value {
     let files = files
         .iter()
         .map(|file| FileJson { file: top.join(file.path).display().to_string(), text: &file.text });
-    let outcome = if written { "written" } else { "planned" };
-    document(MEDIA_TYPE, InitJson { outcome, files: files.collect() })
+    let outcome = if is_written { "written" } else { "planned" };
+    to_json_document(MEDIA_TYPE, InitJson { outcome, files: files.collect() })
 }
 
 /// What is in the files, for a person.
-pub fn shown(files: &[GeneratedFile]) -> String {
+pub fn render_file_previews(files: &[GeneratedFile]) -> String {
     let mut text = String::new();
     for file in files {
         let _ = writeln!(text, "{}:", file.path);
@@ -65,17 +66,17 @@ pub fn shown(files: &[GeneratedFile]) -> String {
 /// The result of `init`.
 pub(crate) struct InitReport {
     /// The top folder of the checkout.
-    pub(crate) top: PathBuf,
+    pub(crate) checkout_root: PathBuf,
     pub(crate) files: Vec<GeneratedFile>,
     pub(crate) is_written: bool,
 }
 
-impl Render for InitReport {
-    fn text(&self, _: Style) -> String {
-        text(&self.top, &self.files)
+impl RenderReport for InitReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        render_init_text(&self.checkout_root, &self.files)
     }
 
-    fn json(&self) -> Value {
-        json(&self.top, &self.files, self.is_written)
+    fn render_json(&self) -> Value {
+        render_init_json(&self.checkout_root, &self.files, self.is_written)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::advice::{InitAdvice, Paragraph};
+use super::advice::{AdviceParagraph, InitAdvice};
 use crate::oci::NixSystem;
 use crate::project::{
     BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, Forge, POLICY_PATH, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH,
@@ -13,7 +13,7 @@ const VOTES_REPOSITORY: &str = "REGISTRY/OWNER/votes";
 
 impl InitAdvice<'_> {
     /// The step that finds the causes of differing builds, if the build is a command that runs in the sandbox.
-    pub(super) fn describe_check(&self) -> Option<Paragraph> {
+    pub(super) fn describe_check(&self) -> Option<AdviceParagraph> {
         let build = self.project.build_command().filter(|build| !needs_docker(build))?;
         let mut command = format!("quorate rebuild --check{} --network", self.format_git_hosts());
         if build != BUILD_SCRIPT_COMMAND {
@@ -23,11 +23,11 @@ impl InitAdvice<'_> {
             "check that two builds are equal, and commit the printed fixes. This needs Linux with {}:",
             self.list_programs()
         );
-        Some(Paragraph::new(text).with_lines([command]))
+        Some(AdviceParagraph::new(text).with_lines([command]))
     }
 
     /// The steps that add a second builder, with and without write access to the repository of the image.
-    pub(super) fn describe_second_builder(&self) -> [Paragraph; 5] {
+    pub(super) fn describe_second_builder(&self) -> [AdviceParagraph; 5] {
         let (project, rebuild) = (self.project, self.compose_rebuild());
         let mut start = format!(
             "its owner runs it in a clone of the project, with {}, and with a registry login that can push votes",
@@ -56,13 +56,13 @@ impl InitAdvice<'_> {
             "quorate policy add-builder home --operator NAME --public-key home.key.pub >> {POLICY_PATH}"
         );
         [
-            Paragraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
+            AdviceParagraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
                 .with_lines(["quorate key generate home.key".to_owned(), add_builder]),
-            Paragraph::new(start + ":").with_lines([rebuild.clone()]),
-            Paragraph::new("without write access to your registry, it stores the votes in a public repository of its owner:")
+            AdviceParagraph::new(start + ":").with_lines([rebuild.clone()]),
+            AdviceParagraph::new("without write access to your registry, it stores the votes in a public repository of its owner:")
                 .with_lines([format!("{rebuild} --attach-to {VOTES_REPOSITORY}")]),
-            Paragraph::new(read_votes).with_lines([verify]),
-            Paragraph::new("when it has voted for `latest`, set `quorum = 2` in the policy"),
+            AdviceParagraph::new(read_votes).with_lines([verify]),
+            AdviceParagraph::new("when it has voted for `latest`, set `quorum = 2` in the policy"),
         ]
     }
 

@@ -3,8 +3,8 @@
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::{
-    DescriptorJson, DigestJson, ErrorJson, ImageJson, NoAnswer, NoFields, NoPromotion, NoVerdict, NoteJson,
-    RefusedJson, Typed, UndecidedJson,
+    DescriptorJson, ErrorJson, FileDigestJson, ImageJson, NoExtraFields, NoteJson, NullAnswerJson,
+    NullVerdictJson, RefusedJson, UndecidedJson, UndecidedPromotionJson, WithMediaType,
 };
 use crate::report::{
     anchor, assemble, attachments, attest, audit, causes, compare, completions, explain, init, inspect, key,
@@ -13,221 +13,248 @@ use crate::report::{
 };
 
 /// Generates the schema of one Rust type.
-pub(super) type Generate = fn(&mut SchemaGenerator) -> Schema;
+pub(super) type GenerateSchema = fn(&mut SchemaGenerator) -> Schema;
 
 /// The documents with one media type.
-pub(super) struct Document {
+pub(super) struct DocumentSchema {
     /// The name in the media type, and of the schema's file.
     pub(super) name: &'static str,
     pub(super) title: &'static str,
     pub(super) description: &'static str,
-    pub(super) variants: &'static [Generate],
+    pub(super) variants: &'static [GenerateSchema],
 }
 
 /// A document with a media type and the fields of `T`.
-fn typed<T: JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
-    generator.subschema_for::<Typed<T>>()
+fn schema_with_media_type<T: JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
+    generator.subschema_for::<WithMediaType<T>>()
 }
 
-const ERROR: Generate = typed::<UndecidedJson<NoFields>>;
+const ERROR_SCHEMA: GenerateSchema = schema_with_media_type::<UndecidedJson<NoExtraFields>>;
 
 /// The types that `common.v1.json` defines, with the types of their fields.
-pub(super) const COMMON_TYPES: &[Generate] = &[
+pub(super) const COMMON_TYPES: &[GenerateSchema] = &[
     SchemaGenerator::subschema_for::<ErrorJson>,
     SchemaGenerator::subschema_for::<ImageJson>,
     SchemaGenerator::subschema_for::<DescriptorJson>,
-    SchemaGenerator::subschema_for::<DigestJson>,
+    SchemaGenerator::subschema_for::<FileDigestJson>,
     SchemaGenerator::subschema_for::<NoteJson>,
     SchemaGenerator::subschema_for::<attachments::AttachmentJson>,
     SchemaGenerator::subschema_for::<causes::CauseJson>,
     SchemaGenerator::subschema_for::<verify::VerdictJson>,
 ];
 
-pub(super) const DOCUMENTS: &[Document] = &[
-    Document {
+pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
+    DocumentSchema {
         name: "anchor",
         title: "quorate anchor",
         description: "The release logs, and the releases that were added or proven.",
-        variants: &[typed::<anchor::AnchorJson>, ERROR],
+        variants: &[schema_with_media_type::<anchor::AnchorJson>, ERROR_SCHEMA],
     },
-    Document {
+    DocumentSchema {
         name: "assemble",
         title: "quorate assemble",
         description: "The new index, or the reason for the refusal.",
-        variants: &[typed::<assemble::AssembleJson>, typed::<RefusedJson>, ERROR],
+        variants: &[
+            schema_with_media_type::<assemble::AssembleJson>,
+            schema_with_media_type::<RefusedJson>,
+            ERROR_SCHEMA,
+        ],
     },
-    Document {
+    DocumentSchema {
         name: "attest",
         title: "quorate attest",
         description: "The signed vote, or the difference between the build and the image.",
-        variants: &[typed::<attest::AttestJson>],
+        variants: &[schema_with_media_type::<attest::AttestJson>],
     },
-    Document {
+    DocumentSchema {
         name: "audit",
         title: "quorate audit",
         description: "The answer for each image that the objects use.",
-        variants: &[typed::<audit::AuditJson>, typed::<UndecidedJson<NoAnswer>>],
+        variants: &[
+            schema_with_media_type::<audit::AuditJson>,
+            schema_with_media_type::<UndecidedJson<NullAnswerJson>>,
+        ],
     },
-    Document {
+    DocumentSchema {
         name: "builder",
         title: "quorate policy add-builder",
         description: "A builder as the policy has it.",
-        variants: &[typed::<policy::NewBuilderJson>],
+        variants: &[schema_with_media_type::<policy::NewBuilderJson>],
     },
-    Document {
+    DocumentSchema {
         name: "compare",
         title: "quorate compare",
         description: "Whether two images are the same.",
-        variants: &[typed::<compare::CompareJson>],
+        variants: &[schema_with_media_type::<compare::CompareJson>],
     },
-    Document {
+    DocumentSchema {
         name: "completions",
         title: "quorate completions",
         description: "The completions for a shell.",
-        variants: &[typed::<completions::CompletionsJson>],
+        variants: &[schema_with_media_type::<completions::CompletionsJson>],
     },
-    Document {
+    DocumentSchema {
         name: "error",
         title: "A run without a result",
         description: "For commands whose own document cannot hold an error.",
-        variants: &[ERROR],
+        variants: &[ERROR_SCHEMA],
     },
-    Document {
+    DocumentSchema {
         name: "exempt",
         title: "quorate audit --exempt",
         description: "The repositories without a rule or an exemption, and the namespaces that use them.",
-        variants: &[typed::<audit::ExemptJson>],
+        variants: &[schema_with_media_type::<audit::ExemptJson>],
     },
-    Document {
+    DocumentSchema {
         name: "explain",
         title: "quorate explain",
         description: "The meaning, cause and fix of reason codes.",
-        variants: &[typed::<explain::ExplainJson>],
+        variants: &[schema_with_media_type::<explain::ExplainJson>],
     },
-    Document {
+    DocumentSchema {
         name: "init",
         title: "quorate init",
         description: "The first files of a project.",
-        variants: &[typed::<init::InitJson>, ERROR],
+        variants: &[schema_with_media_type::<init::InitJson>, ERROR_SCHEMA],
     },
-    Document {
+    DocumentSchema {
         name: "inspect",
         title: "quorate inspect",
         description: "An image as the registry has it.",
-        variants: &[typed::<inspect::InspectJson>, ERROR],
+        variants: &[schema_with_media_type::<inspect::InspectJson>, ERROR_SCHEMA],
     },
-    Document {
+    DocumentSchema {
         name: "key",
         title: "quorate key",
         description: "The key of a builder or of a release log.",
-        variants: &[typed::<key::KeyJson>],
+        variants: &[schema_with_media_type::<key::KeyJson>],
     },
-    Document {
+    DocumentSchema {
         name: "man",
         title: "quorate man",
         description: "The manual pages.",
-        variants: &[typed::<man::ManJson>],
+        variants: &[schema_with_media_type::<man::ManJson>],
     },
-    Document {
+    DocumentSchema {
         name: "monitor",
         title: "quorate monitor",
         description: "The signatures of the builders in the logs.",
-        variants: &[typed::<monitor::MonitorJson>, typed::<monitor::MonitorEndedJson>, ERROR],
+        variants: &[
+            schema_with_media_type::<monitor::MonitorJson>,
+            schema_with_media_type::<monitor::MonitorEndedJson>,
+            ERROR_SCHEMA,
+        ],
     },
-    Document {
+    DocumentSchema {
         name: "nar-hash",
         title: "quorate nar-hash",
         description: "The narHash of a path.",
-        variants: &[typed::<nar_hash::NarHashJson>],
+        variants: &[schema_with_media_type::<nar_hash::NarHashJson>],
     },
-    Document {
+    DocumentSchema {
         name: "node",
         title: "quorate node verify",
         description: "Whether a node may pull an image.",
-        variants: &[typed::<node::NodeAnswerJson>],
+        variants: &[schema_with_media_type::<node::NodeAnswerJson>],
     },
-    Document {
+    DocumentSchema {
         name: "node-check",
         title: "quorate node check",
         description: "Whether containerd runs quorate before it pulls, and whether the node refuses images.",
-        variants: &[typed::<node::NodeCheckJson>],
+        variants: &[schema_with_media_type::<node::NodeCheckJson>],
     },
-    Document {
+    DocumentSchema {
         name: "packed",
         title: "quorate pack",
         description: "The offline bundle, or the verdict that refuses the image.",
-        variants: &[typed::<pack::PackJson>, typed::<UndecidedJson<NoVerdict>>],
+        variants: &[
+            schema_with_media_type::<pack::PackJson>,
+            schema_with_media_type::<UndecidedJson<NullVerdictJson>>,
+        ],
     },
-    Document {
+    DocumentSchema {
         name: "policy-check",
         title: "quorate policy check",
         description: "The rules of a policy, and its weak spots.",
-        variants: &[typed::<policy::PolicyJson>, ERROR],
+        variants: &[schema_with_media_type::<policy::PolicyJson>, ERROR_SCHEMA],
     },
-    Document {
+    DocumentSchema {
         name: "promote",
         title: "quorate promote",
         description: "The verdict on an image, and the result for each tag.",
-        variants: &[typed::<promote::PromoteJson>, typed::<UndecidedJson<NoPromotion>>],
+        variants: &[
+            schema_with_media_type::<promote::PromoteJson>,
+            schema_with_media_type::<UndecidedJson<UndecidedPromotionJson>>,
+        ],
     },
-    Document {
+    DocumentSchema {
         name: "push",
         title: "quorate push",
         description: "The pushed image, and the result for each target.",
-        variants: &[typed::<push::PushJson>, typed::<RefusedJson>, ERROR],
+        variants: &[
+            schema_with_media_type::<push::PushJson>,
+            schema_with_media_type::<RefusedJson>,
+            ERROR_SCHEMA,
+        ],
     },
-    Document {
+    DocumentSchema {
         name: "rebuild",
         title: "quorate rebuild",
         description: "The builds and votes of one run of a second builder.",
-        variants: &[SchemaGenerator::subschema_for::<rebuild::Rebuilt>, ERROR],
+        variants: &[SchemaGenerator::subschema_for::<rebuild::RebuildReport>, ERROR_SCHEMA],
     },
-    Document {
+    DocumentSchema {
         name: "rebuild-check",
         title: "quorate rebuild --check",
         description: "Whether two builds of a checkout are the same, and the inputs that will drift.",
-        variants: &[typed::<rebuild_check::CheckJson>, ERROR],
+        variants: &[schema_with_media_type::<rebuild_check::CheckJson>, ERROR_SCHEMA],
     },
-    Document {
+    DocumentSchema {
         name: "resolve",
         title: "quorate resolve",
         description: "The digest that a reference names.",
-        variants: &[typed::<resolve::ResolveJson>],
+        variants: &[schema_with_media_type::<resolve::ResolveJson>],
     },
-    Document {
+    DocumentSchema {
         name: "transaction",
         title: "quorate anchor transaction, quorate anchor contract",
         description: "Transactions to send to a chain.",
-        variants: &[typed::<transaction::TransactionJson>],
+        variants: &[schema_with_media_type::<transaction::TransactionJson>],
     },
-    Document {
+    DocumentSchema {
         name: "verify",
         title: "quorate verify",
         description: "The verdict on an image; null if there is none.",
-        variants: &[typed::<verify::VerifyJson>, typed::<UndecidedJson<NoVerdict>>],
+        variants: &[
+            schema_with_media_type::<verify::VerifyJson>,
+            schema_with_media_type::<UndecidedJson<NullVerdictJson>>,
+        ],
     },
-    Document {
+    DocumentSchema {
         name: "verify-list",
         title: "quorate verify, of several images",
         description: "The document of each image, and the most severe verdict; null if the most severe result is an error.",
-        variants: &[typed::<verify::VerifyListJson>, typed::<UndecidedJson<NoVerdict>>],
+        variants: &[
+            schema_with_media_type::<verify::VerifyListJson>,
+            schema_with_media_type::<UndecidedJson<NullVerdictJson>>,
+        ],
     },
-    Document {
+    DocumentSchema {
         name: "webhook",
         title: "quorate webhook serve",
         description: "The server has ended after a signal.",
-        variants: &[typed::<webhook::WebhookEndedJson>],
+        variants: &[schema_with_media_type::<webhook::WebhookEndedJson>],
     },
-    Document {
+    DocumentSchema {
         name: "webhook-certificate",
         title: "quorate webhook certificate",
         description: "The new certificate of the webhook.",
-        variants: &[typed::<webhook::CertificateJson>],
+        variants: &[schema_with_media_type::<webhook::CertificateJson>],
     },
-    Document {
+    DocumentSchema {
         name: "withdraw",
         title: "quorate policy withdraw",
         description: "The configurations that a policy must list to withdraw a release.",
-        variants: &[typed::<policy::WithdrawJson>],
+        variants: &[schema_with_media_type::<policy::WithdrawJson>],
     },
 ];

@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 use crate::reason::CodeTopic;
 
 /// The schema with the definitions that several documents use.
-pub(super) const COMMON: &str = "common.v1.json";
+pub(super) const COMMON_SCHEMA_FILE: &str = "common.v1.json";
 /// Stands for the media type of the document, until the document is known.
-pub(super) const OWN_MEDIA_TYPE: &str = "OWN_MEDIA_TYPE";
+pub(super) const MEDIA_TYPE_PLACEHOLDER: &str = "OWN_MEDIA_TYPE";
 /// Marks a field that is not required, until its object is known.
-pub(super) const ADDED_LATER: &str = "x-added-later";
+pub(super) const ADDED_LATER_MARKER: &str = "x-added-later";
 
 /// The form of a field. For a list or a map, it is the form of the values. An `Option` can still be null.
 pub(crate) enum FieldForm<'a> {
@@ -64,12 +64,12 @@ impl Transform for FieldForm<'_> {
 impl FieldForm<'_> {
     fn apply(&self, field: &mut Value) {
         match *self {
-            Self::Digest => replace_values(field, refer_to_common("digest")),
-            Self::NarHash => replace_values(field, refer_to_common("narHash")),
-            Self::Commit => replace_values(field, refer_to_common("commit")),
-            Self::Platform => replace_values(field, refer_to_common("platform")),
-            Self::System => replace_values(field, refer_to_common("system")),
-            Self::Reason => replace_values(field, refer_to_common("reason")),
+            Self::Digest => replace_value_schema(field, refer_to_common("digest")),
+            Self::NarHash => replace_value_schema(field, refer_to_common("narHash")),
+            Self::Commit => replace_value_schema(field, refer_to_common("commit")),
+            Self::Platform => replace_value_schema(field, refer_to_common("platform")),
+            Self::System => replace_value_schema(field, refer_to_common("system")),
+            Self::Reason => replace_value_schema(field, refer_to_common("reason")),
             Self::Codes(topics) => {
                 let codes: Vec<&str> =
                     topics.iter().flat_map(|topic| topic.codes).map(|one| one.code).collect();
@@ -79,16 +79,16 @@ impl FieldForm<'_> {
                 Self::Words(&["refused", "equivocation", "dissent", "short", "met"]).apply(field);
             }
             Self::Answer => Self::Words(&["met", "exempt", "undecided", "uncovered", "refused"]).apply(field),
-            Self::Word(word) => replace_values(field, json!({ "const": word })),
-            Self::Words(words) => replace_values(field, json!({ "enum": words })),
-            Self::Pattern(pattern) => find_values(field)["pattern"] = pattern.into(),
-            Self::DateTime => find_values(field)["format"] = "date-time".into(),
-            Self::True => replace_values(field, json!({ "const": true })),
-            Self::Minimum(least) => find_values(field)["minimum"] = least.into(),
-            Self::Maximum(most) => find_values(field)["maximum"] = most.into(),
-            Self::MediaType => Self::Word(OWN_MEDIA_TYPE).apply(field),
+            Self::Word(word) => replace_value_schema(field, json!({ "const": word })),
+            Self::Words(words) => replace_value_schema(field, json!({ "enum": words })),
+            Self::Pattern(pattern) => find_value_schema(field)["pattern"] = pattern.into(),
+            Self::DateTime => find_value_schema(field)["format"] = "date-time".into(),
+            Self::True => replace_value_schema(field, json!({ "const": true })),
+            Self::Minimum(least) => find_value_schema(field)["minimum"] = least.into(),
+            Self::Maximum(most) => find_value_schema(field)["maximum"] = most.into(),
+            Self::MediaType => Self::Word(MEDIA_TYPE_PLACEHOLDER).apply(field),
             Self::WithoutField(name) => {
-                let variants = find_values(field)["anyOf"].as_array_mut().unwrap();
+                let variants = find_value_schema(field)["anyOf"].as_array_mut().unwrap();
                 variants.retain(|variant| variant["properties"].get(name).is_none());
             }
             Self::Annotations => *field = refer_to_common("annotations"),
@@ -99,12 +99,12 @@ impl FieldForm<'_> {
                 field["minItems"] = 1.into();
                 field["uniqueItems"] = true.into();
             }
-            Self::AddedLater => field[ADDED_LATER] = true.into(),
+            Self::AddedLater => field[ADDED_LATER_MARKER] = true.into(),
         }
     }
 }
 
-/// The definitions in [`COMMON`] that no Rust type gives.
+/// The definitions in [`COMMON_SCHEMA_FILE`] that no Rust type gives.
 pub(super) fn define_common_forms() -> Value {
     json!({
         "digest": { "type": "string", "pattern": "^sha256:[0-9a-f]{64}$" },
@@ -136,19 +136,19 @@ pub(super) fn define_common_forms() -> Value {
 }
 
 fn refer_to_common(name: &str) -> Value {
-    json!({ "$ref": format!("{COMMON}#/$defs/{name}") })
+    json!({ "$ref": format!("{COMMON_SCHEMA_FILE}#/$defs/{name}") })
 }
 
 /// The schema of the values in a list or a map, or else of the field itself.
-fn find_values(field: &mut Value) -> &mut Value {
+fn find_value_schema(field: &mut Value) -> &mut Value {
     match ["items", "additionalProperties"].into_iter().find(|key| field[key].is_object()) {
-        Some(key) => find_values(&mut field[key]),
+        Some(key) => find_value_schema(&mut field[key]),
         None => field,
     }
 }
 
-fn replace_values(field: &mut Value, form: Value) {
-    let values = find_values(field);
+fn replace_value_schema(field: &mut Value, form: Value) {
+    let values = find_value_schema(field);
     let may_be_null = values["type"].as_array().is_some_and(|types| types.contains(&json!("null")));
     *values = if may_be_null { allow_null(form) } else { form };
 }

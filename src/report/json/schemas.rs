@@ -7,11 +7,11 @@ use schemars::generate::SchemaSettings;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
-use super::documents::{COMMON_TYPES, DOCUMENTS, Document};
-use super::forms::{ADDED_LATER, COMMON, OWN_MEDIA_TYPE, define_common_forms};
+use super::documents::{COMMON_TYPES, DOCUMENT_SCHEMAS, DocumentSchema};
+use super::forms::{ADDED_LATER_MARKER, COMMON_SCHEMA_FILE, MEDIA_TYPE_PLACEHOLDER, define_common_forms};
 
 /// The keywords that come first in a file, in their order.
-const KEYWORDS: [&str; 11] = [
+const KEYWORD_ORDER: [&str; 11] = [
     "$schema",
     "$id",
     "title",
@@ -27,32 +27,36 @@ const KEYWORDS: [&str; 11] = [
 
 /// The file name and the content of each schema.
 pub(crate) fn generate_schemas() -> Vec<(String, String)> {
-    DOCUMENTS.iter().map(generate_document_schema).chain([generate_common_schema()]).collect()
+    DOCUMENT_SCHEMAS.iter().map(generate_document_schema).chain([generate_common_schema()]).collect()
 }
 
 fn generate_common_schema() -> (String, String) {
     let mut file = SchemaFile::new("");
     let mut definitions = define_common_forms();
     for (name, schema) in file.generator.definitions().clone() {
-        definitions[definition_name(&name)] = file.finish(schema);
+        definitions[definition_name(&name)] = file.to_published_schema(schema);
     }
     // Other schemas may add fields to a verdict.
     definitions["verdict"].as_object_mut().unwrap().remove("additionalProperties");
     let description = "The definitions that the other schemas refer to.";
-    let (name, text) =
-        format_file(COMMON, "Parts of quorate's documents", description, json!({ "$defs": definitions }));
-    (name, text.replace(&format!("{COMMON}#"), "#"))
+    let (name, text) = format_schema_file(
+        COMMON_SCHEMA_FILE,
+        "Parts of quorate's documents",
+        description,
+        json!({ "$defs": definitions }),
+    );
+    (name, text.replace(&format!("{COMMON_SCHEMA_FILE}#"), "#"))
 }
 
-fn generate_document_schema(document: &Document) -> (String, String) {
+fn generate_document_schema(document: &DocumentSchema) -> (String, String) {
     let mut file = SchemaFile::new(&format!("application/vnd.quorate.{}.v1+json", document.name));
     let variants: Vec<Value> =
         document.variants.iter().map(|generate| generate(&mut file.generator).to_value()).collect();
-    let mut schema = file.finish(json!({ "type": "object", "anyOf": variants }));
+    let mut schema = file.to_published_schema(json!({ "type": "object", "anyOf": variants }));
     if !file.definitions.is_empty() {
         schema["$defs"] = json!(file.definitions);
     }
-    format_file(&format!("{}.v1.json", document.name), document.title, document.description, schema)
+    format_schema_file(&format!("{}.v1.json", document.name), document.title, document.description, schema)
 }
 
 /// A schema file that is being generated.
@@ -76,7 +80,7 @@ impl SchemaFile {
     }
 
     /// Turns a derived schema into a published one.
-    fn finish(&mut self, mut schema: Value) -> Value {
+    fn to_published_schema(&mut self, mut schema: Value) -> Value {
         if schema["type"] == "object" && schema.get("anyOf").is_some() {
             schema = match <[Value; 1]>::try_from(list_variants(schema)) {
                 Ok([only]) => only,
@@ -84,7 +88,7 @@ impl SchemaFile {
             };
         }
         if schema.get("properties").is_some() {
-            close_object(&mut schema);
+            forbid_unknown_fields(&mut schema);
         }
         let is_integer = schema["format"].as_str().is_some_and(|format| format.contains("int"));
         let keywords = schema.as_object_mut().unwrap();
@@ -94,18 +98,22 @@ impl SchemaFile {
         }
         for (keyword, value) in keywords {
             match (keyword.as_str(), &mut *value) {
-                ("$ref", Value::String(target)) => *target = self.resolve(target),
-                ("const", Value::String(word)) if word == OWN_MEDIA_TYPE => word.clone_from(&self.media_type),
+                ("$ref", Value::String(target)) => *target = self.resolve_reference(target),
+                ("const", Value::String(word)) if word == MEDIA_TYPE_PLACEHOLDER => {
+                    word.clone_from(&self.media_type)
+                }
                 ("description", Value::String(text)) => *text = text.replace('\n', " "),
                 ("properties", Value::Object(parts)) => {
-                    parts.values_mut().for_each(|part| *part = self.finish(part.take()));
+                    parts.values_mut().for_each(|part| *part = self.to_published_schema(part.take()));
                 }
                 ("anyOf" | "oneOf", Value::Array(parts)) => {
                     for part in parts {
-                        *part = self.finish(part.take());
+                        *part = self.to_published_schema(part.take());
                     }
                 }
-                ("items" | "additionalProperties", Value::Object(_)) => *value = self.finish(value.take()),
+                ("items" | "additionalProperties", Value::Object(_)) => {
+                    *value = self.to_published_schema(value.take())
+                }
                 _ => {}
             }
         }
@@ -113,16 +121,16 @@ impl SchemaFile {
     }
 
     /// The published target of a reference. A type that is not common gets a definition in this file.
-    fn resolve(&mut self, target: &str) -> String {
+    fn resolve_reference(&mut self, target: &str) -> String {
         let Some(type_name) = target.strip_prefix("#/$defs/") else { return target.to_owned() };
         let name = definition_name(type_name);
         if self.common_types.iter().any(|common| common == type_name) {
-            return format!("{COMMON}#/$defs/{name}");
+            return format!("{COMMON_SCHEMA_FILE}#/$defs/{name}");
         }
         if !self.definitions.contains_key(&name) {
             // The entry ends the recursion of a type that contains itself.
             self.definitions.insert(name.clone(), Value::Null);
-            let definition = self.finish(self.generator.definitions()[type_name].clone());
+            let definition = self.to_published_schema(self.generator.definitions()[type_name].clone());
             self.definitions.insert(name.clone(), definition);
         }
         format!("#/$defs/{name}")
@@ -156,10 +164,10 @@ fn required_fields(object: &Value) -> Vec<String> {
 }
 
 /// Forbids unknown fields, and corrects which fields are required or can be null.
-fn close_object(object: &mut Value) {
+fn forbid_unknown_fields(object: &mut Value) {
     let mut required = required_fields(object);
     for (name, field) in object["properties"].as_object_mut().unwrap() {
-        if field.as_object_mut().unwrap().remove(ADDED_LATER).is_some() {
+        if field.as_object_mut().unwrap().remove(ADDED_LATER_MARKER).is_some() {
             required.retain(|other| other != name);
         } else if !required.contains(name) {
             // An `Option` that is left out is never null.
@@ -180,30 +188,30 @@ fn forbid_null(field: &mut Value) {
     }
 }
 
-fn format_file(name: &str, title: &str, description: &str, mut schema: Value) -> (String, String) {
+fn format_schema_file(name: &str, title: &str, description: &str, mut schema: Value) -> (String, String) {
     schema["$schema"] = "https://json-schema.org/draft/2020-12/schema".into();
     schema["$id"] = format!("https://quorate.dev/schemas/{name}").into();
     schema["title"] = title.into();
     schema["description"] = description.into();
-    let schema = InOrder { value: &schema, first_keys: KEYWORDS.map(str::to_owned).into() };
+    let schema = OrderedSchemaJson { value: &schema, first_keys: KEYWORD_ORDER.map(str::to_owned).into() };
     (name.to_owned(), serde_json::to_string_pretty(&schema).unwrap() + "\n")
 }
 
-/// JSON in an order for readers: the keywords of a schema as in [`KEYWORDS`], and fields as in their Rust type.
-struct InOrder<'a> {
+/// JSON in an order for readers: the keywords of a schema as in [`KEYWORD_ORDER`], and fields as in their Rust type.
+struct OrderedSchemaJson<'a> {
     value: &'a Value,
     first_keys: Vec<String>,
 }
 
-impl Serialize for InOrder<'_> {
+impl Serialize for OrderedSchemaJson<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let in_order = |key: &str, value| {
             let first_keys = match key {
                 "properties" => required_fields(self.value),
                 "$defs" => Vec::new(),
-                _ => KEYWORDS.map(str::to_owned).into(),
+                _ => KEYWORD_ORDER.map(str::to_owned).into(),
             };
-            InOrder { value, first_keys }
+            OrderedSchemaJson { value, first_keys }
         };
         match self.value {
             Value::Object(object) => {
